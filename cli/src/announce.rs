@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use api::Lease;
-use claimer::duration::GoDuration;
 use client::Session;
+use input::duration::GoDuration;
 use tokio::time::sleep;
 
 use crate::exit::quoted;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::{Call, Event, Reply, What};
-use claimer::duration::GoDuration;
 use clap::Args;
+use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit};
 use crate::exit::{Exit, Failure, quoted};

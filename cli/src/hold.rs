@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
-use claimer::duration::GoDuration;
 use clap::Args;
+use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit, runtime};
 use crate::doubt;

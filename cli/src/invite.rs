@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::{Call, ChangeMembers, Members, Reply};
-use claimer::duration::GoDuration;
+use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
 use api::{Call, ChangeMembers, MemberChange, Reply};
-use claimer::duration::GoDuration;
 use clap::{Args, Subcommand};
+use input::duration::GoDuration;
 
 use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};
 use crate::exit::{Exit, Failure};

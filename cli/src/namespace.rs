@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
-use claimer::duration::GoDuration;
 use clap::{Args, Subcommand};
+use input::duration::GoDuration;
 
 use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};
 use crate::exit::{Exit, Failure};

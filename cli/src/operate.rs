@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use api::{Call, Reply};
-use claimer::duration::GoDuration;
 use clap::Args;
+use input::duration::GoDuration;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -11,9 +11,9 @@ use api::rules::{
     DEADLINE_MAX, Holder, InvalidName, JOIN_TOKEN_LIFE_MAX, Name, Namespace, Reason, TTL_MAX, TTL_MIN,
     TTL_MIN_DEFAULT, Value, WAIT_MAX,
 };
-use claimer::duration::GoDuration;
 use clap::builder::{OsStringValueParser, RangedU64ValueParser, TypedValueParser};
 use client::Endpoint;
+use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
 
 use crate::run::TTL_MIN as RUN_TTL_MIN;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale};
-use claimer::duration::GoDuration;
 use clap::Args;
 use client::Session;
+use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit, runtime};
 use crate::exit::{Exit, Failure};

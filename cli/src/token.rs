@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use api::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens};
-use claimer::duration::GoDuration;
 use clap::{Args, Subcommand};
+use input::duration::GoDuration;
 use server::Secret;
 
 use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};

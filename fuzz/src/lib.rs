@@ -3,8 +3,8 @@
 //! Each function reads, panics where more was accepted than may be, and tells whether it was.
 
 use api::ServerFrame;
-use claimer::duration::GoDuration;
 use claimer::juju::snapshot::Snapshot;
+use input::duration::GoDuration;
 use lease::{Batch, Outcome, Table};
 
 /// A batch of the log.

@@ -51,9 +51,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use claimer::duration::GoDuration;
 use clap::Args;
 use client::{Acquire, Guard, Session};
+use input::duration::GoDuration;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
 

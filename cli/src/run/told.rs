@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use api::What;
-use claimer::duration::GoDuration;
 use client::{Grant, LostWhy, Session};
+use input::duration::GoDuration;
 
 use crate::exit::{escaped, quoted};
 use crate::hold::millis;
