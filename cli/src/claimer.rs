@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use claimer::credential::Credential;
-use claimer::report::Report;
-use claimer::workload::{self, Pace, Workload, check_holder, make_holders};
-use claimer::{LinesTo, Run, RunError, Style};
 use clap::{Args, ValueEnum};
 use client::Endpoint;
+use loadtest::credential::Credential;
+use loadtest::report::Report;
+use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
+use loadtest::{LinesTo, Run, RunError, Style};
 
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::exit::{Exit, Failure};
@@ -124,7 +124,7 @@ fn scale(text: &str) -> Result<f64, String> {
 
 pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
     if args.child {
-        return claimer::child().map(|()| Exit::Done).map_err(Failure::unavailable);
+        return loadtest::child().map(|()| Exit::Done).map_err(Failure::unavailable);
     }
     args.check_place()?;
     let json_on_stdout = args.json.as_deref().is_some_and(|path| path.as_os_str() == "-");
@@ -146,7 +146,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         })?,
         stop: stop_on_signal(),
     };
-    let report = match claimer::run(run) {
+    let report = match loadtest::run(run) {
         Ok(report) => report,
         Err(RunError::Unread) => return Ok(Exit::Done),
         Err(RunError::Wrong(why)) => return Err(Failure::usage(why)),

@@ -16,8 +16,8 @@ const IMPORTS: [(&str, &[&str]); 10] = [
     ("input", &["lease"]),
     ("client", &["api", "input"]),
     ("server", &["api", "input", "lease", "replica"]),
-    ("claimer", &["api", "client", "input"]),
-    ("cli", &["api", "claimer", "client", "input", "lease", "server"]),
+    ("loadtest", &["api", "client", "input"]),
+    ("cli", &["api", "loadtest", "client", "input", "lease", "server"]),
     ("sim", &["api", "client", "lease", "replica"]),
     ("tests/torture", &["api", "client"]),
 ];

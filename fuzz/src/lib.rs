@@ -3,9 +3,9 @@
 //! Each function reads, panics where more was accepted than may be, and tells whether it was.
 
 use api::ServerFrame;
-use claimer::juju::snapshot::Snapshot;
 use input::duration::GoDuration;
 use lease::{Batch, Outcome, Table};
+use loadtest::juju::snapshot::Snapshot;
 
 /// A batch of the log.
 pub fn batch(bytes: &[u8]) -> bool {

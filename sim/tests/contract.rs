@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     let mut folders: Vec<PathBuf> =
-        ["api", "claimer", "cli", "client", "input", "lease", "replica", "server", "sim", "tests"]
+        ["api", "loadtest", "cli", "client", "input", "lease", "replica", "server", "sim", "tests"]
             .map(|room| root.join(room))
             .into();
     while let Some(folder) = folders.pop() {

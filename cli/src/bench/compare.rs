@@ -1,7 +1,7 @@
 //! The benches that can measure another service beside ours, in turn: `extend`, `claim` and `storm`.
 
-use claimer::bench::{At, Contender, Door, claim, extend, storm};
 use clap::{Args, ValueEnum};
+use loadtest::bench::{At, Contender, Door, claim, extend, storm};
 
 use super::{Common, Target, Where};
 use crate::exit::{Exit, Failure};

@@ -1,7 +1,7 @@
 //! The benches of very many: leases in `bulk` and `million`, connections and leases in `memory`, and claims in `overload`.
 
-use claimer::bench::{At, bulk, memory, million, overload};
 use clap::Args;
+use loadtest::bench::{At, bulk, memory, million, overload};
 
 use super::{Common, Target, Where};
 use crate::exit::{Exit, Failure};

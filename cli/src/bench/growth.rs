@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use claimer::RunError;
-use claimer::bench::Report;
-use claimer::bench::growth::{self, Growth as Wanted};
 use clap::Args;
+use loadtest::RunError;
+use loadtest::bench::Report;
+use loadtest::bench::growth::{self, Growth as Wanted};
 
 use super::Common;
 use crate::exit::{Exit, Failure};

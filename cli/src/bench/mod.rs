@@ -9,14 +9,14 @@ use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 
-use claimer::RunError;
-use claimer::bench::expiry::{self, Expiry};
-use claimer::bench::failover::{self, Failover, Fault};
-use claimer::bench::handover::{self, Handover};
-use claimer::bench::{At, Door, Report};
-use claimer::credential::Credential;
-use claimer::workload;
 use clap::{Args, Subcommand, ValueEnum};
+use loadtest::RunError;
+use loadtest::bench::expiry::{self, Expiry};
+use loadtest::bench::failover::{self, Failover, Fault};
+use loadtest::bench::handover::{self, Handover};
+use loadtest::bench::{At, Door, Report};
+use loadtest::credential::Credential;
+use loadtest::workload;
 use serde::Serialize;
 
 use crate::claimer::Wire;

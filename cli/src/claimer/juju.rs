@@ -5,9 +5,9 @@
 
 use api::is_model_uuid;
 use api::rules::Quoted;
-use claimer::juju::{CLAIM_SECONDS, Login};
-use claimer::workload;
 use client::{Endpoint, Tls, TlsFiles};
+use loadtest::juju::{CLAIM_SECONDS, Login};
+use loadtest::workload;
 
 use super::{Claimer, at_port, parse_hosts};
 use crate::exit::Failure;

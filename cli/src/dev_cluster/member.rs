@@ -146,7 +146,7 @@ fn spawn(program: &Path, settings: &Path, log: File) -> io::Result<(Child, Child
     }
     let mut child = command
         .env_remove("TENURE_CONFIG")
-        .args(["serve", "--dev", claimer::TIED_FLAG, "--config"])
+        .args(["serve", "--dev", loadtest::TIED_FLAG, "--config"])
         .arg(settings)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

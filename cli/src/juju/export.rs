@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::{Lease, List};
-use claimer::juju::snapshot::{Meta, Snapshot};
 use client::Session;
+use loadtest::juju::snapshot::{Meta, Snapshot};
 use serde::Serialize;
 
 use crate::connect::{Reached, runtime};

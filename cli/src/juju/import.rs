@@ -9,8 +9,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use api::{Call, Claim, Count, JUJU_INSTANCE, Pin, Reply, Step};
-use claimer::juju::snapshot::{Import, SNAPSHOT_BYTES_MAX, Snapshot, Wanted};
 use client::Session;
+use loadtest::juju::snapshot::{Import, SNAPSHOT_BYTES_MAX, Snapshot, Wanted};
 use serde::Serialize;
 
 use crate::connect::{Reached, misfit, runtime};
