@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
 use crate::config::FirstToken;
-use crate::doors::{Doors, Going};
+use crate::protocols::{Going, RouterState};
 use crate::service::{Done, Service, Wanted};
 
 /// How often the settings are looked at: how long a token that was revoked may be good yet.
@@ -25,24 +25,24 @@ const TRY_EVERY: Duration = Duration::from_millis(20);
 const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 
 /// Keeps a member's doorkeeper up to date, for as long as the runtime lasts.
-pub(crate) fn keep(runtime: &Runtime, doors: &Doors, first: Option<FirstToken>) {
+pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
-        doors.service.set_first_token_waits(true);
-        runtime.spawn(set_up(Arc::clone(&doors.service), first));
+        protocols.service.set_first_token_waits(true);
+        runtime.spawn(set_up(Arc::clone(&protocols.service), first));
     }
-    runtime.spawn(look_on(doors.clone()));
+    runtime.spawn(look_on(protocols.clone()));
 }
 
 /// Takes in what the settings have, and ends the sessions of those whose token or certificate is good no more. Who waits over HTTP is
 /// woken by the look itself.
-async fn look_on(doors: Doors) {
-    let (mut seen, keeper) = (None, Arc::clone(&doors.service.doorkeeper));
-    while !doors.service.is_stopping() {
-        doors.service.look_at_credentials();
+async fn look_on(protocols: RouterState) {
+    let (mut seen, keeper) = (None, Arc::clone(&protocols.service.doorkeeper));
+    while !protocols.service.is_stopping() {
+        protocols.service.look_at_credentials();
         let generation = Some(keeper.directory.generation());
         if seen != generation {
             seen = generation;
-            doors.sessions.end_where(&Going::NoMore, |caller| !keeper.knows(caller));
+            protocols.sessions.end_where(&Going::NoMore, |caller| !keeper.knows(caller));
         }
         keeper.tell_left_out();
         tokio::time::sleep(LOOK_EVERY).await;

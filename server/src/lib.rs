@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The rooms: `run` opens and closes everything; `config` and `data` check what they are given before anything is touched;
-//! `doors` hear clients, `service` is the one path from any door to the replica, `admission` counts who is let in; `peers`
+//! `protocols` hear clients, `service` is the one path from any door to the replica, `admission` counts who is let in; `peers`
 //! carries what members say to each other; `tls` reads certificates and `init` makes them; `join` has a new member taken in; `restore` makes
 //! a new cluster of a backup; `introspection` says how the member is, as Juju's operators read it, and `lease_log` who was granted what;
 //! `lines` is a file of that log or of the audit log, and `threads` bounds a stop's wait for who writes it; `spelling` gives each name
@@ -33,7 +33,6 @@ mod clock;
 mod config;
 mod credentials;
 mod data;
-mod doors;
 mod error;
 mod failpoints;
 mod files;
@@ -48,6 +47,7 @@ mod log;
 #[doc(hidden)]
 pub mod parsers;
 mod peers;
+mod protocols;
 mod replica_thread;
 mod restore;
 mod run;
@@ -62,7 +62,6 @@ pub use config::{
     Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
-pub use doors::openapi_json;
 pub use error::{ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use init::{
@@ -70,6 +69,7 @@ pub use init::{
     retire_authorities, shell_quoted, switch_authorities,
 };
 pub use join::{InvalidToken, Join, JoinError, JoinToken, Joined, join, wall_seconds};
+pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, Restored};
 pub use restore::{
     Beginning, HasCa, NewCluster, Recover, Replacement, Restore, RestoreError, Survivor, read_backup,

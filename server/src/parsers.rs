@@ -17,10 +17,10 @@ use api::ClientFrame;
 
 use crate::config::Config;
 use crate::data::{parse_identity, text_of_identity};
-use crate::doors::json;
 use crate::identity::{InvalidBearer, Secret};
 use crate::join::JoinToken;
 pub use crate::peers::parsers::hello;
+use crate::protocols::json;
 
 /// The longest refusal, in bytes.
 const REFUSAL_BYTES_MAX: usize = 2_000;
@@ -52,7 +52,7 @@ pub fn client_frame(bytes: &[u8]) -> bool {
 
 /// A frame of a Juju client.
 pub fn juju_request(text: &str) -> bool {
-    crate::doors::juju::check_request(text)
+    crate::protocols::juju::check_request(text)
 }
 
 /// The text of a configuration's file.

@@ -183,7 +183,7 @@ fn alternatives(document: &Value, schema: &str) -> BTreeSet<String> {
 
 /// Every method and path of the router, as its source has them: a path that is in no document would be asked of nobody.
 fn routed() -> BTreeSet<String> {
-    let router = include_str!("../src/doors/mod.rs");
+    let router = include_str!("../src/protocols/mod.rs");
     let mut routed = BTreeSet::new();
     for route in router.split(".route(\"").skip(1) {
         let (path, handlers) = route.lines().next().unwrap().split_once('"').unwrap();

@@ -32,7 +32,7 @@ pub(crate) use outbox::Going;
 pub(crate) use registry::Registry;
 pub(super) use registry::{Place, Told};
 
-use super::Doors;
+use super::RouterState;
 use super::identify::Asking;
 use super::listen::Permit;
 use super::reply::problem;
@@ -72,7 +72,7 @@ pub(crate) struct Times {
     )
 )]
 pub(super) async fn session(
-    State(doors): State<Doors>,
+    State(protocols): State<RouterState>,
     asking: Asking,
     permit: Option<Extension<Arc<Permit>>>,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
@@ -86,7 +86,7 @@ pub(super) async fn session(
         }
     };
     let asked = Instant::now();
-    while let Err(unknown) = doors.service.knows_its_cluster() {
+    while let Err(unknown) = protocols.service.knows_its_cluster() {
         if asked.elapsed() > KNOWN_WITHIN {
             return problem(unknown);
         }
@@ -101,7 +101,7 @@ pub(super) async fn session(
             // A task of its own: the one that upgraded is larger, and ends here.
             tokio::spawn(task::Session::new(
                 socket,
-                &doors,
+                &protocols,
                 asking.caller,
                 permit.map(|Extension(permit)| permit),
             ));

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::errors::Error;
 use super::line::{Known, Line};
 use super::secretary::Space;
-use crate::doors::http::asked;
+use crate::protocols::http::asked;
 use crate::service::{ByName, Done, Waiting, unanswered};
 
 /// How often it is asked anew where what this member saw was old.

@@ -9,8 +9,8 @@ use tokio_tungstenite::tungstenite::{self, Message};
 
 use super::*;
 use crate::admission::Gate;
-use crate::doors::doorstep::Doorstep;
 use crate::identity::Doorkeeper;
+use crate::protocols::doorstep::Doorstep;
 use crate::service::fake::Fake;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ impl Mute {
         fake.fall_silent();
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
-        let doors = Doors {
+        let protocols = RouterState {
             service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(doorkeeper)),
             sessions: Arc::new(Registry::default()),
             times: Times {
@@ -49,8 +49,13 @@ impl Mute {
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
-        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&doors.service), &doors.times);
-        runtime.spawn(listen::accept(listener, router(doors, origin::Names::Loopback), doorstep, stopping));
+        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
+        runtime.spawn(listen::accept(
+            listener,
+            router(protocols, origin::Names::Loopback),
+            doorstep,
+            stopping,
+        ));
         Mute { _runtime: runtime, _stop: stop, address, fake }
     }
 

@@ -14,7 +14,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use lease::LEASES_APPS_MAX;
 
-use super::Doors;
+use super::RouterState;
 use super::http::asked;
 use super::identify::Asking;
 use super::reply::problem;
@@ -38,11 +38,11 @@ const REVOKED_WITHIN_MS: u64 = 15_000;
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
-pub(super) async fn depengine(State(doors): State<Doors>, asking: Asking) -> Response {
+pub(super) async fn depengine(State(protocols): State<RouterState>, asking: Asking) -> Response {
     if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
-    let api_server = doors.juju.as_ref().map(|hall| hall.report()).unwrap_or_default();
+    let api_server = protocols.juju.as_ref().map(|hall| hall.report()).unwrap_or_default();
     let engine = Engine { api_server, ..asking.service.engine() };
     ([(header::CONTENT_TYPE, TEXT)], engine.to_string()).into_response()
 }
@@ -56,11 +56,11 @@ pub(super) async fn depengine(State(doors): State<Doors>, asking: Asking) -> Res
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
-pub(super) async fn metrics(State(doors): State<Doors>, asking: Asking) -> Response {
+pub(super) async fn metrics(State(protocols): State<RouterState>, asking: Asking) -> Response {
     if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
-    let logins = doors.juju.as_ref().map(|hall| hall.logins());
+    let logins = protocols.juju.as_ref().map(|hall| hall.logins());
     let metrics = asking.service.metrics(logins).to_string();
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }

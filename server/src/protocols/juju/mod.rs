@@ -49,7 +49,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
 
-use super::Doors;
+use super::RouterState;
 use super::http::not_found;
 use super::identify::Arrived;
 use super::listen::Permit;
@@ -111,12 +111,12 @@ pub(crate) fn check_request(text: &str) -> bool {
 }
 
 /// The door's paths. Whoever comes by them has not said who they are: the login asks.
-pub(super) fn routes() -> Router<Doors> {
+pub(super) fn routes() -> Router<RouterState> {
     Router::new().route("/model/{uuid}/api", get(open)).route("/api", get(open)).route("/", get(open))
 }
 
 async fn open(
-    State(doors): State<Doors>,
+    State(protocols): State<RouterState>,
     model: Option<Path<String>>,
     uri: Uri,
     headers: HeaderMap,
@@ -125,8 +125,8 @@ async fn open(
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     // Whoever asks for no WebSocket means no Juju.
-    let (Ok(upgrade), Some(hall)) = (upgrade, doors.juju.clone()) else { return not_found(uri).await };
-    if doors.service.is_stopping() {
+    let (Ok(upgrade), Some(hall)) = (upgrade, protocols.juju.clone()) else { return not_found(uri).await };
+    if protocols.service.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();
     }
     let home = match model {
@@ -144,10 +144,10 @@ async fn open(
         .max_frame_size(lease::JUJU_FRAME_BYTES_MAX)
         .on_upgrade(move |socket| {
             let peer = arrived.map(|Extension(arrived)| arrived.peer);
-            let line = Line::new(&doors, &hall, home, host, peer);
+            let line = Line::new(&protocols, &hall, home, host, peer);
             let permit = permit.map(|Extension(permit)| permit);
             // A task of its own: the one that upgraded is larger, and ends here.
-            tokio::spawn(connection::Connection::new(socket, line, doors.times, permit));
+            tokio::spawn(connection::Connection::new(socket, line, protocols.times, permit));
             std::future::ready(())
         })
 }

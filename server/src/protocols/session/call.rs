@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, Step, Watch};
 
 use super::outbox::{Kind, Outbox};
-use crate::doors::json;
 use crate::identity::Caller;
+use crate::protocols::json;
 use crate::service::{Done, Service, Waiting, patience};
 
 /// How long a watch waits to begin, before it is answered that it has not.

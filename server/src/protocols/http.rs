@@ -17,7 +17,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 
-use super::Doors;
+use super::RouterState;
 use super::body::Body;
 use super::identify::Asking;
 use super::listen::stopped;
@@ -178,11 +178,11 @@ pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn wait(State(doors): State<Doors>, asking: Asking, uri: Uri) -> Response {
+pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, uri: Uri) -> Response {
     match read_query::<Wait>(&uri) {
         Ok(wait) => {
-            let begin = |sink| doors.service.wait(&asking.caller, &wait, sink);
-            answer_when_due(doors.clone(), &asking.caller, begin).await
+            let begin = |sink| protocols.service.wait(&asking.caller, &wait, sink);
+            answer_when_due(protocols.clone(), &asking.caller, begin).await
         }
         Err(error) => problem(error),
     }
@@ -205,19 +205,19 @@ pub(super) async fn wait(State(doors): State<Doors>, asking: Asking, uri: Uri) -
     )
 )]
 pub(super) async fn acquire(
-    State(doors): State<Doors>,
+    State(protocols): State<RouterState>,
     asking: Asking,
     Body(acquire): Body<Acquire>,
 ) -> Response {
-    let begin = |sink| doors.service.acquire(&asking.caller, acquire, sink);
-    answer_when_due(doors.clone(), &asking.caller, begin).await
+    let begin = |sink| protocols.service.acquire(&asking.caller, acquire, sink);
+    answer_when_due(protocols.clone(), &asking.caller, begin).await
 }
 
 type Sink = Box<dyn FnOnce(Done) + Send>;
 
 /// The answer of a call that waits: when it comes, or when it has lasted too long, or when its caller is not known any more.
 async fn answer_when_due(
-    doors: Doors,
+    protocols: RouterState,
     caller: &Caller,
     begin: impl FnOnce(Sink) -> Result<(Waiting, Option<Duration>), Problem>,
 ) -> Response {
@@ -228,13 +228,13 @@ async fn answer_when_due(
     };
     // Dropped with this future, where the client goes away: a wait for nobody would stay in the table for ever.
     let waiting = GivenUp(waiting);
-    let mut stop = doors.stop;
+    let mut stop = protocols.stop;
     let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
     let mut receiver = receiver;
     let why = tokio::select! {
         biased;
         done = &mut receiver => return reply(worded(done, false)),
-        () = doors.service.doorkeeper.forgets(caller) => Some(unauthenticated()),
+        () = protocols.service.doorkeeper.forgets(caller) => Some(unauthenticated()),
         () = stopped(&mut stop) => Some(stopping()),
         () = tokio::time::sleep(timeout) => None,
     };

@@ -37,7 +37,7 @@ use crate::service::Service;
 
 /// What every door needs.
 #[derive(Clone)]
-pub(crate) struct Doors {
+pub(crate) struct RouterState {
     pub(crate) service: Arc<Service>,
     pub(crate) sessions: Arc<Registry>,
     pub(crate) times: Times,
@@ -47,15 +47,15 @@ pub(crate) struct Doors {
     pub(crate) stop: tokio::sync::watch::Receiver<bool>,
 }
 
-impl FromRef<Doors> for Arc<Service> {
-    fn from_ref(doors: &Doors) -> Arc<Service> {
-        Arc::clone(&doors.service)
+impl FromRef<RouterState> for Arc<Service> {
+    fn from_ref(protocols: &RouterState) -> Arc<Service> {
+        Arc::clone(&protocols.service)
     }
 }
 
 /// Every path of the client port, for those who may ask by one of `names`.
-pub(crate) fn router(doors: Doors, names: origin::Names) -> Router {
-    let juju = if doors.juju.is_some() { juju::routes() } else { Router::new() };
+pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
+    let juju = if protocols.juju.is_some() { juju::routes() } else { Router::new() };
     Router::new()
         .route("/v1/claim", post(http::claim))
         .route("/v1/extend", post(http::extend))
@@ -92,16 +92,16 @@ pub(crate) fn router(doors: Doors, names: origin::Names) -> Router {
         .route_layer(from_fn(http::no_query))
         .fallback(http::not_found)
         .method_not_allowed_fallback(http::method_not_allowed)
-        .layer(from_fn_with_state(doors.clone(), identify::identify))
+        .layer(from_fn_with_state(protocols.clone(), identify::identify))
         // Behind that layer: Juju's clients say who they are once they are connected.
         .merge(juju)
-        .layer(from_fn_with_state(doors.clone(), extra::guard))
+        .layer(from_fn_with_state(protocols.clone(), extra::guard))
         .layer(DefaultBodyLimit::max(lease::FRAME_BYTES_MAX))
         .layer(from_fn_with_state(names, origin::guard))
-        .with_state(doors)
+        .with_state(protocols)
 }
 
 /// Its other methods are refused in Juju's words.
-fn revoke_route() -> MethodRouter<Doors> {
+fn revoke_route() -> MethodRouter<RouterState> {
     post(introspection::revoke).fallback(introspection::revoke_is_a_post)
 }

@@ -9,7 +9,7 @@ use replica::Unavailable;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::Doors;
+use super::RouterState;
 use super::identify::known_here;
 use crate::identity::{Scope, Verb, authorize};
 
@@ -71,8 +71,8 @@ pub(super) async fn healthz() -> Response {
         (status = 503, description = "It is not: `no_leader`, `behind`, `draining`, `stopping`, `disk_full`, `disk_stalled`, `overloaded`", body = NotReady),
     )
 )]
-pub(super) async fn readyz(State(doors): State<Doors>, request: Request) -> Response {
-    let (service, caller) = (&doors.service, known_here(&doors.service, &request));
+pub(super) async fn readyz(State(protocols): State<RouterState>, request: Request) -> Response {
+    let (service, caller) = (&protocols.service, known_here(&protocols.service, &request));
     let status = service.status();
     match (why_not(service.is_stopping(), &status), caller) {
         (Some(why), caller) => {

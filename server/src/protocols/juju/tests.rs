@@ -11,8 +11,8 @@ use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use super::*;
 use crate::admission::Gate;
-use crate::doors::doorstep::Doorstep;
-use crate::doors::{Going, Registry, Times, listen, origin, router};
+use crate::protocols::doorstep::Doorstep;
+use crate::protocols::{Going, Registry, Times, listen, origin, router};
 use crate::service::Service;
 use crate::service::fake::Fake;
 
@@ -40,7 +40,7 @@ impl Member {
         };
         let config = crate::Config::of_text("juju.enabled = true\njuju.agent_ratelimit_max = 0\n").unwrap();
         let sessions = Arc::new(Registry::default());
-        let doors = Doors {
+        let protocols = RouterState {
             service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1)),
             sessions: Arc::clone(&sessions),
             times,
@@ -51,8 +51,13 @@ impl Member {
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
-        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&doors.service), &doors.times);
-        runtime.spawn(listen::accept(listener, router(doors, origin::Names::Loopback), doorstep, stopping));
+        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
+        runtime.spawn(listen::accept(
+            listener,
+            router(protocols, origin::Names::Loopback),
+            doorstep,
+            stopping,
+        ));
         Member { _runtime: runtime, _stop: stop, address, fake, sessions }
     }
 

@@ -9,7 +9,7 @@ use super::outbox::{Going, Outbox};
 use crate::identity::Caller;
 
 /// Somebody who can be told to go: a session, or another door's connection that lasts.
-pub(in crate::doors) trait Told: Send + Sync {
+pub(in crate::protocols) trait Told: Send + Sync {
     /// Tells it so. It is quick, and may be told again.
     fn go(&self, going: &Going);
 }
@@ -35,7 +35,7 @@ struct Sessions {
 }
 
 /// A session's place in the registry, which it leaves when this is dropped.
-pub(in crate::doors) struct Place {
+pub(in crate::protocols) struct Place {
     registry: Arc<Registry>,
     number: u64,
 }
@@ -46,7 +46,7 @@ impl Registry {
     }
 
     /// Takes a session in. One that comes while the others go is told to go at once.
-    pub(in crate::doors) fn join(self: &Arc<Self>, told: Arc<dyn Told>, caller: &Arc<Caller>) -> Place {
+    pub(in crate::protocols) fn join(self: &Arc<Self>, told: Arc<dyn Told>, caller: &Arc<Caller>) -> Place {
         let mut sessions = self.sessions();
         let number = sessions.next;
         sessions.next += 1;

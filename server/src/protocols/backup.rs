@@ -22,7 +22,7 @@ use replica::FrozenState;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::Doors;
+use super::RouterState;
 use super::identify::Asking;
 use super::listen::stopped;
 use super::reply::problem;
@@ -50,25 +50,27 @@ enum Sent {
         (status = 503, description = "`overloaded` while another is being given, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn backup(State(doors): State<Doors>, asking: Asking) -> Response {
-    let leave = match doors.service.permit(&asking.caller, Verb::Backup, Scope::Cluster) {
+pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking) -> Response {
+    let leave = match protocols.service.permit(&asking.caller, Verb::Backup, Scope::Cluster) {
         Ok(leave) => leave,
         Err(error) => return problem(error),
     };
-    let begun = begin(&doors).await;
+    let begun = begin(&protocols).await;
     let came = begun.as_ref().map_or_else(Came::of, |_| Came::Done("begun"));
     leave.note.into_iter().for_each(|note| note.outcome(came, None));
     let place = match begun {
         Ok(place) => place,
         Err(error) => return problem(error),
     };
-    let (cluster, member) = doors.service.identity();
+    let (cluster, member) = protocols.service.identity();
     let (pieces, taken) = mpsc::channel(1);
     let here = Handle::current();
     tokio::task::spawn_blocking(move || {
         // Here, and not on the door's thread: the state's lock is held while it is frozen.
-        let frozen = doors.service.freeze();
-        give(&frozen, (cluster, member), |sent| here.block_on(send(&doors, &asking.caller, &pieces, sent)));
+        let frozen = protocols.service.freeze();
+        give(&frozen, (cluster, member), |sent| {
+            here.block_on(send(&protocols, &asking.caller, &pieces, sent))
+        });
         drop(place);
     });
     let octets = HeaderValue::from_static("application/octet-stream");
@@ -76,10 +78,10 @@ pub(super) async fn backup(State(doors): State<Doors>, asking: Asking) -> Respon
 }
 
 /// A place for it, once what was answered before is in the state.
-async fn begin(doors: &Doors) -> Result<Arc<Permit>, Problem> {
-    let place = doors.service.enter_backup()?;
+async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
+    let place = protocols.service.enter_backup()?;
     let (sender, passed) = oneshot::channel();
-    doors.service.barrier(move |passed| {
+    protocols.service.barrier(move |passed| {
         // Whoever asked may be gone.
         let _ = sender.send(passed);
     });
@@ -100,12 +102,17 @@ fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Sent) -> Res
     }
 }
 
-async fn send(doors: &Doors, caller: &Caller, pieces: &mpsc::Sender<Sent>, sent: Sent) -> Result<(), Gone> {
+async fn send(
+    protocols: &RouterState,
+    caller: &Caller,
+    pieces: &mpsc::Sender<Sent>,
+    sent: Sent,
+) -> Result<(), Gone> {
     // Between two pieces, so that whoever is known no more has no whole backup.
-    doors.service.still(caller).map_err(|_| Gone)?;
-    let mut stop = doors.stop.clone();
+    protocols.service.still(caller).map_err(|_| Gone)?;
+    let mut stop = protocols.stop.clone();
     tokio::select! {
-        sent = pieces.send_timeout(sent, doors.times.stall_after) => sent.map_err(|_| Gone),
+        sent = pieces.send_timeout(sent, protocols.times.stall_after) => sent.map_err(|_| Gone),
         () = stopped(&mut stop) => Err(Gone),
     }
 }

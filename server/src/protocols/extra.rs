@@ -23,7 +23,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use lease::{Role, Ttl};
 
-use super::Doors;
+use super::RouterState;
 use super::identify::{Arrived, is_for_anyone, known_here};
 use super::listen::Permit;
 use super::reply::problem;
@@ -39,17 +39,17 @@ pub(super) const WITHIN: Duration = Duration::from_secs(2);
 static TURNED_AWAY: Limited = Limited::new(Duration::from_secs(1));
 
 /// Lets a request of a connection beyond the limit go on where it may, and tells all others that there is no place.
-pub(super) async fn guard(State(doors): State<Doors>, request: Request, next: Next) -> Response {
-    match refusal(&doors, &request) {
+pub(super) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
+    match refusal(&protocols, &request) {
         Some(full) => problem(full),
         None => next.run(request).await,
     }
 }
 
-fn refusal(doors: &Doors, request: &Request) -> Option<Problem> {
+fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
     let limit = request.extensions().get::<Arc<Permit>>()?.beyond()?;
     let is_operators = || {
-        let principal = known_here(&doors.service, request);
+        let principal = known_here(&protocols.service, request);
         principal.is_some_and(|principal| {
             principal.source != Source::Unasked && matches!(principal.role, Role::Operator | Role::Auditor)
         })

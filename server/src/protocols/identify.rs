@@ -19,7 +19,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use tokio::sync::oneshot;
 
-use super::Doors;
+use super::RouterState;
 use super::reply::problem;
 use crate::identity::{Caller, Principal, Source, TooMany, Unknown};
 use crate::service::{Service, not_looked_for, unauthenticated};
@@ -58,38 +58,42 @@ pub(super) struct Asking {
     pub(super) caller: Arc<Caller>,
 }
 
-impl FromRequestParts<Doors> for Asking {
+impl FromRequestParts<RouterState> for Asking {
     type Rejection = Response;
 
-    async fn from_request_parts(parts: &mut Parts, doors: &Doors) -> Result<Asking, Response> {
+    async fn from_request_parts(parts: &mut Parts, protocols: &RouterState) -> Result<Asking, Response> {
         let caller = parts.extensions.get::<Arc<Caller>>().cloned();
         let caller = caller.ok_or_else(|| problem(unauthenticated()))?;
-        Ok(Asking { service: Arc::clone(&doors.service), caller })
+        Ok(Asking { service: Arc::clone(&protocols.service), caller })
     }
 }
 
 /// Finds out who asks, and lets nobody on who is not known.
-pub(super) async fn identify(State(doors): State<Doors>, mut request: Request, next: Next) -> Response {
+pub(super) async fn identify(
+    State(protocols): State<RouterState>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let arrived = request.extensions().get::<Arrived>().cloned();
     let peer = arrived.as_ref().map(|arrived| arrived.peer);
     let presented = arrived.and_then(|arrived| arrived.presented);
     // Before anybody is looked for: what is for anyone costs no read, whatever it comes with.
     let known = match is_for_anyone(request.uri().path()) {
         true => return next.run(request).await,
-        false => known(&doors.service, request.headers(), peer, presented.as_deref()).await,
+        false => known(&protocols.service, request.headers(), peer, presented.as_deref()).await,
     };
     match known {
         Ok(principal) => {
-            let caller = doors.service.doorkeeper.admit(principal, peer);
+            let caller = protocols.service.doorkeeper.admit(principal, peer);
             // Looked at again, since it was known a moment ago: from here on its end is waited for.
-            if !doors.service.doorkeeper.knows(&caller) {
+            if !protocols.service.doorkeeper.knows(&caller) {
                 return refused();
             }
             request.extensions_mut().insert(Arc::new(caller));
         }
         Err(Stranger::Unknown(why)) => {
             let has_expired = matches!(why, Unknown::Over);
-            doors.service.doorkeeper.turned_away(peer, why);
+            protocols.service.doorkeeper.turned_away(peer, why);
             return if has_expired { expired() } else { refused() };
         }
         Err(Stranger::TooMany(why)) => return problem(not_looked_for(&why)),

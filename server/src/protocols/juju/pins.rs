@@ -14,7 +14,7 @@ use serde_json::json;
 use super::errors::{Answer, Error, item, items};
 use super::leases::Held;
 use super::secretary::Space;
-use crate::doors::http::asked;
+use crate::protocols::http::asked;
 
 const WHY: &str = "pinned by a machine of Juju's";
 

@@ -18,9 +18,9 @@ use super::calls::{Begun, begin, not_begun};
 use super::codec::{Request, read, write};
 use super::errors::{Answer, Error};
 use super::line::Line;
-use crate::doors::Times;
-use crate::doors::listen::Permit;
-use crate::doors::timer::wake_at;
+use crate::protocols::Times;
+use crate::protocols::listen::Permit;
+use crate::protocols::timer::wake_at;
 
 /// Frames read in one turn, so that a busy connection lets the others have theirs.
 const FRAMES_A_TURN: usize = 16;

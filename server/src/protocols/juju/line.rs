@@ -12,9 +12,9 @@ use super::Hall;
 use super::errors::Error;
 use super::secretary::{Space, Uuids};
 use super::tags::Tag;
-use crate::doors::Doors;
-use crate::doors::session::{Going, Place, Told};
 use crate::identity::{Caller, Principal};
+use crate::protocols::RouterState;
+use crate::protocols::session::{Going, Place, Told};
 use crate::service::Service;
 
 /// What a connection's path names.
@@ -39,7 +39,7 @@ pub(super) struct Line {
     pub(super) host: Option<String>,
     pub(super) peer: Option<SocketAddr>,
     pub(super) bell: Arc<Bell>,
-    sessions: Arc<crate::doors::Registry>,
+    sessions: Arc<crate::protocols::Registry>,
     standing: Mutex<Standing>,
 }
 
@@ -66,7 +66,7 @@ pub(super) struct Known {
 
 impl Line {
     pub(super) fn new(
-        doors: &Doors,
+        protocols: &RouterState,
         hall: &Arc<Hall>,
         home: Home,
         host: Option<String>,
@@ -75,17 +75,17 @@ impl Line {
         let bell = Arc::new(Bell::default());
         // Nobody's: it can do nothing before it logs in.
         let stranger = Arc::new(Caller::new(Principal::anyone(), peer));
-        let place = doors.sessions.join(Arc::clone(&bell) as Arc<dyn Told>, &stranger);
-        let (cluster, _) = doors.service.identity();
+        let place = protocols.sessions.join(Arc::clone(&bell) as Arc<dyn Told>, &stranger);
+        let (cluster, _) = protocols.service.identity();
         Arc::new(Line {
-            service: Arc::clone(&doors.service),
+            service: Arc::clone(&protocols.service),
             hall: Arc::clone(hall),
             home,
             controller: api::juju_uuid(cluster),
             host,
             peer,
             bell,
-            sessions: Arc::clone(&doors.sessions),
+            sessions: Arc::clone(&protocols.sessions),
             standing: Mutex::new(Standing { login: Login::None, pinged: Instant::now(), _place: place }),
         })
     }

@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, Stream};
 use tokio::sync::{Notify, oneshot};
 
-use super::Doors;
+use super::RouterState;
 use super::http::read_query;
 use super::identify::Asking;
 use super::listen::stopped;
@@ -51,7 +51,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
     )
 )]
 pub(super) async fn watch(
-    State(doors): State<Doors>,
+    State(protocols): State<RouterState>,
     asking: Asking,
     uri: Uri,
     headers: HeaderMap,
@@ -59,7 +59,7 @@ pub(super) async fn watch(
     let asked =
         read_query::<Watch>(&uri).and_then(|watch| Ok(Watch { after: after(&watch, &headers)?, ..watch }));
     match asked {
-        Ok(watch) => match begin(&doors, &asking.caller, &watch).await {
+        Ok(watch) => match begin(&protocols, &asking.caller, &watch).await {
             Ok(seen) => Sse::new(seen).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)).into_response(),
             Err(error) => problem(error),
         },
@@ -85,16 +85,17 @@ fn after(watch: &Watch, headers: &HeaderMap) -> Result<Option<u64>, Problem> {
 }
 
 async fn begin(
-    doors: &Doors,
+    protocols: &RouterState,
     caller: &Arc<Caller>,
     watch: &Watch,
 ) -> Result<impl Stream<Item = Result<sse::Event, Infallible>> + use<>, Problem> {
     let woken = Arc::new(Notify::new());
     let wake = Arc::clone(&woken);
     let (sender, begun) = oneshot::channel();
-    let watching = doors
-        .service
-        .watch(caller, watch, Arc::new(move || wake.notify_one()), move |done| drop(sender.send(done)))?;
+    let watching =
+        protocols
+            .service
+            .watch(caller, watch, Arc::new(move || wake.notify_one()), move |done| drop(sender.send(done)))?;
     match tokio::time::timeout(BEGINS_WITHIN, begun).await {
         Ok(Ok(Done::Watching(Ok(_)))) => {}
         Ok(Ok(done)) => match done.reply(&mut rand::random) {
@@ -105,12 +106,12 @@ async fn begin(
     }
     let seen = Seen {
         watching: Some(watching),
-        service: Arc::clone(&doors.service),
+        service: Arc::clone(&protocols.service),
         caller: Arc::clone(caller),
         woken,
         pulled: VecDeque::new(),
         more: true,
-        stop: doors.stop.clone(),
+        stop: protocols.stop.clone(),
     };
     Ok(stream::unfold(seen, |mut seen| async { Some((Ok(seen.next().await?), seen)) }))
 }

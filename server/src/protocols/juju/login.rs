@@ -26,8 +26,8 @@ use super::line::{Known, Line};
 use super::secretary::Space;
 use super::tags::{self, Tag};
 use super::throttle::TryAgain;
-use crate::doors::identify::{Stranger, by_token};
 use crate::identity::{Principal, Source, Unknown};
+use crate::protocols::identify::{Stranger, by_token};
 use crate::service::Echo;
 
 /// The version of Juju whose API this is: clients want one that they can read.

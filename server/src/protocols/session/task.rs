@@ -17,10 +17,10 @@ use super::Times;
 use super::call;
 use super::outbox::{Going, Outbox, Unanswered};
 use super::registry::{Place, Told};
-use crate::doors::Doors;
-use crate::doors::listen::Permit;
-use crate::doors::timer::wake_at;
 use crate::identity::{Caller, Source};
+use crate::protocols::RouterState;
+use crate::protocols::listen::Permit;
+use crate::protocols::timer::wake_at;
 use crate::service::{Done, Service, TURN_SLACK, Waiting, retry_after_ms, unanswered};
 
 /// Frames read in one turn, so that a busy session lets the others have theirs: with 64, those of 128 busy sessions kept an extend
@@ -123,15 +123,15 @@ impl Left {
 impl Session {
     pub(super) fn new(
         socket: WebSocket,
-        doors: &Doors,
+        protocols: &RouterState,
         caller: Arc<Caller>,
         permit: Option<Arc<Permit>>,
     ) -> Session {
         let outbox = Outbox::new();
         let now = Instant::now();
-        let place = doors.sessions.join(Arc::clone(&outbox) as Arc<dyn Told>, &caller);
+        let place = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Told>, &caller);
         // Asked again now that it would be told: between the request and this, nobody would have.
-        if !doors.service.doorkeeper.knows(&caller) {
+        if !protocols.service.doorkeeper.knows(&caller) {
             outbox.go(&Going::NoMore);
         }
         Session {
@@ -139,9 +139,9 @@ impl Session {
             _place: place,
             caller,
             outbox,
-            service: Arc::clone(&doors.service),
-            times: doors.times,
-            timer: Box::pin(tokio::time::sleep_until((now + doors.times.ping_every).into())),
+            service: Arc::clone(&protocols.service),
+            times: protocols.times,
+            timer: Box::pin(tokio::time::sleep_until((now + protocols.times.ping_every).into())),
             own: VecDeque::new(),
             heard: now,
             pinged: false,
