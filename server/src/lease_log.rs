@@ -16,7 +16,7 @@
 //! * A lease of a namespace that is none of Juju's has no model: `":default#db/primary#"`.
 //! * The time is UTC, of the writing, a few milliseconds late. The leases of every door are in it.
 //! * Texts are escaped, `#` in an id as `\u{23}`: no name can forge a line, or a part of an id.
-//! * At its bound it is put aside ([`crate::lines`]). Juju compresses what it puts aside; this does not.
+//! * At its bound it is put aside ([`crate::rotating_file`]). Juju compresses what it puts aside; this does not.
 //! * A stop waits for what is yet to be written, and not for ever: the server's log says how many lines are missing.
 
 use std::fmt::{self, Write as _};
@@ -33,7 +33,7 @@ use lease::{Event, Key, Shown, What};
 use replica::{Handle, Led};
 use time::OffsetDateTime;
 
-use crate::lines::{Bounds, Lines, STOP_WITHIN};
+use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 use crate::threads::ends_within;
 
 /// How large it grows, and how much is kept: Juju's own 30 MB, ten times besides the one that grows.

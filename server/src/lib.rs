@@ -41,7 +41,6 @@ mod init;
 mod introspection;
 mod join;
 mod lease_log;
-mod lines;
 mod log;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
@@ -50,6 +49,7 @@ mod peers;
 mod protocols;
 mod replica_thread;
 mod restore;
+mod rotating_file;
 mod run;
 mod service;
 mod spelling;

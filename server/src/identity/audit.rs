@@ -9,7 +9,7 @@
 //! `token` is a grant's, never a secret. A caller's text is escaped as JSON escapes it, and what reorders or hides text besides, so
 //! that no name can forge a line. A thread of its own writes; where it falls behind, or cannot write, lines are dropped and their number
 //! is the next line. To rotate: rename the file and send SIGHUP, and it is opened anew under its name; and at its bound it is put aside
-//! by itself ([`crate::lines`]). A stop waits for what is yet to be written, and not for ever.
+//! by itself ([`crate::rotating_file`]). A stop waits for what is yet to be written, and not for ever.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ use lease::{Role, Shown, Token};
 use serde::Serialize;
 
 use super::{Caller, Scope, Unknown, Verb};
-use crate::lines::{Bounds, Lines, STOP_WITHIN};
+use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 use crate::threads::ends_within;
 use crate::tls;
 
