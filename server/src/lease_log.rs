@@ -33,8 +33,8 @@ use lease::{Event, Key, Shown, What};
 use replica::{Handle, Led};
 use time::OffsetDateTime;
 
+use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
-use crate::threads::ends_within;
 
 /// How large it grows, and how much is kept: Juju's own 30 MB, ten times besides the one that grows.
 pub(crate) const BOUNDS: Bounds = Bounds { bytes_max: 30 << 20, kept: 10 };

@@ -40,6 +40,7 @@ mod identity;
 mod init;
 mod introspection;
 mod join;
+mod join_timeout;
 mod lease_log;
 mod log;
 #[cfg(any(test, feature = "parsers"))]
@@ -53,7 +54,6 @@ mod rotating_file;
 mod run;
 mod service;
 mod spelling;
-mod threads;
 mod tls;
 mod welcome;
 

@@ -17,8 +17,8 @@ use crate::config::Config;
 use crate::data::Data;
 use crate::error::ServeError;
 use crate::files;
+use crate::join_timeout::ends_within;
 use crate::peers::{self, Carrier, Security, Who};
-use crate::threads::ends_within;
 
 /// The exit code of a process whose log failed or whose replica broke: it is unavailable, and should be started again.
 pub(crate) const EXIT_BROKEN: i32 = 3;

@@ -24,8 +24,8 @@ use lease::{Role, Shown, Token};
 use serde::Serialize;
 
 use super::{Caller, Scope, Unknown, Verb};
+use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
-use crate::threads::ends_within;
 use crate::tls;
 
 /// Characters of one text in a line.
