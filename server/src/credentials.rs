@@ -36,7 +36,7 @@ pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<Fir
 /// Takes in what the settings have, and ends the sessions of those whose token or certificate is good no more. Who waits over HTTP is
 /// woken by the look itself.
 async fn look_on(protocols: RouterState) {
-    let (mut seen, keeper) = (None, Arc::clone(&protocols.service.doorkeeper));
+    let (mut seen, keeper) = (None, Arc::clone(&protocols.service.access_control));
     while !protocols.service.is_stopping() {
         protocols.service.look_at_credentials();
         let generation = Some(keeper.directory.generation());

@@ -69,7 +69,7 @@ struct Listening<A> {
     /// The newest connection of each caller, which a newer one ends.
     newest: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     room: Arc<Semaphore>,
-    doorstep: Arc<Semaphore>,
+    connection_admission: Arc<Semaphore>,
 }
 
 /// Accepts the other members' connections, for as long as it is polled. To be called within the replica's runtime.
@@ -81,7 +81,7 @@ pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security:
         said: Said::default(),
         newest: Mutex::default(),
         room: Arc::new(Semaphore::new(INBOUND_MAX)),
-        doorstep: Arc::new(Semaphore::new(DOORSTEP_MAX)),
+        connection_admission: Arc::new(Semaphore::new(DOORSTEP_MAX)),
     });
     loop {
         match listener.accept().await {
@@ -98,9 +98,9 @@ impl<A: Answers> Listening<A> {
     /// Lets it in, or as far as the doorstep, where it is told that there is no room; beyond that it is closed without a word.
     fn admit(self: &Arc<Self>, tcp: TcpStream, from: SocketAddr) {
         let room = Arc::clone(&self.room).try_acquire_owned().ok();
-        let doorstep = match room {
+        let connection_admission = match room {
             Some(_) => None,
-            None => match Arc::clone(&self.doorstep).try_acquire_owned() {
+            None => match Arc::clone(&self.connection_admission).try_acquire_owned() {
                 Ok(place) => Some(place),
                 Err(_) => return,
             },
@@ -108,7 +108,7 @@ impl<A: Answers> Listening<A> {
         let listening = Arc::clone(self);
         drop(tokio::spawn(async move {
             listening.serve(tcp, from.ip(), room).await;
-            drop(doorstep);
+            drop(connection_admission);
         }));
     }
 

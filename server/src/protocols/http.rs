@@ -234,7 +234,7 @@ async fn answer_when_due(
     let why = tokio::select! {
         biased;
         done = &mut receiver => return reply(worded(done, false)),
-        () = protocols.service.doorkeeper.forgets(caller) => Some(unauthenticated()),
+        () = protocols.service.access_control.forgets(caller) => Some(unauthenticated()),
         () = stopped(&mut stop) => Some(stopping()),
         () = tokio::time::sleep(timeout) => None,
     };

@@ -84,16 +84,16 @@ pub(super) async fn identify(
     };
     match known {
         Ok(principal) => {
-            let caller = protocols.service.doorkeeper.admit(principal, peer);
+            let caller = protocols.service.access_control.admit(principal, peer);
             // Looked at again, since it was known a moment ago: from here on its end is waited for.
-            if !protocols.service.doorkeeper.knows(&caller) {
+            if !protocols.service.access_control.knows(&caller) {
                 return refused();
             }
             request.extensions_mut().insert(Arc::new(caller));
         }
         Err(Stranger::Unknown(why)) => {
             let has_expired = matches!(why, Unknown::Over);
-            protocols.service.doorkeeper.turned_away(peer, why);
+            protocols.service.access_control.turned_away(peer, why);
             return if has_expired { expired() } else { refused() };
         }
         Err(Stranger::TooMany(why)) => return problem(not_looked_for(&why)),
@@ -112,7 +112,7 @@ pub(super) fn is_for_anyone(path: &str) -> bool {
 
 /// Who asks, by what this member knows now: the cluster is not asked after a token that is not known.
 pub(super) fn known_here(service: &Service, request: &Request) -> Option<Arc<Principal>> {
-    if service.doorkeeper.is_open() {
+    if service.access_control.is_open() {
         return Some(Principal::anyone());
     }
     let presented = || request.extensions().get::<Arrived>()?.presented.clone();
@@ -138,7 +138,7 @@ async fn known(
     peer: Option<SocketAddr>,
     presented: Option<&Presented>,
 ) -> Result<Arc<Principal>, Stranger> {
-    if service.doorkeeper.is_open() {
+    if service.access_control.is_open() {
         return Ok(Principal::anyone());
     }
     match (bearer(headers), presented) {
@@ -156,11 +156,11 @@ pub(super) async fn by_token(
     token: &str,
     peer: Option<SocketAddr>,
 ) -> Result<Arc<Principal>, Stranger> {
-    match service.doorkeeper.directory.authenticate(token) {
+    match service.access_control.directory.authenticate(token) {
         Err(Unknown::NoSuch(_)) => {}
         known => return known.map_err(Stranger::Unknown),
     }
-    service.doorkeeper.may_look_for(peer).map_err(Stranger::TooMany)?;
+    service.access_control.may_look_for(peer).map_err(Stranger::TooMany)?;
     let until = Instant::now() + FIRST_TOKEN_WITHIN;
     loop {
         match service.authenticate(token) {

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
-use super::doorstep::Doorstep;
+use super::connection_admission::ConnectionAdmission;
 use super::extra::{self, EXTRA, full, tell_full};
 use super::handshake::Secured;
 use super::identify::{Arrived, Presented};
@@ -57,7 +57,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 pub(crate) async fn accept(
     listener: TcpListener,
     router: Router,
-    doorstep: Doorstep,
+    connection_admission: ConnectionAdmission,
     mut stop: watch::Receiver<bool>,
 ) {
     let http = Arc::new(http());
@@ -69,15 +69,24 @@ pub(crate) async fn accept(
         };
         match accepted {
             Ok((stream, peer)) => {
-                let Some(permit) = doorstep.gate.enter().or_else(|| doorstep.gate.enter_extra(EXTRA)) else {
-                    turn_away(stream, peer, doorstep.gate.limit(), doorstep.handshakes.is_some());
+                let Some(permit) = connection_admission
+                    .gate
+                    .enter()
+                    .or_else(|| connection_admission.gate.enter_extra(EXTRA))
+                else {
+                    turn_away(
+                        stream,
+                        peer,
+                        connection_admission.gate.limit(),
+                        connection_admission.handshakes.is_some(),
+                    );
                     continue;
                 };
-                doorstep.tune(&stream);
+                connection_admission.tune(&stream);
                 let arrived = Arrived { peer, presented: None };
                 let mut service = Connection { router: router.clone(), permit, arrived };
                 let (http, stop) = (Arc::clone(&http), stop.clone());
-                match doorstep.handshakes.clone() {
+                match connection_admission.handshakes.clone() {
                     None => drop(tokio::spawn(serve(http, stream, peer, service, stop))),
                     // The handshake's future is large, and ends before the connection's begins.
                     Some(handshakes) => drop(tokio::spawn(async move {
@@ -87,7 +96,7 @@ pub(crate) async fn accept(
                         }
                     })),
                 }
-                doorstep.pace().await;
+                connection_admission.pace().await;
             }
             Err(error) => {
                 if let Some(held_back) = NOT_ACCEPTED.pass(Instant::now()) {

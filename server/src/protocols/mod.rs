@@ -2,7 +2,7 @@
 
 mod backup;
 mod body;
-pub(crate) mod doorstep;
+pub(crate) mod connection_admission;
 mod extra;
 pub(crate) mod handshake;
 pub(crate) mod health;

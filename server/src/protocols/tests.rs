@@ -9,8 +9,8 @@ use tokio_tungstenite::tungstenite::{self, Message};
 
 use super::*;
 use crate::admission::Gate;
-use crate::identity::Doorkeeper;
-use crate::protocols::doorstep::Doorstep;
+use crate::identity::AccessControl;
+use crate::protocols::connection_admission::ConnectionAdmission;
 use crate::service::fake::Fake;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -24,16 +24,16 @@ struct Mute {
 
 impl Mute {
     fn start() -> Mute {
-        Mute::behind(Doorkeeper::open(7))
+        Mute::behind(AccessControl::open(7))
     }
 
-    fn behind(doorkeeper: Doorkeeper) -> Mute {
+    fn behind(access_control: AccessControl) -> Mute {
         let fake = Arc::new(Fake::new());
         fake.fall_silent();
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
         let protocols = RouterState {
-            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(doorkeeper)),
+            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(access_control)),
             sessions: Arc::new(Registry::default()),
             times: Times {
                 ping_every: 20 * second,
@@ -49,11 +49,12 @@ impl Mute {
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
-        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
+        let connection_admission =
+            ConnectionAdmission::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
         runtime.spawn(listen::accept(
             listener,
             router(protocols, origin::Names::Loopback),
-            doorstep,
+            connection_admission,
             stopping,
         ));
         Mute { _runtime: runtime, _stop: stop, address, fake }
@@ -78,7 +79,7 @@ impl Mute {
 fn strangers_learn_that_a_member_is_not_ready_and_not_why() {
     let get = "GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     for (is_open, expected) in [(false, "{\"ready\":false}"), (true, "\"no_leader\"")] {
-        let answer = Mute::behind(Doorkeeper::new(7, is_open, None)).http(get);
+        let answer = Mute::behind(AccessControl::new(7, is_open, None)).http(get);
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains(expected), "{answer}");
         assert!(answer.contains("retry-after: "), "{answer}");
     }

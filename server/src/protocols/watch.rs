@@ -144,7 +144,7 @@ impl Seen {
                         self.watching = None;
                         return Some(ended(&stopping()));
                     }
-                    () = self.service.doorkeeper.forgets(&self.caller) => {
+                    () = self.service.access_control.forgets(&self.caller) => {
                         self.watching = None;
                         return Some(ended(&unauthenticated()));
                     }

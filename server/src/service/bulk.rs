@@ -30,7 +30,7 @@ pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
         // One line for all of them.
-        let note = service.doorkeeper.note(caller, identity::Verb::Claim, Scope::Namespace(None));
+        let note = service.access_control.note(caller, identity::Verb::Claim, Scope::Namespace(None));
         let note = note.map(|note| note.about(format_args!("a bulk call of {} claims", steps.len())));
         note.into_iter().for_each(|note| note.outcome(Came::Refused(Code::Overloaded.as_str()), None));
         return sink(Done::refused(word::overloaded(after, rand::random())));

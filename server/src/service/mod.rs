@@ -67,7 +67,7 @@ pub(crate) use tokens::Wanted;
 pub(crate) use watching::Watching;
 
 use crate::admission::Gate;
-use crate::identity::{self, Caller, Doorkeeper, Leave, Scope};
+use crate::identity::{self, AccessControl, Caller, Leave, Scope};
 use crate::introspection::Workers;
 
 /// How much later than a call's deadline the door answers in the replica's stead. The replica's own answer says more, so
@@ -93,7 +93,7 @@ pub(crate) struct Service {
     peer_ca: Option<PathBuf>,
     backups: Arc<Gate>,
     workers: Workers,
-    pub(crate) doorkeeper: Arc<Doorkeeper>,
+    pub(crate) access_control: Arc<AccessControl>,
 }
 
 /// A wait or an acquire that has not been answered.
@@ -122,7 +122,7 @@ impl Service {
         let (cluster_id, predecessors) = (format!("{cluster:032x}"), Vec::new());
         let welcome = Welcome { version: api::VERSION, server, cluster: cluster_id, predecessors, member };
         let backups = Gate::new(backup::BACKUPS_MAX);
-        let (stopping, doorkeeper) = (AtomicBool::new(false), Arc::new(Doorkeeper::open(cluster)));
+        let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
         let workers = Workers::new();
         Service {
@@ -137,7 +137,7 @@ impl Service {
             peer_ca: None,
             backups,
             workers,
-            doorkeeper,
+            access_control,
         }
     }
 

@@ -171,7 +171,7 @@ pub(super) fn not_begun(line: &Line, request: &Request) {
         return;
     };
     let namespace = line.namespace(space);
-    line.service.doorkeeper.crowded_out(&known.caller, verb, Scope::Namespace(namespace.as_deref()));
+    line.service.access_control.crowded_out(&known.caller, verb, Scope::Namespace(namespace.as_deref()));
 }
 
 fn facade_of(request: &Request) -> Option<&'static Facade> {

@@ -122,7 +122,7 @@ impl Line {
                 standing.pinged = Instant::now();
                 standing._place = self.sessions.join(Arc::clone(&self.bell) as Arc<dyn Told>, &known.caller);
                 // Asked again now that it would be told: between the login's look and this, nobody would have.
-                if !self.service.doorkeeper.knows(&known.caller) {
+                if !self.service.access_control.knows(&known.caller) {
                     self.bell.go(&Going::NoMore);
                 }
                 Login::Done(Arc::new(known))

@@ -62,7 +62,7 @@ async fn known(line: &Line, asks: Asks) -> Result<Known, Error> {
     let principal = principal(line, &tag, &asks.credentials).await?;
     // Until here it was under way.
     drop(throttled);
-    Ok(Known { tag, caller: Arc::new(line.service.doorkeeper.admit(principal, line.peer)) })
+    Ok(Known { tag, caller: Arc::new(line.service.access_control.admit(principal, line.peer)) })
 }
 
 /// Waits for its turn, and gives the place that is to be kept until the login is done.
@@ -91,7 +91,7 @@ async fn principal(line: &Line, tag: &Tag, credentials: &str) -> Result<Arc<Prin
     if matches!(tag, Tag::Model(_) | Tag::Controller(_)) {
         return Err(Error::unknown_entity());
     }
-    if service.doorkeeper.is_open() {
+    if service.access_control.is_open() {
         return Ok(Principal::anyone());
     }
     let why = match by_token(service, credentials, line.peer).await {
@@ -103,7 +103,7 @@ async fn principal(line: &Line, tag: &Tag, credentials: &str) -> Result<Arc<Prin
         Err(Stranger::Unknown(why)) => why,
         Err(Stranger::TooMany(_) | Stranger::NotYet) => return Err(Error::try_again()),
     };
-    service.doorkeeper.turned_away(line.peer, why);
+    service.access_control.turned_away(line.peer, why);
     match line.model().filter(|_| !is_model_known(line)) {
         Some(uuid) => Err(no_model(&Echo(uuid).to_string())),
         None => Err(Error::unknown_entity()),
@@ -116,7 +116,7 @@ fn is_model_known(line: &Line) -> bool {
     let namespaces = [Space::Leadership, Space::Singular].map(|space| line.namespace(space));
     // A token may have been made since the last look.
     line.service.look_at_credentials();
-    let directory = &line.service.doorkeeper.directory;
+    let directory = &line.service.access_control.directory;
     namespaces.iter().flatten().any(|namespace| directory.has_any_of(namespace))
 }
 

@@ -55,7 +55,7 @@ fn check((line, known): &Held) -> Result<(), Error> {
         return Ok(());
     }
     // Asked as it would be of a claim, so that it is written down.
-    let denied = line.service.doorkeeper.check(&known.caller, Verb::Claim, scope(uuids.model));
+    let denied = line.service.access_control.check(&known.caller, Verb::Claim, scope(uuids.model));
     debug_assert!(denied.is_err(), "the rule says one thing");
     Err(Error::permission_denied())
 }

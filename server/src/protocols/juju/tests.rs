@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use super::*;
 use crate::admission::Gate;
-use crate::protocols::doorstep::Doorstep;
+use crate::protocols::connection_admission::ConnectionAdmission;
 use crate::protocols::{Going, Registry, Times, listen, origin, router};
 use crate::service::Service;
 use crate::service::fake::Fake;
@@ -51,11 +51,12 @@ impl Member {
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
-        let doorstep = Doorstep::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
+        let connection_admission =
+            ConnectionAdmission::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
         runtime.spawn(listen::accept(
             listener,
             router(protocols, origin::Names::Loopback),
-            doorstep,
+            connection_admission,
             stopping,
         ));
         Member { _runtime: runtime, _stop: stop, address, fake, sessions }

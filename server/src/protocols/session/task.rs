@@ -131,7 +131,7 @@ impl Session {
         let now = Instant::now();
         let place = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Told>, &caller);
         // Asked again now that it would be told: between the request and this, nobody would have.
-        if !protocols.service.doorkeeper.knows(&caller) {
+        if !protocols.service.access_control.knows(&caller) {
             outbox.go(&Going::NoMore);
         }
         Session {

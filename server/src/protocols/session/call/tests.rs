@@ -4,19 +4,19 @@ use lease::SESSION_WAITS_MAX;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::identity::{Audit, Doorkeeper, Principal, Source};
+use crate::identity::{AccessControl, Audit, Principal, Source};
 use crate::service::fake::Fake;
 
 #[test]
 fn what_a_session_has_no_room_for_is_written_down_where_it_is_a_change_and_no_extend() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("audit.jsonl");
-    let keeper = Doorkeeper::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
+    let keeper = AccessControl::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
     let fake = Arc::new(Fake::new());
     fake.fall_silent();
     let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(keeper));
     let unit = Principal::unit("mysql/0", "mine", Source::Certificate { until: 100 });
-    let caller = Arc::new(service.doorkeeper.admit(Arc::new(unit), None));
+    let caller = Arc::new(service.access_control.admit(Arc::new(unit), None));
     let outbox = Outbox::new();
     for id in 0..SESSION_WAITS_MAX as u64 {
         outbox.begin(id, Kind::Wait, None).unwrap();

@@ -28,7 +28,7 @@ const TRIES: u32 = 3;
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The port's bounds on those who come.
-pub(crate) struct Doorstep {
+pub(crate) struct ConnectionAdmission {
     pub(super) gate: Arc<Gate>,
     /// With them connections are secured first.
     pub(super) handshakes: Option<Arc<Handshakes>>,
@@ -47,14 +47,14 @@ struct Silence {
     at_least: Duration,
 }
 
-impl Doorstep {
+impl ConnectionAdmission {
     pub(crate) fn new(
         gate: Arc<Gate>,
         handshakes: Option<Arc<Handshakes>>,
         service: Arc<Service>,
         times: &Times,
-    ) -> Doorstep {
-        Doorstep { gate, handshakes, service, silence: Silence::of(times) }
+    ) -> ConnectionAdmission {
+        ConnectionAdmission { gate, handshakes, service, silence: Silence::of(times) }
     }
 
     /// Makes a connection ready. Where the system refuses that it is served all the same: it is noticed later that its client is gone.

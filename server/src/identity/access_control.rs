@@ -17,7 +17,7 @@ use super::{Caller, Denied, Directory, Principal, Scope, Source, Unknown, Verb, 
 
 /// What stands between a door and the service.
 #[derive(Debug)]
-pub(crate) struct Doorkeeper {
+pub(crate) struct AccessControl {
     /// Nobody is asked who they are.
     open: bool,
     /// Who comes with which token.
@@ -33,7 +33,7 @@ pub(crate) struct Doorkeeper {
 
 /// Why a caller may not.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Barred {
+pub(crate) enum AccessDenied {
     /// They are not, or no longer, known.
     Unknown,
     /// They are, and may not do that.
@@ -44,10 +44,10 @@ pub(crate) enum Barred {
     Crowded(Crowded),
 }
 
-impl Doorkeeper {
+impl AccessControl {
     /// One that lets everyone in.
-    pub(crate) fn open(cluster: u128) -> Doorkeeper {
-        Doorkeeper {
+    pub(crate) fn open(cluster: u128) -> AccessControl {
+        AccessControl {
             open: true,
             directory: Directory::new(cluster),
             audit: None,
@@ -60,14 +60,14 @@ impl Doorkeeper {
     }
 
     /// One that asks who comes, to the cluster of that id; or, `open`, one that only writes down what is done.
-    pub(crate) fn new(cluster: u128, open: bool, audit: Option<Audit>) -> Doorkeeper {
-        let mut keeper = Doorkeeper::open(cluster);
+    pub(crate) fn new(cluster: u128, open: bool, audit: Option<Audit>) -> AccessControl {
+        let mut keeper = AccessControl::open(cluster);
         (keeper.open, keeper.audit) = (open, audit);
         keeper
     }
 
     /// The same, of a member at which so many commands of a kind may wait.
-    pub(crate) fn with_room_for(mut self, commands: usize) -> Doorkeeper {
+    pub(crate) fn with_room_for(mut self, commands: usize) -> AccessControl {
         self.seats = Seats::new(commands);
         self
     }
@@ -161,20 +161,20 @@ impl Doorkeeper {
     ///
     /// # Errors
     /// Why not.
-    pub(crate) fn check(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Result<(), Barred> {
+    pub(crate) fn check(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Result<(), AccessDenied> {
         if !self.knows(caller) {
-            return Err(Barred::Unknown);
+            return Err(AccessDenied::Unknown);
         }
         if let Err(denied) = authorize(&caller.principal, verb, scope) {
             self.refuse(caller, verb, scope, "denied");
-            return Err(Barred::Denied(denied));
+            return Err(AccessDenied::Denied(denied));
         }
         if let (Verb::Claim, Principal { source: Source::Token(id), claims_per_second: Some(rate), .. }) =
             (verb, &*caller.principal)
             && let Err(again) = self.quotas.take(*id, *rate, Instant::now())
         {
             self.refuse(caller, verb, scope, "over quota");
-            return Err(Barred::TooOften(again));
+            return Err(AccessDenied::TooOften(again));
         }
         Ok(())
     }
@@ -188,11 +188,11 @@ impl Doorkeeper {
         caller: &Caller,
         verb: Verb,
         scope: Scope<'_>,
-    ) -> Result<Option<Place>, Barred> {
+    ) -> Result<Option<Place>, AccessDenied> {
         let Some(seat) = &caller.seat else { return Ok(None) };
         seat.take(verb).map_err(|crowded| {
             self.crowded_out(caller, verb, scope);
-            Barred::Crowded(crowded)
+            AccessDenied::Crowded(crowded)
         })
     }
 
@@ -234,7 +234,7 @@ impl Doorkeeper {
     }
 }
 
-impl Drop for Doorkeeper {
+impl Drop for AccessControl {
     fn drop(&mut self) {
         self.tell(&self.refusals.take(Instant::now()));
     }
@@ -267,7 +267,7 @@ impl Came {
 /// A line of the audit log that waits for its outcome. Dropped before that, it says that nobody was told of any: the connection was
 /// gone, or the replica, and what was asked for may have been done.
 pub(crate) struct Note {
-    keeper: Arc<Doorkeeper>,
+    keeper: Arc<AccessControl>,
     principal: Arc<Principal>,
     /// None once it is written.
     entry: Option<Entry>,
