@@ -33,7 +33,7 @@ pub enum Command {
     /// Take a free key, or extend what this holder and instance hold there already.
     Claim(Claim),
     /// Grant a free key to a waiter. Only the leader makes it.
-    Succeed(Succeed),
+    GrantNext(GrantNext),
     /// Move a grant's deadline.
     Extend {
         /// Which grant.
@@ -51,7 +51,7 @@ pub enum Command {
         /// Which grant.
         token: Token,
         /// To whom.
-        to: Heir,
+        to: Successor,
     },
     /// Take a grant away: it may not be extended, and is free at its deadline, or at once.
     Revoke {
@@ -62,7 +62,7 @@ pub enum Command {
         /// When it ends.
         when: RevokeWhen,
         /// Who is granted the key when the grant ends.
-        heir: Option<Heir>,
+        heir: Option<Successor>,
     },
     /// Keep whoever holds the key from expiring. Idempotent.
     Pin {
@@ -108,16 +108,16 @@ pub struct Claim {
 
 /// The leader grants a key to the waiter whose turn it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Succeed {
+pub struct GrantNext {
     /// Which key.
     pub key: Key,
     /// To whom.
-    pub to: Heir,
+    pub to: Successor,
 }
 
 /// To whom a grant goes at a time that it could not know: it must confirm by an extend.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heir {
+pub struct Successor {
     /// The holder.
     pub holder: Holder,
     /// Which life of it; zero is *forced*, and taken over by the holder's first claim.

@@ -17,7 +17,7 @@
 use crate::record::{Due, Slot};
 use crate::table::Step;
 use crate::tokens::Trace;
-use crate::{Heir, Holder, Key, Table, Time, Ttl, What, Why};
+use crate::{Holder, Key, Successor, Table, Time, Ttl, What, Why};
 
 impl Table {
     /// Ends at most `limit` of what is over.
@@ -74,7 +74,7 @@ impl Table {
 
     /// Ends the living grant of `slot`, and grants to `heir`, or else to the heir that its revoke named, in
     /// the same step.
-    pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Heir>, step: &mut Step) {
+    pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Successor>, step: &mut Step) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
         let lease = self.lease(slot);
         let before = lease.last_end().map(|end| end.token);

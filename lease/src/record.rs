@@ -17,8 +17,8 @@
 use std::sync::Arc;
 
 use crate::{
-    Claim, CooldownView, End, Entity, GrantView, Heir, Holder, Instance, Key, LeaseView, Name, Namespace,
-    Reason, Seq, Time, Token, Ttl, Value, Why,
+    Claim, CooldownView, End, Entity, GrantView, Holder, Instance, Key, LeaseView, Name, Namespace, Reason,
+    Seq, Successor, Time, Token, Ttl, Value, Why,
 };
 
 /// Where a record is, within the table.
@@ -70,7 +70,7 @@ pub(crate) struct Extras {
 #[derive(Clone, Debug)]
 pub(crate) struct Revoked {
     pub(crate) why: Reason,
-    pub(crate) heir: Option<Heir>,
+    pub(crate) heir: Option<Successor>,
 }
 
 impl Revoked {
@@ -187,7 +187,7 @@ impl Lease {
     }
 
     /// Ends the grant, if there is one: value and revocation go with it, pins stay.
-    fn end(&mut self, now: Time, why: Why) -> Option<(Arc<End>, Option<Heir>)> {
+    fn end(&mut self, now: Time, why: Why) -> Option<(Arc<End>, Option<Successor>)> {
         let grant = self.grant.take()?;
         self.confirmed = false;
         let holder = Holder::kept(self.holder());
@@ -214,7 +214,7 @@ impl Lease {
         &mut self,
         now: Time,
         why: Why,
-        heir: Option<Heir>,
+        heir: Option<Successor>,
         cooldown: Ttl,
         next: Token,
     ) -> Option<Arc<End>> {
@@ -262,7 +262,7 @@ impl Lease {
     }
 
     /// Grants the key to `heir`, who does not know yet.
-    pub(crate) fn grant_heir(&mut self, now: Time, token: Token, heir: &Heir) {
+    pub(crate) fn grant_heir(&mut self, now: Time, token: Token, heir: &Successor) {
         self.end_cooldown();
         self.confirmed = false;
         let grant = Grant {
@@ -278,7 +278,7 @@ impl Lease {
 
     /// An heir's grant comes of no claim. It keeps the number that the same life of the holder used here
     /// last, or an older claim of its own, still under way, would count as new once this grant has ended.
-    fn seq_of_heir(&self, heir: &Heir) -> Seq {
+    fn seq_of_heir(&self, heir: &Successor) -> Seq {
         match self.last_end() {
             Some(end) if end.holder == heir.holder && end.instance == heir.instance => end.seq,
             _ => Seq::default(),

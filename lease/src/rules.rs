@@ -21,8 +21,8 @@ use std::sync::Arc;
 
 use crate::record::{Grant, Lease, Slot};
 use crate::{
-    Change, Claim, Command, End, Entity, Full, Heir, Holder, Instance, Key, NAMESPACES_MAX, Namespace,
-    PINS_MAX, Refusal, Settings, TTL_MAX, Table, Time, Token, Ttl,
+    Change, Claim, Command, End, Entity, Full, Holder, Instance, Key, NAMESPACES_MAX, Namespace, PINS_MAX,
+    Refusal, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl,
 };
 
 impl Table {
@@ -57,7 +57,7 @@ impl Table {
     pub(crate) fn locate(&self, command: &Command) -> Option<Slot> {
         match command {
             Command::Claim(claim) => self.slot(&claim.key),
-            Command::Succeed(succeed) => self.slot(&succeed.key),
+            Command::GrantNext(succeed) => self.slot(&succeed.key),
             Command::Pin { key, .. } | Command::Unpin { key, .. } => self.slot(key),
             Command::Extend { token, .. }
             | Command::Release { token }
@@ -71,7 +71,7 @@ impl Table {
     pub(crate) fn judge(&self, now: Time, lease: Option<&Lease>, command: &Command) -> Result<(), Refusal> {
         match command {
             Command::Claim(claim) => self.judge_claim(now, lease, claim),
-            Command::Succeed(succeed) => self.judge_succeed(now, lease, &succeed.key, &succeed.to),
+            Command::GrantNext(succeed) => self.judge_succeed(now, lease, &succeed.key, &succeed.to),
             Command::Extend { token, ttl } => self.judge_extend(lease, *token, *ttl),
             Command::Release { token } => self.living(lease, *token).map(|_| ()),
             Command::Transfer { token, to } => self.judge_transfer(lease, *token, to),
@@ -98,7 +98,13 @@ impl Table {
         }
     }
 
-    fn judge_succeed(&self, now: Time, lease: Option<&Lease>, key: &Key, to: &Heir) -> Result<(), Refusal> {
+    fn judge_succeed(
+        &self,
+        now: Time,
+        lease: Option<&Lease>,
+        key: &Key,
+        to: &Successor,
+    ) -> Result<(), Refusal> {
         self.judge_heir(&key.namespace, to)?;
         match lease {
             Some(lease @ Lease { grant: Some(grant), .. }) => Err(held(now, lease, grant, &to.holder)),
@@ -113,13 +119,18 @@ impl Table {
         self.spaces.get(lease.space).settings.check_ttl(ttl)
     }
 
-    fn judge_transfer(&self, lease: Option<&Lease>, token: Token, to: &Heir) -> Result<(), Refusal> {
+    fn judge_transfer(&self, lease: Option<&Lease>, token: Token, to: &Successor) -> Result<(), Refusal> {
         let lease = self.living(lease, token)?;
         not_ending(lease)?;
         self.judge_heir(&self.spaces.get(lease.space).namespace, to)
     }
 
-    fn judge_revoke(&self, lease: Option<&Lease>, token: Token, heir: Option<&Heir>) -> Result<(), Refusal> {
+    fn judge_revoke(
+        &self,
+        lease: Option<&Lease>,
+        token: Token,
+        heir: Option<&Successor>,
+    ) -> Result<(), Refusal> {
         #[cfg(planted)]
         let token = match (crate::planted::is(crate::planted::Bug::RevokeWithoutToken), lease) {
             (true, Some(Lease { grant: Some(grant), .. })) => grant.token,
@@ -153,7 +164,7 @@ impl Table {
         }
     }
 
-    fn judge_heir(&self, namespace: &Namespace, heir: &Heir) -> Result<(), Refusal> {
+    fn judge_heir(&self, namespace: &Namespace, heir: &Successor) -> Result<(), Refusal> {
         self.settings_of(namespace).check_ttl(heir.ttl)?;
         match heir.confirm > TTL_MAX {
             true => Err(Refusal::Ttl { ttl: heir.confirm, min: Ttl::ZERO, max: TTL_MAX }),

@@ -146,7 +146,7 @@ impl Table {
     fn carry_out(&mut self, slot: Option<Slot>, command: &Command, step: &mut Step) -> Outcome {
         match command {
             Command::Claim(claim) => self.claim(slot, claim, step),
-            Command::Succeed(succeed) => self.succeed(slot, succeed, step),
+            Command::GrantNext(succeed) => self.succeed(slot, succeed, step),
             Command::Extend { ttl, .. } => self.extend(there(slot), *ttl, step),
             Command::Release { token } => self.release(there(slot), *token, step),
             Command::Transfer { to, .. } => self.transfer(there(slot), to, step),
@@ -193,7 +193,7 @@ impl Table {
         Outcome::Granted(granted)
     }
 
-    fn succeed(&mut self, slot: Option<Slot>, succeed: &Succeed, step: &mut Step) -> Outcome {
+    fn succeed(&mut self, slot: Option<Slot>, succeed: &GrantNext, step: &mut Step) -> Outcome {
         let slot = slot.unwrap_or_else(|| self.admit(&succeed.key, Some(succeed.to.holder.as_str())));
         let (now, token) = (self.now, self.mint(slot));
         self.edit(slot, |lease| lease.grant_heir(now, token, &succeed.to));
@@ -218,7 +218,7 @@ impl Table {
         Outcome::Released { token }
     }
 
-    fn transfer(&mut self, slot: Slot, to: &Heir, step: &mut Step) -> Outcome {
+    fn transfer(&mut self, slot: Slot, to: &Successor, step: &mut Step) -> Outcome {
         self.end(slot, Why::Transferred, Some(to.clone()), step);
         Outcome::Granted(granted(self.lease(slot), to.ttl))
     }

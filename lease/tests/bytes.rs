@@ -29,9 +29,9 @@ fn token() -> BoxedStrategy<Token> {
     any::<u64>().prop_map(Token::from_u64).boxed()
 }
 
-fn heir() -> BoxedStrategy<Heir> {
+fn heir() -> BoxedStrategy<Successor> {
     (text(Holder::parse), any::<u64>(), ttl(), ttl())
-        .prop_map(|(holder, instance, ttl, confirm)| Heir {
+        .prop_map(|(holder, instance, ttl, confirm)| Successor {
             holder,
             instance: Instance(instance),
             ttl,
@@ -99,7 +99,7 @@ fn command() -> BoxedStrategy<Command> {
     let when = prop_oneof![Just(RevokeWhen::AtDeadline), Just(RevokeWhen::Now)];
     prop_oneof![
         claim().prop_map(Command::Claim),
-        (key(), heir()).prop_map(|(key, to)| Command::Succeed(Succeed { key, to })),
+        (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
         (token(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         token().prop_map(|token| Command::Release { token }),
         (token(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),
@@ -295,7 +295,7 @@ fn rich() -> Table {
     apply(&mut table, 0, vec![Command::Set { version: 0, changes: vec![change] }]);
     apply(&mut table, 0, ["a1", "a2", "a3", "b1", "b2"].map(|text| claimed(text, 10)).to_vec());
     let token = |n: u64| Token::from_u64(3 << 32 | n);
-    let heir = Heir {
+    let heir = Successor {
         holder: Holder::parse("h2").unwrap(),
         instance: Instance(9),
         ttl: Ttl::from_millis(5_000),

@@ -98,7 +98,7 @@ fn pinning_and_unpinning_for_ever_leaves_one_deadline() {
 fn succession_for_ever_within_one_moment_is_bounded_by_the_next() {
     let mut table = Table::new(0);
     apply(&mut table, claim(1, 10));
-    let heir = |seq: u64| Heir {
+    let heir = |seq: u64| Successor {
         holder: Holder::parse("h2").unwrap(),
         instance: Instance(seq),
         ttl: Ttl::from_millis(10_000),

@@ -87,7 +87,7 @@ fn command(twin: &Twin) -> BoxedStrategy<Command> {
     let version = twin.settings.version;
     prop_oneof![
         8 => claim().prop_map(Command::Claim),
-        2 => (key(), heir()).prop_map(|(key, to)| Command::Succeed(Succeed { key, to })),
+        2 => (key(), heir()).prop_map(|(key, to)| Command::GrantNext(GrantNext { key, to })),
         5 => (token.clone(), ttl()).prop_map(|(token, ttl)| Command::Extend { token, ttl }),
         2 => token.clone().prop_map(|token| Command::Release { token }),
         2 => (token.clone(), heir()).prop_map(|(token, to)| Command::Transfer { token, to }),
@@ -129,9 +129,9 @@ fn claim() -> impl Strategy<Value = Claim> {
     )
 }
 
-fn heir() -> impl Strategy<Value = Heir> {
+fn heir() -> impl Strategy<Value = Successor> {
     let confirm = select(vec![0, 1, 500, 2_000]).prop_map(Ttl::from_millis);
-    (holder(), 0..3u64, ttl(), confirm).prop_map(|(holder, instance, ttl, confirm)| Heir {
+    (holder(), 0..3u64, ttl(), confirm).prop_map(|(holder, instance, ttl, confirm)| Successor {
         holder,
         instance: Instance(instance),
         ttl,

@@ -13,7 +13,7 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, UnprovableTail};
-use replica::{Alone, Answer, Clock, Handle, HeirMust, Mono, Options, Parts, Proposal, Window, World};
+use replica::{Alone, Answer, Clock, Handle, Mono, Options, Parts, Proposal, TransferPolicy, Window, World};
 use tokio::runtime;
 use tokio::sync::oneshot;
 
@@ -99,7 +99,7 @@ async fn ask(handle: &Handle, command: Command) -> Answer {
     handle.propose(Proposal {
         command,
         named: None,
-        heir: HeirMust::Wait,
+        heir: TransferPolicy::Wait,
         deadline: Ttl::from_millis(10_000),
         reply,
     });
@@ -198,7 +198,7 @@ async fn bulk(handle: &Handle, tokens: &[Token]) {
         Proposal {
             command: extend(token),
             named: None,
-            heir: HeirMust::Wait,
+            heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(10_000),
             reply,
         }

@@ -36,7 +36,7 @@ pub struct Proposal {
     /// What the door was told of the grant that `command` names by its token alone.
     pub named: Option<Named>,
     /// Whether a transfer may go to one who does not wait; of a revoke's heir it always may.
-    pub heir: HeirMust,
+    pub heir: TransferPolicy,
     /// How long the caller waits: the answer comes within it. Has no effect once the lease clock passes its reading on
     /// arrival + this deadline + 500 ms.
     pub deadline: Ttl,
@@ -47,7 +47,7 @@ pub struct Proposal {
 /// What is asked of the one that a transfer goes to. The leader finds its instance in the line, and the ttl that it asked for
 /// where the command's is zero; what the command itself says of the instance and the confirmation does not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum HeirMust {
+pub enum TransferPolicy {
     /// It waits in line for the lease.
     #[default]
     Wait,

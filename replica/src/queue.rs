@@ -29,8 +29,8 @@ mod line;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use lease::{
-    Applied, CONFIRM_MAX, CONFIRM_MIN, Claim, GrantView, Granted, Heir, Holder, Instance, Key, Refusal,
-    Succeed, Table, Token, Ttl, What,
+    Applied, CONFIRM_MAX, CONFIRM_MIN, Claim, GrantNext, GrantView, Granted, Holder, Instance, Key, Refusal,
+    Successor, Table, Token, Ttl, What,
 };
 
 use crate::clock::Mono;
@@ -343,7 +343,7 @@ impl Queue {
     }
 
     /// Whose turn it is on the next ready key that is claimable and has no `succeed` on its way; none once no key is left.
-    pub(crate) fn turn(&mut self, table: &Table) -> Option<Succeed> {
+    pub(crate) fn turn(&mut self, table: &Table) -> Option<GrantNext> {
         loop {
             let key = self.ready.pop_first()?;
             if let Some(turn) = table.is_free(&key).then(|| self.succeed(&key)).flatten() {
@@ -358,13 +358,13 @@ impl Queue {
     }
 
     /// The one whose turn it is once `key` is free, unless one is on its way already.
-    pub(crate) fn succeed(&mut self, key: &Key) -> Option<Succeed> {
+    pub(crate) fn succeed(&mut self, key: &Key) -> Option<GrantNext> {
         let line = self.lines.get_mut(key).filter(|line| line.succeeding.is_none())?;
         let (_, waiter) = line.first()?;
         let (who, ttl) = (waiter.who.clone(), waiter.ttl);
         line.succeeding = Some(who.clone());
-        let to = Heir { holder: who.0, instance: who.1, ttl, confirm: confirm(ttl) };
-        Some(Succeed { key: key.clone(), to })
+        let to = Successor { holder: who.0, instance: who.1, ttl, confirm: confirm(ttl) };
+        Some(GrantNext { key: key.clone(), to })
     }
 
     /// The `succeed` on `key` is done with; none where nobody knows what came of it. Where the one it was for can never be

@@ -7,8 +7,8 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use lease::{Command, Heir, Holder, Instance, Outcome, Revision, RevokeWhen, Token, Ttl, What};
-use replica::{Answer, Handle, HeirMust, Proposal, Unwatchable, Watched};
+use lease::{Command, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl, What};
+use replica::{Answer, Handle, Proposal, TransferPolicy, Unwatchable, Watched};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
@@ -117,7 +117,7 @@ fn proposal(command: Command, answer: Option<oneshot::Sender<Answer>>) -> Propos
         }
     };
     let deadline = Ttl::from_millis(5_000);
-    Proposal { command, named: None, heir: HeirMust::Wait, deadline, reply: Box::new(reply) }
+    Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply: Box::new(reply) }
 }
 
 #[tokio::test]
@@ -125,7 +125,7 @@ async fn a_transfer_goes_to_one_who_waits_unless_it_is_forced() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
-    let to = |holder: &str| Heir {
+    let to = |holder: &str| Successor {
         holder: Holder::parse(holder).unwrap(),
         instance: Instance(0),
         ttl: Ttl::ZERO,
@@ -143,8 +143,10 @@ async fn a_transfer_goes_to_one_who_waits_unless_it_is_forced() {
     assert!(matches!(first.answered.await.unwrap(), Answer::NotItsTurn { .. }));
     // Forced, it is there for the first claim of that holder.
     let (sender, answered) = oneshot::channel();
-    handle
-        .propose(Proposal { heir: HeirMust::Claim, ..proposal(transfer("h3", granted.token), Some(sender)) });
+    handle.propose(Proposal {
+        heir: TransferPolicy::Claim,
+        ..proposal(transfer("h3", granted.token), Some(sender))
+    });
     let forced = token(&answered.await.unwrap());
     assert_eq!(token(&ask(&handle, claim("a", "h3", 1, TTL)).await), forced);
     member.stop().await;
@@ -159,7 +161,7 @@ async fn a_revoked_grants_heir_is_told_when_it_ends() {
     settled(&handle, 1).await;
     let why = lease::Reason::parse("maintenance").unwrap();
     let holder = Holder::parse("h1").unwrap();
-    let heir = Some(Heir { holder, instance: Instance(0), ttl: Ttl::ZERO, confirm: Ttl::ZERO });
+    let heir = Some(Successor { holder, instance: Instance(0), ttl: Ttl::ZERO, confirm: Ttl::ZERO });
     ask(&handle, Command::Revoke { token: held, why: why.clone(), when: RevokeWhen::AtDeadline, heir }).await;
     let granted = waiting.granted().await;
     let end = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap()).await;

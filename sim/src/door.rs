@@ -2,17 +2,17 @@
 
 use api::{Call, Code, Problem, Reply};
 use lease::{
-    Command, DEADLINE_DEFAULT, Heir, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq,
+    Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq, Successor,
     TTL_DEFAULT, Token, Ttl, Why,
 };
-use replica::{Answer, HeirMust, Named, Reading, Unavailable, Waited};
+use replica::{Answer, Named, Reading, TransferPolicy, Unavailable, Waited};
 
 /// The leases there are.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// What is put to a replica.
 pub(crate) enum Put {
-    Command(Command, Option<Named>, HeirMust, Ttl),
+    Command(Command, Option<Named>, TransferPolicy, Ttl),
     Acquire(lease::Claim, Option<u64>),
     Wait(Key, Option<lease::Revision>, Option<u64>),
     Get(Key),
@@ -56,7 +56,7 @@ impl Words {
             Call::Claim(claim) => {
                 let deadline = deadline(claim.deadline_ms);
                 let claim = self.claim(&claim.name, &claim.holder, claim.instance, claim.seq, claim.ttl_ms);
-                Put::Command(Command::Claim(claim), None, HeirMust::Wait, deadline)
+                Put::Command(Command::Claim(claim), None, TransferPolicy::Wait, deadline)
             }
             Call::Acquire(acquire) => {
                 let claim =
@@ -67,21 +67,21 @@ impl Words {
                 let command =
                     Command::Extend { token: Token::from_u64(extend.token), ttl: ttl(extend.ttl_ms) };
                 let named = self.named(&extend.name, extend.instance);
-                Put::Command(command, Some(named), HeirMust::Wait, deadline(extend.deadline_ms))
+                Put::Command(command, Some(named), TransferPolicy::Wait, deadline(extend.deadline_ms))
             }
             Call::Release(release) => {
                 let command = Command::Release { token: Token::from_u64(release.token) };
                 let named = self.named(&release.name, release.instance);
-                Put::Command(command, Some(named), HeirMust::Wait, deadline(release.deadline_ms))
+                Put::Command(command, Some(named), TransferPolicy::Wait, deadline(release.deadline_ms))
             }
             Call::Transfer(transfer) => {
-                let to = Heir {
+                let to = Successor {
                     holder: holder(&transfer.to),
                     instance: Instance(0),
                     ttl: transfer.ttl_ms.map_or(Ttl::ZERO, Ttl::from_millis),
                     confirm: Ttl::ZERO,
                 };
-                let heir = if transfer.force { HeirMust::Claim } else { HeirMust::Wait };
+                let heir = if transfer.force { TransferPolicy::Claim } else { TransferPolicy::Wait };
                 let command = Command::Transfer { token: Token::from_u64(transfer.token), to };
                 let named = self.named(&transfer.name, Some(transfer.instance));
                 Put::Command(command, Some(named), heir, deadline(transfer.deadline_ms))

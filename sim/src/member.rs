@@ -151,7 +151,7 @@ impl World {
                 let of = (&claim.holder, claim.instance, claim.seq);
                 self.invariants.ticket_order.came(m, self.now, batch.term, of, &[]);
             }
-            let Command::Succeed(succeed) = &request.command else { continue };
+            let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
             let line = leader.line(&succeed.key);
             let kept = self.invariants.ticket_order.proposed(

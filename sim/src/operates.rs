@@ -1,6 +1,6 @@
 //! What an operator asks: pins, unpins and revokes, by tokens that may be old by the time that the command arrives.
 
-use lease::{Command, Entity, Heir, Instance, Key, Reason, RevokeWhen, Token, Ttl};
+use lease::{Command, Entity, Instance, Key, Reason, RevokeWhen, Successor, Token, Ttl};
 use replica::Named;
 
 use crate::chance::Chance;
@@ -21,7 +21,7 @@ pub(crate) fn revoke<H: AsRef<str>>(chance: &mut Chance, token: Token, holders: 
     let heir = chance.one_in(4).then(|| {
         let holder = door::holder(holders[chance.index(holders.len())].as_ref());
         let ttl = Ttl::from_millis(chance.between(300, 2_000));
-        Heir { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO }
+        Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO }
     });
     Command::Revoke { token, why: door::parsed(Reason::parse("r")), when, heir }
 }

@@ -1,7 +1,7 @@
 //! The operator of the fast simulation: what it asks ([`operates`]) reaches a member after a while.
 
 use lease::{Command, Ttl};
-use replica::HeirMust;
+use replica::TransferPolicy;
 
 use crate::chance::MILLI;
 use crate::door::{NAMES, Put};
@@ -51,7 +51,7 @@ impl World {
         }
         let deadline = Ttl::from_millis(self.chance.pick(&[20, 200, 1_000, 5_000]));
         let named = operates::named(&command, &self.words.keys[key]);
-        self.ask(m, None, self.now, key, None, Put::Command(command, named, HeirMust::Claim, deadline));
+        self.ask(m, None, self.now, key, None, Put::Command(command, named, TransferPolicy::Claim, deadline));
     }
 
     fn pin_of(&self, key: usize) -> Command {

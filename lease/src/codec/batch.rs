@@ -2,8 +2,8 @@
 
 use crate::codec::{Reader, Writer};
 use crate::{
-    Batch, Change, Claim, Command, CredentialId, DecodeError, Entity, Holder, Instance, Namespace, Reason,
-    Request, RevokeWhen, Seq, Succeed, Token, Value,
+    Batch, Change, Claim, Command, CredentialId, DecodeError, Entity, GrantNext, Holder, Instance, Namespace,
+    Reason, Request, RevokeWhen, Seq, Token, Value,
 };
 
 const VERSION: u8 = 1;
@@ -81,7 +81,7 @@ impl Writer<'_> {
     fn command(&mut self, command: &Command) {
         match command {
             Command::Claim(claim) => self.claim(claim),
-            Command::Succeed(succeed) => {
+            Command::GrantNext(succeed) => {
                 self.key(&succeed.key);
                 self.heir(&succeed.to);
             }
@@ -149,7 +149,7 @@ impl Writer<'_> {
 fn kind_of(command: &Command) -> u8 {
     match command {
         Command::Claim(_) => CLAIM,
-        Command::Succeed(_) => SUCCEED,
+        Command::GrantNext(_) => SUCCEED,
         Command::Extend { .. } => EXTEND,
         Command::Release { .. } => RELEASE,
         Command::Transfer { .. } => TRANSFER,
@@ -174,7 +174,7 @@ impl Reader<'_> {
     fn command(&mut self, kind: u8) -> Result<Command, DecodeError> {
         Ok(match kind {
             CLAIM => Command::Claim(self.claim()?),
-            SUCCEED => Command::Succeed(Succeed { key: self.key()?, to: self.heir()? }),
+            SUCCEED => Command::GrantNext(GrantNext { key: self.key()?, to: self.heir()? }),
             EXTEND => Command::Extend { token: self.token()?, ttl: self.ttl()? },
             RELEASE => Command::Release { token: self.token()? },
             TRANSFER => Command::Transfer { token: self.token()?, to: self.heir()? },

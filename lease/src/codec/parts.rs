@@ -2,8 +2,8 @@
 
 use crate::codec::{Reader, Writer};
 use crate::{
-    Credential, DecodeError, Heir, Holder, Instance, Key, Name, Namespace, NamespaceSettings, Role,
-    SecretHash, Time, Ttl,
+    Credential, DecodeError, Holder, Instance, Key, Name, Namespace, NamespaceSettings, Role, SecretHash,
+    Successor, Time, Ttl,
 };
 
 impl Writer<'_> {
@@ -20,7 +20,7 @@ impl Writer<'_> {
         self.text(key.name.as_str());
     }
 
-    pub(crate) fn heir(&mut self, heir: &Heir) {
+    pub(crate) fn heir(&mut self, heir: &Successor) {
         self.text(heir.holder.as_str());
         self.u64(heir.instance.0);
         self.ttl(heir.ttl);
@@ -71,8 +71,8 @@ impl Reader<'_> {
         Ok(namespace)
     }
 
-    pub(crate) fn heir(&mut self) -> Result<Heir, DecodeError> {
-        Ok(Heir {
+    pub(crate) fn heir(&mut self) -> Result<Successor, DecodeError> {
+        Ok(Successor {
             holder: self.text(Holder::stored)?,
             instance: Instance(self.u64()?),
             ttl: self.ttl()?,

@@ -25,7 +25,7 @@ pub(crate) struct Twin {
 pub(crate) struct Lease {
     pub(crate) grant: Option<GrantView>,
     pub(crate) remained: Ttl,
-    pub(crate) heir: Option<Heir>,
+    pub(crate) heir: Option<Successor>,
     pub(crate) cooldown: Option<(CooldownView, Token)>,
     pub(crate) pins: BTreeMap<Entity, Reason>,
     pub(crate) last_end: Option<End>,
@@ -156,7 +156,7 @@ impl Twin {
         self.last.events.push(Event { revision: Revision(self.revision), what });
     }
 
-    fn end(&mut self, key: &Key, why: Why, heir: Option<Heir>) {
+    fn end(&mut self, key: &Key, why: Why, heir: Option<Successor>) {
         let cooldown = self.limits(key).cooldown;
         let now = self.now;
         let lease = self.leases.get_mut(key).unwrap();
@@ -184,7 +184,7 @@ impl Twin {
         }
     }
 
-    fn grant_unconfirmed(&mut self, key: &Key, heir: &Heir) -> Outcome {
+    fn grant_unconfirmed(&mut self, key: &Key, heir: &Successor) -> Outcome {
         let last = self.leases.entry(key.clone()).or_default().last_end.clone();
         let same = last.filter(|end| end.holder == heir.holder && end.instance == heir.instance);
         let grant = GrantView {
@@ -222,7 +222,7 @@ impl Twin {
     fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
         match command {
             Command::Claim(claim) => self.claim(claim),
-            Command::Succeed(Succeed { key, to }) => self.succeed(key, to),
+            Command::GrantNext(GrantNext { key, to }) => self.succeed(key, to),
             Command::Extend { token, ttl } => self.extend(*token, *ttl),
             Command::Release { token } => {
                 let key = self.living(*token)?;
@@ -300,7 +300,7 @@ impl Twin {
         Ok(self.grant(key, grant, *ttl))
     }
 
-    fn succeed(&mut self, key: &Key, to: &Heir) -> Result<Outcome, Refusal> {
+    fn succeed(&mut self, key: &Key, to: &Successor) -> Result<Outcome, Refusal> {
         self.touch(key);
         self.check_heir(key, to)?;
         let lease = self.leases.get(key).cloned().unwrap_or_default();
@@ -343,7 +343,7 @@ impl Twin {
         token: Token,
         why: &Reason,
         when: RevokeWhen,
-        heir: &Option<Heir>,
+        heir: &Option<Successor>,
     ) -> Result<Outcome, Refusal> {
         let key = self.living(token)?;
         heir.iter().try_for_each(|heir| self.check_heir(&key, heir))?;

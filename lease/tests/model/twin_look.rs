@@ -74,7 +74,7 @@ impl Twin {
         }
     }
 
-    pub(crate) fn check_heir(&self, key: &Key, heir: &Heir) -> Result<(), Refusal> {
+    pub(crate) fn check_heir(&self, key: &Key, heir: &Successor) -> Result<(), Refusal> {
         self.check_ttl(key, heir.ttl)
     }
 

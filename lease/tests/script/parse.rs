@@ -60,11 +60,11 @@ impl<'a> Args<'a> {
     }
 
     /// Whom `to=` names, if anyone.
-    fn heir(&mut self) -> Result<Option<Heir>> {
+    fn heir(&mut self) -> Result<Option<Successor>> {
         let Some(holder) = self.key("to") else { return Ok(None) };
         let ttl = self.ttl("ttl")?.unwrap_or(Ttl::from_millis(10_000));
         let confirm = self.ttl("confirm")?.unwrap_or(Ttl::from_millis(2_000));
-        Ok(Some(Heir { holder: Holder::parse(holder)?, instance: self.instance()?, ttl, confirm }))
+        Ok(Some(Successor { holder: Holder::parse(holder)?, instance: self.instance()?, ttl, confirm }))
     }
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<
     Ok(match name {
         "claim" => claim(args, seq)?,
         "succeed" => {
-            Command::Succeed(Succeed { key: args.lease()?, to: args.heir()?.ok_or("to= is missing")? })
+            Command::GrantNext(GrantNext { key: args.lease()?, to: args.heir()?.ok_or("to= is missing")? })
         }
         "extend" => Command::Extend { token: args.token()?, ttl: args.ttl("ttl")?.ok_or("ttl= is missing")? },
         "release" => Command::Release { token: args.token()? },

@@ -18,7 +18,7 @@ use super::{Driver, TRY_AGAIN};
 use crate::batch::{Asker, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
-use crate::handle::{Answer, HeirMust, Named, Read, ReplyFn, Unavailable, Whose};
+use crate::handle::{Answer, Named, Read, ReplyFn, TransferPolicy, Unavailable, Whose};
 use crate::queue::{comes_again, confirm};
 use crate::shared::{State, Watching};
 
@@ -241,7 +241,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
         (None, _) => {}
     }
     match (command, &pending.asker) {
-        (Command::Transfer { .. }, _) if !found && pending.heir == HeirMust::Wait => Check::NotWaiting,
+        (Command::Transfer { .. }, _) if !found && pending.heir == TransferPolicy::Wait => Check::NotWaiting,
         (Command::Claim(claim), asker) => check_claim(state, lease_now, in_grace, claim, asker),
         _ => Check::Passes,
     }
@@ -349,7 +349,7 @@ fn token_of(command: &Command) -> Option<Token> {
         | Command::Transfer { token, .. }
         | Command::Revoke { token, .. } => Some(*token),
         Command::Claim(_)
-        | Command::Succeed(_)
+        | Command::GrantNext(_)
         | Command::Pin { .. }
         | Command::Unpin { .. }
         | Command::Set { .. } => None,

@@ -148,7 +148,7 @@ impl Flood {
         let proposals = (0..count).map(|_| Proposal {
             command: command(),
             named: None,
-            heir: HeirMust::Wait,
+            heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(5_000),
             reply: Box::new(self.note()),
         });

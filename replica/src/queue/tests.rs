@@ -77,11 +77,11 @@ impl Rig {
 
     /// Whose turns there are, sent and applied.
     fn turns(&mut self) -> Vec<String> {
-        let turns: Vec<Succeed> = std::iter::from_fn(|| self.queue.turn(&self.table)).collect();
+        let turns: Vec<GrantNext> = std::iter::from_fn(|| self.queue.turn(&self.table)).collect();
         let names = turns.iter().map(|turn| turn.to.holder.as_str().to_owned()).collect();
         for turn in turns {
             let key = turn.key.clone();
-            let refusal = match self.apply(vec![Command::Succeed(turn)]).remove(0) {
+            let refusal = match self.apply(vec![Command::GrantNext(turn)]).remove(0) {
                 Outcome::Refused(refusal) => Some(refusal),
                 _ => None,
             };
@@ -125,7 +125,7 @@ fn a_refused_succession_keeps_the_waiter_in_its_place() {
     // As when a release in flight is followed by a succession, and the release was lost.
     let sent = rig.queue.succeed(&key("a")).unwrap();
     assert!(rig.queue.succeed(&key("a")).is_none(), "one is on its way");
-    let Outcome::Refused(refusal) = rig.apply(vec![Command::Succeed(sent)]).remove(0) else {
+    let Outcome::Refused(refusal) = rig.apply(vec![Command::GrantNext(sent)]).remove(0) else {
         panic!("granted")
     };
     rig.settle(&key("a"), Some(refusal));
@@ -190,7 +190,7 @@ fn one_that_went_away_while_it_was_granted_gives_its_place_up_once_it_confirms()
     rig.release();
     let turn = rig.queue.turn(&rig.table).unwrap();
     rig.queue.leave(1, Mono(0));
-    rig.apply(vec![Command::Succeed(turn)]);
+    rig.apply(vec![Command::GrantNext(turn)]);
     rig.settle(&key("a"), None);
     // It comes back, and is answered with its grant.
     rig.apply(vec![Command::Claim(claim("h1", 1, 1))]);
@@ -217,7 +217,7 @@ fn a_grant_that_came_another_way_is_the_waiters_too() {
     let (instance, ttl) = rig.queue.waiter(&key("a"), &Holder::parse("h1").unwrap()).unwrap();
     assert_eq!((instance, ttl), (Instance(7), Ttl::from_millis(10_000)));
     let holder = Holder::parse("h1").unwrap();
-    let to = Heir { holder, instance, ttl, confirm: confirm(ttl) };
+    let to = Successor { holder, instance, ttl, confirm: confirm(ttl) };
     rig.apply(vec![Command::Transfer { token, to }]);
     assert_eq!(rig.told(), [(1, true)]);
     assert!(!rig.queue.has_lines());
@@ -256,7 +256,7 @@ fn what_is_given_up_while_it_is_its_turn_is_answered_with_what_comes_of_that() {
     let turn = rig.queue.turn(&rig.table).unwrap();
     rig.give_up(1);
     assert!(rig.told().is_empty(), "a grant is on its way");
-    rig.apply(vec![Command::Succeed(turn)]);
+    rig.apply(vec![Command::GrantNext(turn)]);
     assert_eq!(rig.told(), [(1, true)]);
 }
 

@@ -95,7 +95,7 @@ pub async fn ask_named(handle: &Handle, command: Command, named: Option<Named>, 
     handle.propose(Proposal {
         command,
         named,
-        heir: replica::HeirMust::Wait,
+        heir: replica::TransferPolicy::Wait,
         deadline: Ttl::from_millis(deadline_ms),
         reply: Box::new(move |answer| drop(sender.send(answer))),
     });

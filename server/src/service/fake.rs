@@ -196,7 +196,7 @@ impl Backend for Fake {
         let proposal = Proposal {
             command: Command::Claim(claim),
             named: None,
-            heir: replica::HeirMust::Wait,
+            heir: replica::TransferPolicy::Wait,
             deadline: lease::DEADLINE_DEFAULT,
             reply,
         };

@@ -9,7 +9,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, Outcome, RETRY_AFTER_MIN, Refusal, Revision};
-use replica::{Answer, HeirMust, Proposal, Reading, ReplyFn, Unavailable, Waited};
+use replica::{Answer, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, Waited};
 
 use super::respell::taking_over;
 use super::stored::{self, Stored};
@@ -134,7 +134,7 @@ impl Service {
                 self.ask(vec![Proposal {
                     command: Command::Claim(claim),
                     named: None,
-                    heir: HeirMust::Wait,
+                    heir: TransferPolicy::Wait,
                     deadline: DEADLINE_DEFAULT,
                     reply: Box::new(move |answer| reply(as_of_an_acquire(answer))),
                 }]);

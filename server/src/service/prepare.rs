@@ -1,8 +1,8 @@
 //! From a call as it was written to a proposal: what is asked of the table, of whose grant, and for how long its caller waits.
 
 use api::{Code, Problem, Step};
-use lease::{Claim, Command, Heir, Holder, Instance, RevokeWhen, Ttl};
-use replica::{HeirMust, Named, Proposal, Watched};
+use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
+use replica::{Named, Proposal, TransferPolicy, Watched};
 
 use super::{Asked, Done, Verb, parse};
 
@@ -10,7 +10,7 @@ use super::{Asked, Done, Verb, parse};
 pub(super) struct Draft {
     command: Command,
     named: Option<Named>,
-    heir: HeirMust,
+    heir: TransferPolicy,
     deadline: Ttl,
 }
 
@@ -18,7 +18,12 @@ type Prepared<T> = Result<(Asked, T), Problem>;
 
 impl Draft {
     fn new(command: Command, deadline_ms: Option<u64>) -> Result<Draft, Problem> {
-        Ok(Draft { command, named: None, heir: HeirMust::Wait, deadline: parse::deadline(deadline_ms)? })
+        Ok(Draft {
+            command,
+            named: None,
+            heir: TransferPolicy::Wait,
+            deadline: parse::deadline(deadline_ms)?,
+        })
     }
 
     /// Of a grant that the call names by its token.
@@ -111,7 +116,7 @@ pub(super) fn transfer(transfer: api::Transfer) -> Prepared<Draft> {
     let command = Command::Transfer { token, to };
     let mut draft = Draft::of(&asked, Some(transfer.instance), command, transfer.deadline_ms)?;
     if transfer.force {
-        draft.heir = HeirMust::Claim;
+        draft.heir = TransferPolicy::Claim;
     }
     Ok((asked, draft))
 }
@@ -161,8 +166,8 @@ pub(super) fn watched(watch: &api::Watch) -> Result<Watched, Problem> {
 }
 
 /// The leader finds its instance, and its ttl where none is named; how long it has to confirm follows from that.
-fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Heir, Problem> {
+fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Problem> {
     let holder = parse::holder_in(field, holder)?;
     let ttl = ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
-    Ok(Heir { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO })
+    Ok(Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO })
 }

@@ -24,7 +24,7 @@ mod tests;
 use std::sync::Arc;
 
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
-use replica::{Answer, HeirMust, Proposal, Read, Reading, ReplyFn};
+use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
 
 use super::stored::{self, Stored};
 use super::{Backend, Service};
@@ -149,7 +149,7 @@ fn respell(known: &Stored, table: &Table, proposal: &mut Proposal) -> bool {
         Command::Extend { token, .. } | Command::Release { token } => (*token, false),
         Command::Transfer { token, .. } => (*token, true),
         Command::Revoke { token, heir, .. } => (*token, heir.is_some()),
-        Command::Succeed(_) | Command::Set { .. } => return true,
+        Command::GrantNext(_) | Command::Set { .. } => return true,
     };
     let Some(named) = &mut proposal.named else { return true };
     stored::respell(table, named, token);
@@ -258,5 +258,5 @@ pub(super) fn taking_over(backend: &Arc<dyn Backend>, key: &Key, stored: &[Lease
 }
 
 fn silent(command: Command, reply: ReplyFn<Answer>) -> Proposal {
-    Proposal { command, named: None, heir: HeirMust::Wait, deadline: DEADLINE_DEFAULT, reply }
+    Proposal { command, named: None, heir: TransferPolicy::Wait, deadline: DEADLINE_DEFAULT, reply }
 }

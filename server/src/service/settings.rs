@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
-use replica::{Answer, HeirMust, MemberChange, Proposal, Read, Unchanged};
+use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
 
 use super::{Backend, Done, word};
 
@@ -105,7 +105,7 @@ impl Changing {
             _ => (self.sink)(Done::refused(word::unknown())),
         });
         let command = Command::Set { version, changes };
-        backend.propose(Proposal { command, named: None, heir: HeirMust::Wait, deadline, reply });
+        backend.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
     }
 }
 

@@ -171,7 +171,7 @@ fn tally(ran: &mut Ran, batch: &Batch, applied: &Applied) {
     for (request, outcome) in batch.requests.iter().zip(&applied.outcomes) {
         match (&request.command, outcome) {
             (Command::Extend { .. }, Outcome::Extended(_)) => ran.tally.count(Happened::Extended),
-            (Command::Succeed(_), Outcome::Granted(_)) => ran.tally.count(Happened::Succeeded),
+            (Command::GrantNext(_), Outcome::Granted(_)) => ran.tally.count(Happened::Succeeded),
             _ => {}
         }
     }

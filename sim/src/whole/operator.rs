@@ -1,6 +1,6 @@
 //! The operator: pins, unpins and revokes, at any member; when faults have stopped, every pin goes.
 
-use replica::{HeirMust, Proposal};
+use replica::{Proposal, TransferPolicy};
 
 use super::clients::HOLDERS;
 use super::cluster::Cluster;
@@ -37,7 +37,13 @@ pub(crate) async fn live(cluster: Cluster, calm: u64) {
         judge::say(|| format!("the operator: {command:?}"));
         let named = operates::named(&command, key);
         let deadline = lease::Ttl::from_millis(chance(|it| it.pick(&[20, 200, 1_000, 5_000])));
-        handle.propose(Proposal { command, named, heir: HeirMust::Claim, deadline, reply: Box::new(drop) });
+        handle.propose(Proposal {
+            command,
+            named,
+            heir: TransferPolicy::Claim,
+            deadline,
+            reply: Box::new(drop),
+        });
         if is_calm {
             sleep(300 * MILLI).await;
         }

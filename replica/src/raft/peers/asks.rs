@@ -42,7 +42,7 @@ use named::{named, put_named};
 
 use super::wire::{put_u32, put_u64};
 use crate::beginning::Far;
-use crate::handle::{Answer, HeirMust, Named, Reading, Unavailable, Whose};
+use crate::handle::{Answer, Named, Reading, TransferPolicy, Unavailable, Whose};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
 use crate::raft::codec::Reader;
@@ -71,7 +71,7 @@ pub(crate) enum Ask {
 pub(crate) struct Forwarded {
     pub(crate) request: Request,
     pub(crate) named: Option<Named>,
-    pub(crate) heir: HeirMust,
+    pub(crate) heir: TransferPolicy,
     /// How long its caller waits yet.
     pub(crate) deadline: Ttl,
 }
@@ -265,14 +265,14 @@ impl Said {
 
 fn put_forwarded(command: &Forwarded, to: &mut Vec<u8>) {
     put_u64(command.deadline.as_nanos(), to);
-    to.push(u8::from(command.heir == HeirMust::Claim));
+    to.push(u8::from(command.heir == TransferPolicy::Claim));
     put_named(command.named.as_ref(), to);
     put_sized(to, |to| command.request.encode(to));
 }
 
 fn forwarded(from: &mut Reader<'_>) -> Result<Forwarded, DecodeError> {
     let deadline = Ttl::from_nanos(from.u64()?);
-    let heir = if from.flag()? { HeirMust::Claim } else { HeirMust::Wait };
+    let heir = if from.flag()? { TransferPolicy::Claim } else { TransferPolicy::Wait };
     let named = named(from)?;
     let length = from.u32()? as usize;
     Ok(Forwarded { request: Request::decode(from.take(length)?)?, named, heir, deadline })

@@ -4,7 +4,7 @@ use std::sync::{Arc, mpsc};
 
 use api::{Acquire, Call, Claim, Code, Extend, Get, List, Pin, Problem, Release, Reply, Revoke, Unpin, Wait};
 use lease::{Command, Filter, Holder, Instance, Key, Name, Namespace, Seq, Token, Ttl};
-use replica::{Answer, HeirMust, Proposal};
+use replica::{Answer, Proposal, TransferPolicy};
 
 use crate::identity::Caller;
 use crate::service::fake::Fake;
@@ -53,7 +53,7 @@ impl Bench {
         self.fake.propose(Proposal {
             command,
             named: None,
-            heir: HeirMust::Wait,
+            heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(1_000),
             reply: Box::new(move |answer| told.send(answer).unwrap()),
         });

@@ -33,11 +33,11 @@ pub(in crate::raft::peers) fn asks() -> Vec<Ask> {
     let unit = Named { holder: Holder::parse("mysql/0").ok(), ..named.clone() };
     let unit_alone = Named { instance: None, ..unit.clone() };
     let commands = vec![
-        forwarded(extend.clone(), Some(named), HeirMust::Wait),
-        forwarded(extend.clone(), Some(operator), HeirMust::Claim),
-        forwarded(extend.clone(), Some(unit), HeirMust::Wait),
-        forwarded(extend, Some(unit_alone), HeirMust::Wait),
-        forwarded(Command::Claim(claim()), None, HeirMust::Wait),
+        forwarded(extend.clone(), Some(named), TransferPolicy::Wait),
+        forwarded(extend.clone(), Some(operator), TransferPolicy::Claim),
+        forwarded(extend.clone(), Some(unit), TransferPolicy::Wait),
+        forwarded(extend, Some(unit_alone), TransferPolicy::Wait),
+        forwarded(Command::Claim(claim()), None, TransferPolicy::Wait),
     ];
     let changes = vec![
         Change::Joins { id: 1, claim: claim(), ticket: Some(TICKET) },
