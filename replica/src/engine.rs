@@ -65,7 +65,7 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Has another member take the lead, where this one has it and another is fit, and says whether one is; who leads then is seen by
     /// who leads.
-    fn hand_on(&self) -> impl Future<Output = bool> + Send;
+    fn transfer_leadership(&self) -> impl Future<Output = bool> + Send;
 }
 
 /// Who leads.

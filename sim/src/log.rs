@@ -190,7 +190,7 @@ impl Engine for Perfect {
         false
     }
 
-    async fn hand_on(&self) -> bool {
+    async fn transfer_leadership(&self) -> bool {
         false
     }
 }

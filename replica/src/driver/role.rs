@@ -236,7 +236,7 @@ impl<E: Engine> Driver<E> {
 
     /// A leader whose disk does not sync, whose clocks disagree, that the others cannot ask, that drains, or that stops, hands on to a
     /// member whose log moves.
-    pub(super) async fn hand_on_if_unfit(&mut self, now: Mono) {
+    pub(super) async fn transfer_leadership_if_unfit(&mut self, now: Mono) {
         let stalled = self.engine.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         let strays = self.shared.clock.strays();
         let must = stalled
@@ -244,17 +244,17 @@ impl<E: Engine> Driver<E> {
             || self.shared.is_cut_off()
             || self.engine.no_room().is_some()
             || self.stop_by.is_some();
-        if (must || self.engine.drains()) && self.leadership.leads && self.hand_on_not_before <= now {
+        if (must || self.engine.drains()) && self.leadership.leads && self.transfer_not_before <= now {
             if strays {
                 tracing::warn!(
                     "this machine's clocks, CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW, have run at rates that differ by more than 1 %: \
                      another member shall lead; mend what slews the clock here"
                 );
             }
-            let is_tried = self.engine.hand_on().await;
+            let is_tried = self.engine.transfer_leadership().await;
             // One that only drains leads well: where nobody takes the lead it keeps it, and tries again later.
             let every = if must || !is_tried { HAND_ON_EVERY } else { DRAIN_EVERY };
-            self.hand_on_not_before = now.after(every);
+            self.transfer_not_before = now.after(every);
         }
     }
 }

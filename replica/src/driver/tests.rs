@@ -72,7 +72,7 @@ impl Engine for Mute {
         Box::pin(ready(Err(Unchanged::NoLeader)))
     }
 
-    async fn hand_on(&self) -> bool {
+    async fn transfer_leadership(&self) -> bool {
         false
     }
 }

@@ -159,7 +159,7 @@ impl<W: World> Raft<W> {
                 ];
                 self.change(ChangeMembers::Batch(changes.into_iter().flatten().collect())).await
             }
-            Step::Lead(to) => self.hand_on_to(to).await,
+            Step::Lead(to) => self.transfer_leadership_to(to).await,
         }
     }
 
@@ -240,7 +240,7 @@ impl<W: World> Raft<W> {
         changed.map(drop).map_err(|error| unchanged::<W>(&error))
     }
 
-    async fn hand_on_to(&self, to: Option<u64>) -> Result<(), Unchanged> {
+    async fn transfer_leadership_to(&self, to: Option<u64>) -> Result<(), Unchanged> {
         let Some(to) = to.or_else(|| self.fit_to_lead()) else {
             let why = "no other voter is in step and was heard lately: see with list which are";
             return Err(Unchanged::Refused(why.to_owned()));

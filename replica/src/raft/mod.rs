@@ -266,7 +266,7 @@ impl<W: World> Engine for Raft<W> {
         metrics.membership_config.membership().get_node(&metrics.id).is_some_and(|peer| peer.drains)
     }
 
-    async fn hand_on(&self) -> bool {
+    async fn transfer_leadership(&self) -> bool {
         let Some(to) = self.fit_to_lead() else { return false };
         // A leader that hands on takes no commands: one that drains leads on until another has nearly all.
         let last = self.raft.metrics().borrow_watched().last_log_index;

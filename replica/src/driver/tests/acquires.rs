@@ -66,7 +66,7 @@ impl Engine for ByHand {
         Box::pin(ready(Err(Unchanged::NoLeader)))
     }
 
-    async fn hand_on(&self) -> bool {
+    async fn transfer_leadership(&self) -> bool {
         false
     }
 }
