@@ -53,7 +53,7 @@ struct Desk {
 /// Which registration of a member a desk is for: its life, and a number in that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Registration {
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     pub(crate) number: u32,
 }
 
@@ -83,12 +83,12 @@ impl Desks {
         mut new_id: impl FnMut() -> u64,
         reply: ReplyFn<Heard>,
     ) -> Vec<Errand> {
-        let registration = Registration { life: roll.life, number: roll.desk };
+        let registration = Registration { incarnation: roll.incarnation, number: roll.desk };
         let mut errands = Vec::new();
         match self.desks.get(&roll.member).map(|desk| desk.registration) {
             Some(known) if known == registration => {}
             // Of the same life, an older one has come late.
-            Some(known) if known.life == registration.life && registration < known => {
+            Some(known) if known.incarnation == registration.incarnation && registration < known => {
                 reply(Heard::default());
                 return errands;
             }

@@ -21,7 +21,7 @@ const ROLLS_MAX: usize = 3;
 #[derive(Debug)]
 pub(crate) struct Roster {
     member: u64,
-    life: u64,
+    incarnation: u64,
     desk: u32,
     term: u64,
     /// Which of the leader's desks it is registered at; 0 until one has answered.
@@ -38,10 +38,10 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) fn new(member: u64, life: u64) -> Roster {
+    pub(crate) fn new(member: u64, incarnation: u64) -> Roster {
         Roster {
             member,
-            life,
+            incarnation,
             desk: 0,
             term: 0,
             opened: 0,
@@ -56,7 +56,7 @@ impl Roster {
     /// Registers anew, with the leader of this term: everyone who waits.
     pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
         let desk = self.desk.wrapping_add(1);
-        *self = Roster { desk, term, ..Roster::new(self.member, self.life) };
+        *self = Roster { desk, term, ..Roster::new(self.member, self.incarnation) };
         queue.ask_all_again()
     }
 
@@ -79,8 +79,8 @@ impl Roster {
         let changes: Vec<Change> = self.unknown.iter().take(CHANGES_MAX).cloned().collect();
         self.sent = self.sent.max(self.from + changes.len() as u64);
         self.on_their_way += 1;
-        let Roster { member, life, desk, term, opened, heard, from, .. } = *self;
-        Some(Roll { member, life, desk, term, opened, heard, from, changes })
+        let Roster { member, incarnation, desk, term, opened, heard, from, .. } = *self;
+        Some(Roll { member, incarnation, desk, term, opened, heard, from, changes })
     }
 
     /// Has acquire `id`, which is answered or gone, join no more: where its roll has yet to arrive, a

@@ -46,11 +46,12 @@ pub struct Served {
 }
 
 impl<E: Engine> Leader<E> {
-    /// A member whose state is `table`. `life` is a number that none of its other lives has.
-    pub fn new(clock: Arc<dyn Clock>, table: Table, engine: E, member: u64, life: u64) -> Leader<E> {
+    /// A member whose state is `table`. `incarnation` is a number that none of its other lives has.
+    pub fn new(clock: Arc<dyn Clock>, table: Table, engine: E, member: u64, incarnation: u64) -> Leader<E> {
         let window = Window { events: 0, bytes: 0, ..Window::default() };
         let shared = Arc::new(Shared::new(clock, table, window));
-        let driver = Driver::new(Arc::clone(&shared), engine, Me { member, life }, SnapshotTrigger::never());
+        let driver =
+            Driver::new(Arc::clone(&shared), engine, Me { member, incarnation }, SnapshotTrigger::never());
         Leader { shared, driver }
     }
 

@@ -58,8 +58,9 @@ impl World {
     pub(crate) fn begin_member(&mut self, m: usize, table: lease::Table) {
         let rate = Rate::any(&mut self.chance);
         let clock = Arc::new(MemberClock { truth: Arc::clone(&self.truth), rate });
-        let life = self.chance.below(u64::MAX);
-        let leader = Leader::new(clock, table, Perfect { log: self.log.clone(), me: m }, m as u64, life);
+        let incarnation = self.chance.below(u64::MAX);
+        let leader =
+            Leader::new(clock, table, Perfect { log: self.log.clone(), me: m }, m as u64, incarnation);
         let member = &mut self.members[m];
         member.leader = Some(leader);
         member.rate = rate;

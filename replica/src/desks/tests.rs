@@ -27,8 +27,8 @@ fn at(millis: u64) -> Mono {
 }
 
 /// A roll of member 2.
-fn roll(life: u64, desk: u32, from: u64, changes: Vec<Change>) -> Roll {
-    Roll { member: 2, life, desk, term: 1, opened: 0, heard: 0, from, changes }
+fn roll(incarnation: u64, desk: u32, from: u64, changes: Vec<Change>) -> Roll {
+    Roll { member: 2, incarnation, desk, term: 1, opened: 0, heard: 0, from, changes }
 }
 
 struct Rig {
@@ -74,7 +74,7 @@ fn a_roll_is_held_back_until_there_is_news_or_for_a_while() {
     assert_eq!(rig.said(), [Heard { known: true, opened: 1, taken: 1, from: 0, news: Vec::new() }]);
     rig.take(roll(1, 1, 1, Vec::new()), at(110));
     let answer = Answer::Queued { at: Reading::default() };
-    rig.desks.answered(Via { member: 2, id: 5 }, Registration { life: 1, number: 1 }, answer.clone());
+    rig.desks.answered(Via { member: 2, id: 5 }, Registration { incarnation: 1, number: 1 }, answer.clone());
     assert_eq!(
         rig.said(),
         [Heard { known: true, opened: 1, taken: 1, from: 0, news: vec![News::Answer(5, answer)] }]

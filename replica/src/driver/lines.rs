@@ -53,7 +53,7 @@ struct Back {
 impl Lines {
     pub(super) fn new(me: Me) -> Lines {
         Lines {
-            roster: Roster::new(me.member, me.life),
+            roster: Roster::new(me.member, me.incarnation),
             desks: Desks::default(),
             rolls: Vec::new(),
             back: Vec::new(),

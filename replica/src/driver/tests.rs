@@ -105,7 +105,7 @@ fn a_waiter_that_stays_away_is_forgotten_at_the_next_look_at_the_overdue_and_not
     let clock = Arc::new(Set(Mutex::new(Mono(0))));
     let shared =
         Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
-    let me = Me { member: 1, life: 1 };
+    let me = Me { member: 1, incarnation: 1 };
     let mut driver = Driver::new(Arc::clone(&shared), Mute::default(), me, SnapshotTrigger::never());
     let mut step_at = |at: Mono| {
         *clock.0.lock().unwrap() = at;
@@ -191,7 +191,7 @@ fn reads_are_turned_away_before_claims_and_extends_are_never() {
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = Mute { leadership, ..Mute::default() };
     let asked = Arc::clone(&engine.asked);
-    let me = Me { member: 1, life: 1 };
+    let me = Me { member: 1, incarnation: 1 };
     let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
     let flood = Flood { handle: Handle { shared }, turned_away: Arc::default() };
     let a_claim = || Command::Claim(claim());

@@ -13,7 +13,7 @@ use replica::log::{self, Disk, Folder, Identity, Log, LogId, MemoryDisk, Record,
 use replica::{Backup, Home, Options};
 
 use crate::common::*;
-use crate::folder::{Data, File, Truth, is_written, life, place, place_in_log};
+use crate::folder::{Data, File, Truth, incarnation, is_written, place, place_in_log};
 
 const SEGMENT: u64 = 4096;
 
@@ -22,10 +22,10 @@ const SEGMENT: u64 = 4096;
 fn small(root: &Path) -> (Data, Truth) {
     let options = Options { segment_bytes: Some(SEGMENT), begun: true, ..options() };
     let data = Data { root: root.to_owned(), options };
-    begin(&data, life(restored()));
+    begin(&data, incarnation(restored()));
     let mut held = Vec::new();
     for run in 0..2 {
-        life(async {
+        incarnation(async {
             let member = start(&data.root, data.options.clone()).await.unwrap();
             let handle = member.handle();
             while held.is_empty() || data.segments() < 2 + run {

@@ -12,7 +12,7 @@ use crate::common::*;
 
 /// One life of a member, in a runtime of its own. It ends with all that the member has begun: a snapshot that is being written when it
 /// stops is written to its end, and no later member in the same folder meets it.
-pub(crate) fn life<T>(goes_on: impl Future<Output = T>) -> T {
+pub(crate) fn incarnation<T>(goes_on: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(goes_on)
 }
@@ -150,7 +150,7 @@ impl Truth {
     /// Starts a member on `data`, where every grant must be as it was acknowledged; or tells why it does not start, and nothing was
     /// changed then.
     pub(crate) fn started(&self, data: &Data) -> Result<(), String> {
-        life(self.start_and_look(data))
+        incarnation(self.start_and_look(data))
     }
 
     async fn start_and_look(&self, data: &Data) -> Result<(), String> {

@@ -6,7 +6,7 @@ use std::path::Path;
 use replica::Options;
 
 use crate::common::*;
-use crate::folder::{Data, Truth, life};
+use crate::folder::{Data, Truth, incarnation};
 
 /// Entries that stay in the log behind a snapshot, with room to spare.
 const ENTRIES: usize = 550;
@@ -20,7 +20,7 @@ fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
     // A little and much in turn, so that a segment and a snapshot are there before and after.
     for more in [2, 350, 3, ENTRIES, 3, 300, 3].into_iter().chain(std::iter::repeat(3)) {
         let before = if data.root.exists() { newest_snapshot(&data) } else { None };
-        life(async {
+        incarnation(async {
             let member = start(&data.root, data.options.clone()).await.unwrap();
             let handle = member.handle();
             for _ in 0..more {
@@ -178,7 +178,7 @@ fn the_last_segment_from_an_older_copy_is_a_log_that_ends_there() {
     let (mut held, mut older) = (Vec::new(), Vec::new());
     for run in 0..2 {
         older = if run > 0 { data.files() } else { Vec::new() };
-        life(async {
+        incarnation(async {
             let member = start(&data.root, data.options.clone()).await.unwrap();
             let name = format!("lease-{run}");
             let granted = token(&ask(&member.handle(), claim(&name, "h", 1, 3_600_000)).await);

@@ -14,7 +14,7 @@ use replica::{Answer, Handle, Proposal, Read, Waited};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::cluster::Cluster;
-use super::executor::{Life, chance, now, sleep, spawn_in};
+use super::executor::{Incarnation, chance, now, sleep, spawn_in};
 use super::judge;
 use crate::chance::MILLI;
 use crate::door::{self, NAMES, Put, Told, Words};
@@ -89,7 +89,7 @@ pub(crate) struct Standing(Arc<Mutex<Places>>);
 #[derive(Default)]
 struct Places {
     last: u64,
-    waits: BTreeMap<(Life, usize, u64), Place>,
+    waits: BTreeMap<(Incarnation, usize, u64), Place>,
 }
 
 struct Place {
@@ -103,7 +103,7 @@ type LookedAt = Arc<AtomicBool>;
 /// One who waits; until it is dropped.
 struct Stands {
     standing: Standing,
-    at: (Life, usize, u64),
+    at: (Incarnation, usize, u64),
 }
 
 impl Standing {
@@ -111,42 +111,43 @@ impl Standing {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn stand(&self, life: Life, key: usize) -> Stands {
+    fn stand(&self, incarnation: Incarnation, key: usize) -> Stands {
         let mut places = self.places();
         places.last += 1;
-        let at = (life, key, places.last);
+        let at = (incarnation, key, places.last);
         places.waits.insert(at, Place { came: now(), looked_at: LookedAt::default() });
         drop(places);
         Stands { standing: self.clone(), at }
     }
 
     /// The one that came last.
-    fn newest(&self, life: Life, key: usize) -> Option<LookedAt> {
+    fn newest(&self, incarnation: Incarnation, key: usize) -> Option<LookedAt> {
         let places = self.places();
         places
             .waits
-            .range((life, key, 0)..(life, key + 1, 0))
+            .range((incarnation, key, 0)..(incarnation, key + 1, 0))
             .next_back()
             .map(|(_, it)| Arc::clone(&it.looked_at))
     }
 
     /// How many wait for a lease at a member.
-    pub(crate) fn count(&self, life: Life, key: usize) -> usize {
-        self.places().waits.range((life, key, 0)..(life, key + 1, 0)).count()
+    pub(crate) fn count(&self, incarnation: Incarnation, key: usize) -> usize {
+        self.places().waits.range((incarnation, key, 0)..(incarnation, key + 1, 0)).count()
     }
 
     /// When the one came who has waited longest for a lease, of one of these lives.
-    pub(crate) fn longest(&self, lives: &[Life], key: usize) -> Option<u64> {
+    pub(crate) fn longest(&self, lives: &[Incarnation], key: usize) -> Option<u64> {
         let places = self.places();
-        let firsts =
-            lives.iter().filter_map(|life| places.waits.range((*life, key, 0)..(*life, key + 1, 0)).next());
+        let firsts = lives.iter().filter_map(|incarnation| {
+            places.waits.range((*incarnation, key, 0)..(*incarnation, key + 1, 0)).next()
+        });
         firsts.map(|(_, place)| place.came).min()
     }
 
     /// The same, of those who have surely been looked at.
-    pub(crate) fn longest_looked_at(&self, life: Life, key: usize) -> Option<u64> {
+    pub(crate) fn longest_looked_at(&self, incarnation: Incarnation, key: usize) -> Option<u64> {
         let places = self.places();
-        let mut of = places.waits.range((life, key, 0)..(life, key + 1, 0));
+        let mut of = places.waits.range((incarnation, key, 0)..(incarnation, key + 1, 0));
         of.find(|(_, place)| place.looked_at.load(Ordering::Relaxed)).map(|(_, place)| place.came)
     }
 }
@@ -159,7 +160,7 @@ impl Drop for Stands {
 }
 
 /// Puts a frame to a member.
-pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, life: Life, to: From) {
+pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
     let transferred = match &frame.call {
         Call::Transfer(transfer) => Some(transfer.token),
         _ => None,
@@ -168,7 +169,13 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, life: Life
     let what = frame.call.clone();
     let owed = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
-        Owed { ask: judge::asks(life, what.clone(), by), key, transferred, to: to.clone(), given: false }
+        Owed {
+            ask: judge::asks(incarnation, what.clone(), by),
+            key,
+            transferred,
+            to: to.clone(),
+            given: false,
+        }
     };
     match words.put(frame.call) {
         Put::Answered(reply) => to.reply(reply),
@@ -185,7 +192,7 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, life: Life
         }
         Put::Acquire(claim, timeout_ms) => {
             let owed = owed(None);
-            let stands = to.cluster.lines.stand(life, key);
+            let stands = to.cluster.lines.stand(incarnation, key);
             let reply = Box::new(move |told| {
                 drop(stands);
                 if !matches!(told, Answer::Decided { .. }) {
@@ -195,14 +202,14 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, life: Life
             });
             let wait = handle.acquire(claim, reply);
             let handle = handle.clone();
-            spawn_in(life, async move {
+            spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 handle.give_up(wait);
             });
         }
         Put::Wait(of, after, timeout_ms) => {
             let owed = Arc::new(Mutex::new(Some(owed(None))));
-            let stands = to.cluster.waits.stand(life, key);
+            let stands = to.cluster.waits.stand(incarnation, key);
             let answer = Arc::clone(&owed);
             let reply = Box::new(move |told| {
                 drop(stands);
@@ -215,7 +222,7 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, life: Life
             let wait = handle.wait(of, after, reply);
             let handle = handle.clone();
             // The door waits no longer than its caller. What is cancelled is not answered: the door does it.
-            spawn_in(life, async move {
+            spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
                     judge::count(Happened::WaitEnded);
@@ -248,10 +255,10 @@ pub(crate) async fn stand_by(cluster: Cluster) {
     loop {
         sleep(chance(|it| it.millis(50, pace))).await;
         for member in cluster.ids() {
-            let Some((life, handle)) = cluster.door(member) else { continue };
+            let Some((incarnation, handle)) = cluster.door(member) else { continue };
             for name in NAMES {
-                if cluster.waits.count(life, words.index(name)) == 0 {
-                    wait_long(&cluster, &words, name, &handle, life);
+                if cluster.waits.count(incarnation, words.index(name)) == 0 {
+                    wait_long(&cluster, &words, name, &handle, incarnation);
                 }
             }
         }
@@ -260,7 +267,7 @@ pub(crate) async fn stand_by(cluster: Cluster) {
 
 /// Waits for a lease, and reads behind that: once the read is answered the wait has been looked at, and from then on whatever frees the
 /// lease at this member tells it.
-fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, life: Life) {
+fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, incarnation: Incarnation) {
     // It hears no answer: what it is owed is judged when it is given.
     let (inbox, _) = unbounded_channel();
     let to = From { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
@@ -268,8 +275,8 @@ fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, life
     let key = words.index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
-    put(words, ClientFrame { id: 0, call }, handle, life, to);
-    let looked_at = cluster.waits.newest(life, key);
+    put(words, ClientFrame { id: 0, call }, handle, incarnation, to);
+    let looked_at = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
         if let (Ok(_), Some(wait)) = (read, looked_at) {
             wait.store(true, Ordering::Relaxed);

@@ -12,7 +12,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::asks::{self, From};
 use super::cluster::Cluster;
-use super::executor::{Life, chance, now, sleep, sleep_until, spawn_in};
+use super::executor::{Incarnation, chance, now, sleep, sleep_until, spawn_in};
 use super::judge;
 use super::runtime::Simulated;
 use crate::caller::{Asking, Lines, Named};
@@ -37,7 +37,7 @@ struct Client {
     words: Words,
     inbox: UnboundedSender<Input>,
     /// Its links, each with the member and the life that it leads to.
-    links: BTreeMap<LinkId, (u64, Life)>,
+    links: BTreeMap<LinkId, (u64, Incarnation)>,
     op_last: u64,
     calls: BTreeMap<OpId, usize>,
     /// The claim, acquire or wait under way for each lease.
@@ -123,8 +123,8 @@ impl Client {
             Effect::Open { link, endpoint } => self.open(link, endpoint),
             Effect::Send { link, frame } => self.send(link, frame),
             Effect::Ping { link } => {
-                if let Some((member, life)) = self.links.get(&link).copied()
-                    && self.cluster.door(member).is_some_and(|(up, _)| up == life)
+                if let Some((member, incarnation)) = self.links.get(&link).copied()
+                    && self.cluster.door(member).is_some_and(|(up, _)| up == incarnation)
                 {
                     self.later(Input::Heard { link });
                 }
@@ -164,20 +164,20 @@ impl Client {
         let ids = self.cluster.ids();
         let member = ids[(endpoint + self.number) % ids.len()];
         match self.cluster.door(member) {
-            Some((life, _)) => {
-                self.links.insert(link, (member, life));
+            Some((incarnation, _)) => {
+                self.links.insert(link, (member, incarnation));
                 self.later(Input::Opened { link });
-                self.watch_life(link, member, life);
+                self.watch_life(link, member, incarnation);
             }
             None => self.later(Input::Lost { link, cause: String::new() }),
         }
     }
 
     /// A member that goes takes its connections with it.
-    fn watch_life(&self, link: LinkId, member: u64, life: Life) {
+    fn watch_life(&self, link: LinkId, member: u64, incarnation: Incarnation) {
         let (inbox, cluster) = (self.inbox.clone(), self.cluster.clone());
         spawn_in(0, async move {
-            while cluster.door(member).is_some_and(|(up, _)| up == life) && !inbox.is_closed() {
+            while cluster.door(member).is_some_and(|(up, _)| up == incarnation) && !inbox.is_closed() {
                 sleep(20 * MILLI).await;
             }
             let _ = inbox.send(Input::Lost { link, cause: String::new() });
@@ -185,16 +185,16 @@ impl Client {
     }
 
     fn send(&self, link: LinkId, frame: ClientFrame) {
-        let Some((member, life)) = self.links.get(&link).copied() else { return };
+        let Some((member, incarnation)) = self.links.get(&link).copied() else { return };
         let (cluster, words) = (self.cluster.clone(), self.words.clone());
         let (inbox, sent) = (self.inbox.clone(), now());
         spawn_in(0, async move {
             sleep(cluster.wires.latency()).await;
             if let Some((up, handle)) = cluster.door(member)
-                && up == life
+                && up == incarnation
             {
                 let to = From { inbox, link, frame: frame.id, sent, cluster };
-                asks::put(&words, frame, &handle, life, to);
+                asks::put(&words, frame, &handle, incarnation, to);
             }
         });
     }

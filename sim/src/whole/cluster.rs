@@ -14,7 +14,7 @@ use replica::{First, Handle, Peer, Status};
 
 use super::asks::Standing;
 use super::disk::{Disks, Trap};
-use super::executor::{self, Life, chance};
+use super::executor::{self, Incarnation, chance};
 use super::judge;
 use super::network::Wires;
 use crate::caller::Lines;
@@ -29,7 +29,7 @@ pub(crate) const HEALS_WITHIN: u64 = 15_000 * MILLI;
 pub(crate) struct Place {
     pub(crate) disks: Disks,
     pub(crate) trap: Trap,
-    pub(crate) life: Life,
+    pub(crate) incarnation: Incarnation,
     pub(crate) handle: Option<Handle>,
     /// Since when it has been up.
     pub(crate) up_at: u64,
@@ -64,7 +64,7 @@ pub(crate) struct Cluster {
     pub(crate) sizes: Sizes,
     places: Arc<Mutex<BTreeMap<u64, Place>>>,
     ids_last: Arc<Mutex<u64>>,
-    lives: Arc<Mutex<Life>>,
+    lives: Arc<Mutex<Incarnation>>,
     /// The members, when somebody last looked, and whether each has a vote.
     members: Arc<Mutex<BTreeMap<u64, bool>>>,
     /// Who votes may be about to change.
@@ -104,7 +104,7 @@ impl Cluster {
         let place = Place {
             disks: Disks::default(),
             trap: Trap::default(),
-            life: 0,
+            incarnation: 0,
             handle: None,
             up_at: 0,
             first,
@@ -119,7 +119,7 @@ impl Cluster {
         id
     }
 
-    pub(crate) fn new_life(&self) -> Life {
+    pub(crate) fn new_incarnation(&self) -> Incarnation {
         next(&self.lives)
     }
 
@@ -185,7 +185,9 @@ impl Cluster {
     /// Whether a majority of the voters runs.
     pub(crate) fn has_quorum(&self) -> bool {
         let voters = self.voters();
-        let runs = |id: &&u64| self.door(**id).is_some_and(|(life, _)| executor::runs_since(life).is_some());
+        let runs = |id: &&u64| {
+            self.door(**id).is_some_and(|(incarnation, _)| executor::runs_since(incarnation).is_some())
+        };
         2 * voters.iter().filter(runs).count() > voters.len()
     }
 
@@ -195,14 +197,14 @@ impl Cluster {
     }
 
     /// The life of a member, and a way to ask it.
-    pub(crate) fn door(&self, member: u64) -> Option<(Life, Handle)> {
+    pub(crate) fn door(&self, member: u64) -> Option<(Incarnation, Handle)> {
         let places = self.places();
         let place = places.get(&member)?;
-        place.handle.as_ref().map(|handle| (place.life, handle.clone()))
+        place.handle.as_ref().map(|handle| (place.incarnation, handle.clone()))
     }
 
-    pub(crate) fn life(&self, member: u64) -> Life {
-        self.places().get(&member).map_or(0, |place| place.life)
+    pub(crate) fn incarnation(&self, member: u64) -> Incarnation {
+        self.places().get(&member).map_or(0, |place| place.incarnation)
     }
 
     /// The one that leads in the newest term.

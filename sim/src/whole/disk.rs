@@ -14,7 +14,7 @@ use std::time::Duration;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
 
-use super::executor::{self, Life, chance, now};
+use super::executor::{self, Incarnation, chance, now};
 use super::judge;
 use super::runtime::Simulated;
 use crate::chance::{MICRO, MILLI};
@@ -27,21 +27,21 @@ struct Drive {
 }
 
 thread_local! {
-    static DRIVES: RefCell<BTreeMap<Life, Drive>> = const { RefCell::new(BTreeMap::new()) };
+    static DRIVES: RefCell<BTreeMap<Incarnation, Drive>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-fn drive<T>(life: Life, act: impl FnOnce(&mut Drive) -> T) -> T {
-    DRIVES.with_borrow_mut(|drives| act(drives.entry(life).or_default()))
+fn drive<T>(incarnation: Incarnation, act: impl FnOnce(&mut Drive) -> T) -> T {
+    DRIVES.with_borrow_mut(|drives| act(drives.entry(incarnation).or_default()))
 }
 
-/// The disk of `life` does nothing until then.
-pub(crate) fn stall(life: Life, until: u64) {
-    drive(life, |it| it.stalled_until = until);
+/// The disk of `incarnation` does nothing until then.
+pub(crate) fn stall(incarnation: Incarnation, until: u64) {
+    drive(incarnation, |it| it.stalled_until = until);
 }
 
-/// Whether something of `life` waits for its sync.
-pub(crate) fn is_pending(life: Life) -> bool {
-    drive(life, |it| it.pending)
+/// Whether something of `incarnation` waits for its sync.
+pub(crate) fn is_pending(incarnation: Incarnation) -> bool {
+    drive(incarnation, |it| it.pending)
 }
 
 /// Forgets all drives: another run begins.
@@ -52,15 +52,15 @@ pub(crate) fn clear() {
 /// Starts what writes the log of the life that is running.
 pub(crate) fn start_log(writer: Writer, on_fatal: OnFatal) -> Log {
     let (log, pump) = Log::manual_by(writer, on_fatal, || Duration::from_nanos(now()));
-    let life = executor::life();
-    executor::spawn(write(life, log.clone(), pump));
+    let incarnation = executor::incarnation();
+    executor::spawn(write(incarnation, log.clone(), pump));
     log
 }
 
 /// How often a full disk is asked for room again.
 const ROOM_RETRY: u64 = 500 * MILLI;
 
-async fn write(life: Life, log: Log, mut pump: Pump) {
+async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
     loop {
         let work = poll_fn(|cx| pump.poll_work(cx));
         match log.no_room() {
@@ -71,13 +71,13 @@ async fn write(life: Life, log: Log, mut pump: Pump) {
             }
             None => work.await,
         }
-        drive(life, |it| it.pending = true);
+        drive(incarnation, |it| it.pending = true);
         executor::sleep(chance(|it| match it.one_in(20) {
             true => it.millis(3, 30),
             false => it.between(100 * MICRO, 2 * MILLI),
         }))
         .await;
-        executor::sleep_until(drive(life, |it| it.stalled_until)).await;
+        executor::sleep_until(drive(incarnation, |it| it.stalled_until)).await;
         loop {
             match pump.step() {
                 Step::Worked(0) => {}
@@ -89,7 +89,7 @@ async fn write(life: Life, log: Log, mut pump: Pump) {
                 Step::Stopped | Step::Dead => return,
             }
         }
-        drive(life, |it| it.pending = false);
+        drive(incarnation, |it| it.pending = false);
     }
 }
 

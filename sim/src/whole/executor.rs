@@ -24,7 +24,7 @@ use crate::chance::Chance;
 type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A member from its start to its end; zero for what belongs to nobody.
-pub(crate) type Life = u64;
+pub(crate) type Incarnation = u64;
 
 /// The ready tasks of one run.
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Wake for Bell {
 }
 
 struct Task {
-    life: Life,
+    incarnation: Incarnation,
     /// None while it is polled.
     body: Option<Body>,
     waker: Waker,
@@ -51,15 +51,15 @@ struct Task {
 struct Executor {
     now: u64,
     last: u64,
-    life: Life,
+    incarnation: Incarnation,
     chance: Chance,
     ready: Arc<Ready>,
     tasks: BTreeMap<u64, Task>,
     timers: BTreeMap<(u64, u64), Waker>,
-    paused: BTreeMap<Life, BTreeSet<u64>>,
+    paused: BTreeMap<Incarnation, BTreeSet<u64>>,
     /// When each was last resumed.
-    resumed: BTreeMap<Life, u64>,
-    dead: BTreeSet<Life>,
+    resumed: BTreeMap<Incarnation, u64>,
+    dead: BTreeSet<Incarnation>,
     /// The run is: nobody lives any more.
     over: bool,
     polls: u64,
@@ -73,8 +73,8 @@ const POLLS_AT_ONCE_MAX: u64 = 1_000_000;
 impl Executor {
     fn note_poll(&mut self) {
         self.polls_now += 1;
-        let (life, at) = (self.life, self.now);
-        assert!(self.polls_now < POLLS_AT_ONCE_MAX, "a task of life {life} spins at {at} ns");
+        let (incarnation, at) = (self.incarnation, self.now);
+        assert!(self.polls_now < POLLS_AT_ONCE_MAX, "a task of life {incarnation} spins at {at} ns");
     }
 }
 
@@ -95,8 +95,8 @@ pub(crate) fn now() -> u64 {
 }
 
 /// The life of the task that is running.
-pub(crate) fn life() -> Life {
-    with(|it| it.life)
+pub(crate) fn incarnation() -> Incarnation {
+    with(|it| it.incarnation)
 }
 
 /// How often a task was polled.
@@ -111,35 +111,36 @@ pub(crate) fn chance<T>(ask: impl FnOnce(&mut Chance) -> T) -> T {
 
 /// Starts a task in the life of the one that is running.
 pub(crate) fn spawn(body: impl Future<Output = ()> + Send + 'static) {
-    let life = with(|it| it.life);
-    spawn_in(life, body);
+    let incarnation = with(|it| it.incarnation);
+    spawn_in(incarnation, body);
 }
 
-/// Starts a task in `life`.
-pub(crate) fn spawn_in(life: Life, body: impl Future<Output = ()> + Send + 'static) {
+/// Starts a task in `incarnation`.
+pub(crate) fn spawn_in(incarnation: Incarnation, body: impl Future<Output = ()> + Send + 'static) {
     with(|it| {
         it.last += 1;
         let waker = Waker::from(Arc::new(Bell { task: it.last, ready: Arc::clone(&it.ready) }));
         waker.wake_by_ref();
-        it.tasks.insert(it.last, Task { life, body: Some(Box::pin(body)), waker });
+        it.tasks.insert(it.last, Task { incarnation, body: Some(Box::pin(body)), waker });
     });
 }
 
-/// Does something as `life` would.
-pub(crate) fn live<T>(life: Life, act: impl FnOnce() -> T) -> T {
-    let before = with(|it| std::mem::replace(&mut it.life, life));
+/// Does something as `incarnation` would.
+pub(crate) fn live<T>(incarnation: Incarnation, act: impl FnOnce() -> T) -> T {
+    let before = with(|it| std::mem::replace(&mut it.incarnation, incarnation));
     let done = act();
-    with(|it| it.life = before);
+    with(|it| it.incarnation = before);
     done
 }
 
 /// Ends a life, and every task in it but the one that is running.
-pub(crate) fn kill(life: Life) {
-    assert!(life != 0, "what belongs to nobody does not end");
+pub(crate) fn kill(incarnation: Incarnation) {
+    assert!(incarnation != 0, "what belongs to nobody does not end");
     let dead = with(|it| {
-        it.dead.insert(life);
-        it.paused.remove(&life);
-        let of: Vec<u64> = it.tasks.iter().filter(|(_, task)| task.life == life).map(|(id, _)| *id).collect();
+        it.dead.insert(incarnation);
+        it.paused.remove(&incarnation);
+        let of: Vec<u64> =
+            it.tasks.iter().filter(|(_, task)| task.incarnation == incarnation).map(|(id, _)| *id).collect();
         of.iter().filter_map(|id| it.tasks.remove(id)).collect::<Vec<_>>()
     });
     // What a task leaves behind may wake others.
@@ -147,28 +148,28 @@ pub(crate) fn kill(life: Life) {
 }
 
 /// Whether a life has not ended.
-pub(crate) fn is_alive(life: Life) -> bool {
-    EXECUTOR.with_borrow(|it| it.as_ref().is_some_and(|it| !it.over && !it.dead.contains(&life)))
+pub(crate) fn is_alive(incarnation: Incarnation) -> bool {
+    EXECUTOR.with_borrow(|it| it.as_ref().is_some_and(|it| !it.over && !it.dead.contains(&incarnation)))
 }
 
 /// Since when a life has run without a pause; none where it is paused or over.
-pub(crate) fn runs_since(life: Life) -> Option<u64> {
-    let runs = is_alive(life) && with(|it| !it.paused.contains_key(&life));
-    runs.then(|| with(|it| it.resumed.get(&life).copied().unwrap_or(0)))
+pub(crate) fn runs_since(incarnation: Incarnation) -> Option<u64> {
+    let runs = is_alive(incarnation) && with(|it| !it.paused.contains_key(&incarnation));
+    runs.then(|| with(|it| it.resumed.get(&incarnation).copied().unwrap_or(0)))
 }
 
-/// Nothing of `life` runs until [`resume`].
-pub(crate) fn pause(life: Life) {
+/// Nothing of `incarnation` runs until [`resume`].
+pub(crate) fn pause(incarnation: Incarnation) {
     with(|it| {
-        it.paused.entry(life).or_default();
+        it.paused.entry(incarnation).or_default();
     });
 }
 
 /// What was paused runs on.
-pub(crate) fn resume(life: Life) {
+pub(crate) fn resume(incarnation: Incarnation) {
     with(|it| {
-        let Some(parked) = it.paused.remove(&life) else { return };
-        it.resumed.insert(life, it.now);
+        let Some(parked) = it.paused.remove(&incarnation) else { return };
+        it.resumed.insert(incarnation, it.now);
         it.ready.0.lock().unwrap_or_else(PoisonError::into_inner).extend(parked);
     });
 }
@@ -234,7 +235,7 @@ pub(crate) fn run(
     let executor = Executor {
         now: 0,
         last: 0,
-        life: 0,
+        incarnation: 0,
         chance: Chance::new(seed),
         ready: Arc::default(),
         tasks: BTreeMap::new(),
@@ -268,7 +269,7 @@ fn poll_one() -> bool {
     let Some((id, mut body, waker)) = with(next) else { return false };
     let polled = body.as_mut().poll(&mut Context::from_waker(&waker));
     let over = with(|it| {
-        it.life = 0;
+        it.incarnation = 0;
         if polled.is_pending()
             && let Some(task) = it.tasks.get_mut(&id)
         {
@@ -292,14 +293,14 @@ fn next(it: &mut Executor) -> Option<(u64, Body, Waker)> {
             id
         };
         let Some(task) = it.tasks.get_mut(&id) else { continue };
-        if let Some(parked) = it.paused.get_mut(&task.life) {
+        if let Some(parked) = it.paused.get_mut(&task.incarnation) {
             parked.insert(id);
             continue;
         }
         let Some(body) = task.body.take() else { continue };
         it.polls += 1;
         let waker = task.waker.clone();
-        it.life = task.life;
+        it.incarnation = task.incarnation;
         it.note_poll();
         return Some((id, body, waker));
     }

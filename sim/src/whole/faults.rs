@@ -3,7 +3,7 @@
 
 use super::cluster::Cluster;
 use super::disk::{self, At};
-use super::executor::{self, Life, chance, now, pause, resume, sleep, spawn_in};
+use super::executor::{self, Incarnation, chance, now, pause, resume, sleep, spawn_in};
 use super::judge;
 use super::lives::Ends;
 use crate::chance::{MICRO, MILLI};
@@ -11,7 +11,7 @@ use crate::clock::Shown;
 use crate::tally::Happened;
 
 /// Lives through faults until `calm`.
-pub(crate) async fn strike(cluster: Cluster, clients: Vec<Life>, calm: u64) {
+pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u64) {
     let (breaks, slow) = chance(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.wires.worsen(breaks, slow);
     let peace = chance(|it| it.pick(&[1_500, 4_000, 12_000]));
@@ -31,7 +31,7 @@ pub(crate) async fn strike(cluster: Cluster, clients: Vec<Life>, calm: u64) {
     judge::say(|| "faults stop".to_owned());
 }
 
-async fn one(cluster: &Cluster, clients: &[Life]) {
+async fn one(cluster: &Cluster, clients: &[Incarnation]) {
     let ids = cluster.ids();
     let any = chance(|it| it.pick(&ids));
     // What leads is hit as often as all the others together.
@@ -59,13 +59,13 @@ async fn one(cluster: &Cluster, clients: &[Life]) {
         4 => set_trap(cluster, member, At::LogSync),
         5 => set_trap(cluster, member, chance(|it| it.pick(&[At::Rename, At::NameSync]))),
         6 => crash_at_vote(cluster),
-        7 => hold(cluster.life(member), length, Happened::Paused),
+        7 => hold(cluster.incarnation(member), length, Happened::Paused),
         8 => hold(chance(|it| it.pick(clients)), length, Happened::ClientPaused),
         9 => {
             judge::say(|| format!("m{member}'s disk stalls for {}", Shown(length)));
             judge::count(Happened::DiskStalled);
             judge::trouble(now() + length);
-            disk::stall(cluster.life(member), now() + length);
+            disk::stall(cluster.incarnation(member), now() + length);
         }
         10 => fill(cluster, member, length + 1_000 * MILLI),
         11 => decay(cluster, member),
@@ -74,9 +74,9 @@ async fn one(cluster: &Cluster, clients: &[Life]) {
 }
 
 fn crash(cluster: &Cluster, member: u64, how: Ends) {
-    let life = cluster.life(member);
+    let incarnation = cluster.incarnation(member);
     // Since it was chosen it may have gone for good, and has no life then.
-    if life != 0 && executor::is_alive(life) {
+    if incarnation != 0 && executor::is_alive(incarnation) {
         judge::count(if how == Ends::Killed { Happened::Killed } else { Happened::PowerCut });
         cluster.crash(member, how);
         cluster.restart_later(member);
@@ -86,7 +86,7 @@ fn crash(cluster: &Cluster, member: u64, how: Ends) {
 /// Waits until a sync is pending; false where none is for a while.
 async fn until_pending(cluster: &Cluster, member: u64) -> bool {
     for _ in 0..200 {
-        if disk::is_pending(cluster.life(member)) {
+        if disk::is_pending(cluster.incarnation(member)) {
             return true;
         }
         sleep(200 * MICRO).await;
@@ -115,7 +115,7 @@ fn crash_at_vote(cluster: &Cluster) {
         judge::count(Happened::CutAfterVote);
         cluster.crash(voter, Ends::PowerCut);
         cluster.restart_after(voter, chance(|it| it.millis(5, 100)));
-        if !executor::is_alive(cluster.life(leader)) {
+        if !executor::is_alive(cluster.incarnation(leader)) {
             cluster.restart_after(leader, chance(|it| it.millis(50, 300)));
         }
         sleep(answer).await;
@@ -141,17 +141,17 @@ fn mend_later(cluster: &Cluster, length: u64) {
 }
 
 /// SIGSTOP, and SIGCONT.
-fn hold(life: Life, length: u64, what: Happened) {
-    if !executor::is_alive(life) {
+fn hold(incarnation: Incarnation, length: u64, what: Happened) {
+    if !executor::is_alive(incarnation) {
         return;
     }
-    judge::say(|| format!("life {life} is paused for {}", Shown(length)));
+    judge::say(|| format!("life {incarnation} is paused for {}", Shown(length)));
     judge::count(what);
     judge::trouble(now() + length);
-    pause(life);
+    pause(incarnation);
     spawn_in(0, async move {
         sleep(length).await;
-        resume(life);
+        resume(incarnation);
     });
 }
 
@@ -174,7 +174,7 @@ fn decay(cluster: &Cluster, member: u64) {
         || cluster.voters().len() < 3
         || cluster.is_revoting()
         || !cluster.ruined().is_empty()
-        || !executor::is_alive(cluster.life(member))
+        || !executor::is_alive(cluster.incarnation(member))
     {
         return;
     }

@@ -9,7 +9,7 @@ use lease::{Applied, Batch, Command, Key, Outcome, Table, Token, What, Why};
 use replica::log::LogId;
 
 use super::asks::Standing;
-use super::executor::{self, Life, now};
+use super::executor::{self, Incarnation, now};
 use super::lookout;
 use crate::clock::Shown;
 use crate::door::Words;
@@ -191,11 +191,11 @@ pub(crate) fn watches_over(waits: Standing) {
     JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Words::new().keys));
 }
 
-/// A snapshot has come to those who wait at the member of `life`.
-pub(crate) fn came_upon(life: Life, table: &Table) {
+/// A snapshot has come to those who wait at the member of `incarnation`.
+pub(crate) fn came_upon(incarnation: Incarnation, table: &Table) {
     JUDGE.with_borrow_mut(|it| {
         for (key, of) in it.keys.iter().enumerate() {
-            let waits = it.waits.count(life, key) as u64;
+            let waits = it.waits.count(incarnation, key) as u64;
             it.ran.tally.add(Happened::WaitMetSnapshot, waits);
             if table.is_free(of) {
                 it.ran.tally.add(Happened::WaitFreedBySnapshot, waits);
@@ -263,9 +263,9 @@ pub(crate) fn look_at_client(client: usize) {
 }
 
 /// Something is asked of a member.
-pub(crate) fn asks(life: Life, what: Call, by: Option<u64>) -> u64 {
+pub(crate) fn asks(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64 {
     let at = now();
-    JUDGE.with_borrow_mut(|it| it.answers.asked(at, life, what, by))
+    JUDGE.with_borrow_mut(|it| it.answers.asked(at, incarnation, what, by))
 }
 
 /// The member answers it.

@@ -7,7 +7,7 @@ use replica::{Clock, First, Member, Mono, Options, Parts, Window};
 
 use super::cluster::Cluster;
 use super::disk::At;
-use super::executor::{self, Life, chance, now, sleep, spawn_in};
+use super::executor::{self, Incarnation, chance, now, sleep, spawn_in};
 use super::network::Port;
 use super::{Whole, judge};
 use crate::clock::Rate;
@@ -45,23 +45,23 @@ pub(crate) enum Ends {
 
 impl Cluster {
     pub(crate) fn start(&self, member: u64) {
-        let life = self.new_life();
+        let incarnation = self.new_incarnation();
         let begin = self.place(member, |place| {
-            place.life = life;
+            place.incarnation = incarnation;
             (place.disks.clone(), place.trap.clone(), place.first.clone(), place.begun, place.decayed)
         });
         let Some((disks, trap, first, begun, decayed)) = begin else { return };
         let struck = self.clone();
-        trap.watch(&disks, move |at| struck.strike(member, life, at));
+        trap.watch(&disks, move |at| struck.strike(member, incarnation, at));
         let options = self.options(member, first, begun, decayed);
         let on_fatal = {
             let cluster = self.clone();
-            Box::new(move |error: &std::io::Error| cluster.die(member, life, &error.to_string()))
+            Box::new(move |error: &std::io::Error| cluster.die(member, incarnation, &error.to_string()))
         };
         let marked = self.clone();
         let on_begun = Arc::new(move || {
             // What a life that is over has asked for does not reach its disk.
-            marked.place(member, |place| place.begun |= place.life == life);
+            marked.place(member, |place| place.begun |= place.incarnation == incarnation);
             Ok(())
         });
         let (rate, strays) = self.clock_rate(member);
@@ -73,12 +73,12 @@ impl Cluster {
             on_fatal,
             on_begun,
         };
-        judge::say(|| format!("m{member} starts, life {life}"));
+        judge::say(|| format!("m{member} starts, life {incarnation}"));
         let cluster = self.clone();
-        spawn_in(life, async move {
+        spawn_in(incarnation, async move {
             match replica::start(options, parts).await {
-                Ok(started) => cluster.is_up(member, life, started).await,
-                Err(error) => cluster.refuses(member, life, &error.to_string()),
+                Ok(started) => cluster.is_up(member, incarnation, started).await,
+                Err(error) => cluster.refuses(member, incarnation, &error.to_string()),
             }
         });
     }
@@ -99,7 +99,7 @@ impl Cluster {
     }
 
     /// It did not start: rightly, where its disks have decayed.
-    fn refuses(&self, member: u64, life: Life, why: &str) {
+    fn refuses(&self, member: u64, incarnation: Incarnation, why: &str) {
         judge::say(|| format!("m{member} refuses its disks: {why}"));
         let decayed = self.place(member, |place| {
             place.ruined |= place.decayed;
@@ -108,10 +108,10 @@ impl Cluster {
         match decayed {
             Some(true) => {
                 judge::count(Happened::DecayRefused);
-                executor::kill(life);
+                executor::kill(incarnation);
             }
             // It was struck while it started.
-            _ if !executor::is_alive(life) => {}
+            _ if !executor::is_alive(incarnation) => {}
             _ => {
                 let kept = Err(format!("m{member}: {why}"));
                 judge::judge("a member starts on what its disk has kept", kept);
@@ -120,7 +120,7 @@ impl Cluster {
     }
 
     /// A member runs until it ends by itself, as a process would.
-    async fn is_up(&self, member: u64, life: Life, mut started: Member<Whole>) {
+    async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<Whole>) {
         if let Some(cut) = started.cut() {
             judge::say(|| format!("m{member} has cut its log: {cut}"));
             judge::count(match cut.kind {
@@ -138,7 +138,7 @@ impl Cluster {
         let handle = started.handle();
         let upto = handle.status().applied;
         handle.peek(|table, _| judge::restored(member, Some(upto), table));
-        self.wires.join(member, life, started.peers());
+        self.wires.join(member, incarnation, started.peers());
         self.place(member, |place| {
             place.decayed = false;
             (place.handle, place.up_at) = (Some(handle), now());
@@ -146,15 +146,15 @@ impl Cluster {
         judge::say(|| format!("m{member} is up"));
         let why = started.ended().await.unwrap_or_default();
         let cluster = self.clone();
-        spawn_in(0, async move { cluster.die(member, life, &why) });
+        spawn_in(0, async move { cluster.die(member, incarnation, &why) });
     }
 
     /// Its process ends.
     pub(crate) fn crash(&self, member: u64, how: Ends) {
-        match self.life(member) {
+        match self.incarnation(member) {
             // It has never lived, or is gone for good.
             0 => return,
-            life => executor::kill(life),
+            incarnation => executor::kill(incarnation),
         }
         self.wires.leave(member);
         let gone = self.place(member, |place| {
@@ -172,21 +172,21 @@ impl Cluster {
     }
 
     /// The trap at its disks has sprung.
-    fn strike(&self, member: u64, life: Life, at: At) {
+    fn strike(&self, member: u64, incarnation: Incarnation, at: At) {
         judge::count(match at {
             At::LogSync => Happened::SyncFailed,
             At::Rename | At::NameSync => Happened::CutInRename,
         });
-        self.die(member, life, &format!("the power failed at {at:?}"));
+        self.die(member, incarnation, &format!("the power failed at {at:?}"));
     }
 
-    fn die(&self, member: u64, life: Life, why: &str) {
+    fn die(&self, member: u64, incarnation: Incarnation, why: &str) {
         judge::say(|| format!("m{member} dies: {why}"));
         // Nobody in it is to hear of the failure: the process is gone.
-        executor::kill(life);
+        executor::kill(incarnation);
         let cluster = self.clone();
         spawn_in(0, async move {
-            if cluster.life(member) == life {
+            if cluster.incarnation(member) == incarnation {
                 cluster.crash(member, Ends::PowerCut);
                 cluster.restart_later(member);
             }
@@ -200,11 +200,11 @@ impl Cluster {
 
     /// It starts again, unless it has by then, or never will.
     pub(crate) fn restart_after(&self, member: u64, after: u64) {
-        let (cluster, life) = (self.clone(), self.life(member));
-        debug_assert!(!executor::is_alive(life), "a life follows another");
+        let (cluster, incarnation) = (self.clone(), self.incarnation(member));
+        debug_assert!(!executor::is_alive(incarnation), "a life follows another");
         spawn_in(0, async move {
             sleep(after).await;
-            let is_down = cluster.place(member, |place| place.life == life && !place.ruined);
+            let is_down = cluster.place(member, |place| place.incarnation == incarnation && !place.ruined);
             if is_down == Some(true) {
                 cluster.start(member);
             }

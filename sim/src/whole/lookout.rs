@@ -4,7 +4,7 @@
 use lease::Key;
 
 use super::cluster::Cluster;
-use super::executor::{Life, now, sleep};
+use super::executor::{Incarnation, now, sleep};
 use super::judge;
 use crate::chance::MILLI;
 use crate::door::{NAMES, Words};
@@ -13,7 +13,7 @@ use crate::invariants::Who;
 pub(crate) const EVERY: u64 = 20 * MILLI;
 
 /// The member that leads, in which life and term.
-type Lead = (u64, Life, u64);
+type Lead = (u64, Incarnation, u64);
 
 pub(crate) async fn look(cluster: Cluster) {
     let words = Words::new();
@@ -23,24 +23,28 @@ pub(crate) async fn look(cluster: Cluster) {
         let (mut leads, slow) = (None, cluster.wires.slow());
         let mut lives = Vec::new();
         for member in cluster.ids() {
-            let Some((life, handle)) = cluster.door(member) else { continue };
+            let Some((incarnation, handle)) = cluster.door(member) else { continue };
             let status = handle.status();
             let stays = cluster.stays(member);
             if stays {
-                lives.push(life);
+                lives.push(incarnation);
             }
             if let Some(leader) = status.leader {
                 judge::leads(member, status.term, leader);
             }
             if status.leads && leads.is_none_or(|(_, _, term)| term < status.term) {
-                leads = Some((member, life, status.term));
+                leads = Some((member, incarnation, status.term));
             }
             for (key, of) in words.keys.iter().enumerate() {
-                let came = cluster.waits.longest(&[life], key);
+                let came = cluster.waits.longest(&[incarnation], key);
                 let came = came.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
                 judge::waits(member, key, Who::Waiting, came.filter(|_| is_served), slow);
-                judge::stands(member, key, came.and_then(|_| cluster.waits.longest_looked_at(life, key)));
+                judge::stands(
+                    member,
+                    key,
+                    came.and_then(|_| cluster.waits.longest_looked_at(incarnation, key)),
+                );
             }
         }
         if leads.is_none() || leads != led || !cluster.has_quorum() {

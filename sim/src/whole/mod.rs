@@ -39,7 +39,7 @@ use replica::World;
 use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 
 use self::cluster::{Cluster, Sizes};
-use self::executor::Life;
+use self::executor::Incarnation;
 use crate::caller::Lines;
 use crate::chance::SECOND;
 use crate::clock::Rate;
@@ -65,7 +65,7 @@ impl World for Whole {
         judge::count(Happened::SnapshotInstalled);
         judge::say(|| format!("m{member} installs a snapshot"));
         judge::restored(member, last.map(|id| id.index), table);
-        judge::came_upon(executor::life(), table);
+        judge::came_upon(executor::incarnation(), table);
     }
 
     fn entries_kept() -> u64 {
@@ -157,8 +157,8 @@ impl Drop for Over {
     }
 }
 
-fn begin_client(number: usize, cluster: &Cluster) -> Life {
-    let life = cluster.new_life();
+fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
+    let incarnation = cluster.new_incarnation();
     let rate = match executor::chance(|it| it.one_in(40)) {
         true => {
             judge::client_strays(number);
@@ -166,8 +166,8 @@ fn begin_client(number: usize, cluster: &Cluster) -> Life {
         }
         false => executor::chance(Rate::any),
     };
-    executor::spawn_in(life, clients::live(number, rate, cluster.clone()));
-    life
+    executor::spawn_in(incarnation, clients::live(number, rate, cluster.clone()));
+    incarnation
 }
 
 /// Nothing goes wrong any more: the cluster serves within a bound, with nobody's help but the steward's.

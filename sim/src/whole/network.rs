@@ -11,7 +11,7 @@ use replica::{Asked, Connection, Link, Network, Peers, Unreached};
 use tokio::sync::oneshot;
 
 use super::Whole;
-use super::executor::{self, Life, chance, live, now, sleep_until, spawn_in};
+use super::executor::{self, Incarnation, chance, live, now, sleep_until, spawn_in};
 use super::judge;
 use super::runtime::Simulated;
 use crate::chance::{MICRO, MILLI};
@@ -23,7 +23,7 @@ pub(crate) struct Wires(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    up: BTreeMap<u64, (Life, Peers<Whole>)>,
+    up: BTreeMap<u64, (Incarnation, Peers<Whole>)>,
     connections: BTreeMap<(u64, u64), Wire>,
     /// What is on its way between two, over their present connection or the first one yet to be.
     ways: BTreeMap<(u64, u64), Way>,
@@ -43,7 +43,7 @@ struct State {
 type Voted = (u64, u64, u64);
 
 struct Wire {
-    life: Life,
+    incarnation: Incarnation,
     connection: Arc<Mutex<Connection<Whole>>>,
 }
 
@@ -101,11 +101,12 @@ impl Port {
         if !self.wires.listens(self.to, &self.address) {
             return;
         }
-        let Some((life, connection)) = self.wires.connection(self.from, self.to) else { return };
-        let answering = live(life, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
+        let Some((incarnation, connection)) = self.wires.connection(self.from, self.to) else { return };
+        let answering =
+            live(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
         let answering = answering.unwrap_or_else(|error| panic!("a frame of ours: {error}"));
         let aim = if asks_for_vote(&frame) { self.wires.state().aim.take() } else { None };
-        spawn_in(life, async move {
+        spawn_in(incarnation, async move {
             let said = answering.await;
             let (from, to) = (self.to, self.from);
             let after = self.wires.latency();
@@ -163,7 +164,7 @@ impl Wires {
     }
 
     /// The connection between two members, where a frame gets through.
-    fn connection(&self, from: u64, to: u64) -> Option<(Life, Arc<Mutex<Connection<Whole>>>)> {
+    fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<Whole>>>)> {
         let breaks = self.state().breaks;
         if breaks > 0 && chance(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
@@ -175,13 +176,13 @@ impl Wires {
         if self.is_cut(from, to) {
             return None;
         }
-        let (life, peers) = self.state().up.get(&to)?.clone();
-        if self.state().connections.get(&(from, to)).is_none_or(|wire| wire.life != life) {
-            let connection = Arc::new(Mutex::new(live(life, || peers.connection(from))));
-            let old = self.state().connections.insert((from, to), Wire { life, connection });
+        let (incarnation, peers) = self.state().up.get(&to)?.clone();
+        if self.state().connections.get(&(from, to)).is_none_or(|wire| wire.incarnation != incarnation) {
+            let connection = Arc::new(Mutex::new(live(incarnation, || peers.connection(from))));
+            let old = self.state().connections.insert((from, to), Wire { incarnation, connection });
             drop(old);
         }
-        self.state().connections.get(&(from, to)).map(|wire| (life, Arc::clone(&wire.connection)))
+        self.state().connections.get(&(from, to)).map(|wire| (incarnation, Arc::clone(&wire.connection)))
     }
 
     /// Makes the next vote that is given known: who voted, for whom, and how long its answer takes.
@@ -210,8 +211,8 @@ impl Wires {
         self.state().listens.insert(member, BTreeSet::from([address]));
     }
 
-    pub(crate) fn join(&self, member: u64, life: Life, peers: Peers<Whole>) {
-        self.state().up.insert(member, (life, peers));
+    pub(crate) fn join(&self, member: u64, incarnation: Incarnation, peers: Peers<Whole>) {
+        self.state().up.insert(member, (incarnation, peers));
     }
 
     pub(crate) fn leave(&self, member: u64) {

@@ -2,7 +2,7 @@
 //! started anew after a minute without its leader; ours, the very processes, go on by themselves.
 
 use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
-use super::executor::{self, Life, now, sleep};
+use super::executor::{self, Incarnation, now, sleep};
 use super::{begin_client, heals, judge, lookout};
 use crate::caller::Lines;
 use crate::chance::SECOND;
@@ -59,7 +59,7 @@ pub(super) async fn live() {
     std::future::pending::<()>().await;
 }
 
-fn lives(cluster: &Cluster) -> Vec<(Life, bool)> {
-    let life = |id| (cluster.life(id), executor::is_alive(cluster.life(id)));
-    cluster.ids().into_iter().map(life).collect()
+fn lives(cluster: &Cluster) -> Vec<(Incarnation, bool)> {
+    let incarnation = |id| (cluster.incarnation(id), executor::is_alive(cluster.incarnation(id)));
+    cluster.ids().into_iter().map(incarnation).collect()
 }

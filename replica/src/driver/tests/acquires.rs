@@ -85,7 +85,7 @@ impl Rig {
         let shared = Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, table, Window::default()));
         let engine = ByHand { leads, ..ByHand::default() };
         let proposals = Arc::clone(&engine.proposals);
-        let me = Me { member: 1, life: 1 };
+        let me = Me { member: 1, incarnation: 1 };
         let driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
         (Rig { driver, shared, proposals, index: 0 }, clock)
     }

@@ -81,7 +81,7 @@ pub(crate) struct Forwarded {
 pub(crate) struct Roll {
     pub(crate) member: u64,
     /// Which life of the member: its numbers begin anew in each.
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     /// Which of its registrations in that life.
     pub(crate) desk: u32,
     /// The leader's term, as the member knows it.
@@ -161,7 +161,7 @@ impl Ask {
             Ask::Roll(roll) => {
                 to.push(ROLL);
                 put_u64(roll.member, to);
-                put_u64(roll.life, to);
+                put_u64(roll.incarnation, to);
                 put_u32(roll.desk as usize, to);
                 [roll.term, roll.opened, roll.heard, roll.from]
                     .into_iter()
@@ -190,7 +190,7 @@ impl Ask {
             INDEX => Ask::Index,
             ROLL => Ask::Roll(Roll {
                 member: from.u64()?,
-                life: from.u64()?,
+                incarnation: from.u64()?,
                 desk: from.u32()?,
                 term: from.u64()?,
                 opened: from.u64()?,

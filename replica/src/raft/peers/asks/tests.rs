@@ -45,7 +45,7 @@ pub(in crate::raft::peers) fn asks() -> Vec<Ask> {
         Change::GivenUp(3),
         Change::Left(4),
     ];
-    let roll = Roll { member: 1, life: 2, desk: 3, term: 4, opened: 7, heard: 5, from: 6, changes };
+    let roll = Roll { member: 1, incarnation: 2, desk: 3, term: 4, opened: 7, heard: 5, from: 6, changes };
     vec![
         Ask::Commands(Vec::new()),
         Ask::Commands(commands),
@@ -152,7 +152,7 @@ fn whatever_is_asked_and_said_is_heard_as_it_was_and_not_where_it_is_cut() {
 fn a_waiter_joins_with_a_claim_and_nothing_else() {
     let ask = Ask::Roll(Roll {
         member: 1,
-        life: 1,
+        incarnation: 1,
         desk: 1,
         term: 1,
         opened: 0,
@@ -182,7 +182,7 @@ fn what_would_be_dropped_unseen_is_refused() {
     refused(&Said::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
     // The time until which a claim counts is none of a waiter's.
     let changes = vec![Change::Left(1)];
-    let roll = Roll { member: 1, life: 1, desk: 1, term: 1, opened: 0, heard: 0, from: 0, changes };
+    let roll = Roll { member: 1, incarnation: 1, desk: 1, term: 1, opened: 0, heard: 0, from: 0, changes };
     let mut bytes = bytes_of_ask(&Ask::Roll(roll));
     bytes.truncate(bytes.len() - 9);
     bytes.extend([1, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
