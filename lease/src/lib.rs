@@ -1,12 +1,34 @@
-//! The lease rules: who holds which name, until when, under which token.
+//! The lease rules: which holder has which key, until when, and with which fencing token.
 //!
-//! This crate is pure: no I/O, no clock, no randomness, no async, no threads, and no dependency but `std`.
-//! Time comes in as the stamp of each [`Batch`]; [`Table::apply`] is the whole of it.
+//! This crate is pure: no I/O, clock, randomness, async or threads, and no dependency but `std`.
+//! Every member calls [`Table::apply`] for each committed [`Batch`] and gets the same result.
 //!
-//! The rooms, in reading order: `types text limits command outcome event` are the words; `table` is what a batch
-//! does, `rules` what is refused, `expiry` how things end; `record space history settings` are what is kept,
-//! `slab names tokens deadline keep` how; `views` is what readers see, `codec snapshot` the bytes, `recover` what an
-//! operator's recovery does, `check` what must hold.
+//! # Terms
+//!
+//! * A **grant** is one holder's tenure of a key. Its [`Token`] identifies it.
+//! * A **stamp** is the timestamp of a batch. The highest applied stamp is the **lease clock**.
+//! * A holder's **belief** is the period in which it may act on its grant.
+//! * A **successor** gets a grant at a time that it did not choose: from the queue, a transfer or a
+//!   revoke. That grant is **unconfirmed** until its first extend.
+//! * A revoked grant is **ending** until its deadline. It cannot be extended.
+//! * A **pin** keeps a confirmed grant from expiring.
+//! * A **cooldown** is a period after an expiry in which only the last holder may claim the key.
+//! * An [`End`] records how a grant ended. A namespace's **history** holds its newest ends.
+//!
+//! # Modules, in reading order
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | `types`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
+//! | `table` | applies a batch |
+//! | `rules` | decides which commands are refused |
+//! | `expiry` | ends grants and cooldowns |
+//! | `record`, `namespace`, `history`, `settings`, `access` | the state |
+//! | `slab`, `names`, `tokens`, `deadline`, `retention` | storage and indexes |
+//! | `views` | reads |
+//! | `codec`, `snapshot` | binary formats |
+//! | `recover`, `lineage` | restore from a backup, and recovery from a lost quorum |
+//! | `check`, [`mutants`] | invariants, and planted bugs that test the simulations |
 
 mod access;
 mod check;
@@ -20,10 +42,9 @@ mod history;
 mod keep;
 mod limits;
 mod lineage;
+pub mod mutants;
 mod names;
 mod outcome;
-#[cfg(planted)]
-pub mod planted;
 mod record;
 mod recover;
 mod rules;
@@ -42,6 +63,8 @@ pub use command::*;
 pub use error::*;
 pub use event::*;
 pub use limits::*;
+#[cfg(planted)]
+pub use mutants as planted; // TEMP-ALIAS
 pub use outcome::*;
 pub use recover::Recovery;
 pub use settings::*;

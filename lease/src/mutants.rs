@@ -1,35 +1,55 @@
-//! Bugs planted on purpose, to show that the simulation would find them. Compiled under `--cfg planted` only, which no release
-//! has; each stands, in a line or two, where the code does it right.
+//! Planted bugs: deliberate faults that the simulations must detect (mutation testing).
+//!
+//! Each bug is one [`planted!`](crate::planted!) line next to the correct code. Every build
+//! type-checks that line. Only a build with `--cfg planted` can enable it, and no release is built
+//! that way.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
 static PLANTED: AtomicU8 = AtomicU8::new(0);
 
+/// Marks the place of a planted [`Bug`].
+///
+/// * `planted!(Name)` is true if the bug is enabled.
+/// * `planted!(Name => effect);` runs `effect` if the bug is enabled.
+/// * `planted!(Name if condition => effect);` also requires `condition`.
+#[macro_export]
+macro_rules! planted {
+    ($bug:ident) => {
+        $crate::mutants::is($crate::mutants::Bug::$bug)
+    };
+    ($bug:ident $(if $condition:expr)? => $effect:expr) => {
+        if $crate::planted!($bug) $(&& $condition)? {
+            $effect;
+        }
+    };
+}
+
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $text:literal in $seeds:literal,)* ;
      $($(#[$wholedoc:meta])* $whole:ident = $wholetext:literal in $wholeseeds:literal,)*) => {
-        /// What may be wrong.
+        /// A bug that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[repr(u8)]
         pub enum Bug {
-            /// Nothing.
+            /// No bug.
             None,
             $($(#[$doc])* $bug,)*
             $($(#[$wholedoc])* $whole,)*
         }
 
         impl Bug {
-            /// What the fast simulation finds.
+            /// The bugs that the leader simulation (`fast`) finds.
             pub const FAST: &[Bug] = &[$(Bug::$bug,)*];
-            /// What takes a whole cluster, or its disks.
+            /// The bugs that need the cluster simulation (`whole`) and its disks.
             pub const WHOLE: &[Bug] = &[$(Bug::$whole,)*];
 
-            /// In a few words.
+            /// A short description.
             pub const fn as_str(self) -> &'static str {
                 match self { Bug::None => "none", $(Bug::$bug => $text,)* $(Bug::$whole => $wholetext,)* }
             }
 
-            /// Within how many seeds, from 0 on, it is to be caught.
+            /// The number of seeds, starting at 0, within which the bug must be caught.
             pub const fn seeds(self) -> u64 {
                 match self { Bug::None => 0, $(Bug::$bug => $seeds,)* $(Bug::$whole => $wholeseeds,)* }
             }
@@ -38,33 +58,33 @@ macro_rules! bugs {
 }
 
 bugs! {
-    /// A batch's stamp is what the clock read when its first command came.
+    /// A batch is stamped with the arrival time of its first command.
     StampBeforeLastCommand = "stamp read before the last command joined" in 1_000,
-    /// A batch is appended in whatever term there is, and applied there.
+    /// A batch is appended and applied in another term than the one that stamped it.
     BatchOfAnotherTerm = "batch proposed in another term" in 1_000,
-    /// After a stall the lease clock counts all of it.
+    /// The lease clock advances by the whole length of a stall.
     StampNotClamped = "stamp not clamped after a lost quorum" in 30_000,
-    /// The grace is taken off while it lasts, and given back after.
+    /// The lease clock pauses during the grace, and then jumps ahead by its length.
     GraceJumps = "grace that jumps at its end" in 500,
-    /// An instance is not looked at where the holder's name is the same.
+    /// A claim's instance is ignored if the holder's name matches.
     InstanceIgnored = "same holder with another instance given the same token" in 500,
-    /// A session goes on believing in what it hands on.
+    /// A session keeps its belief in a grant after sending a transfer.
     BeliefAfterTransfer = "belief kept after sending a transfer" in 500,
-    /// A release has no `not_after`.
+    /// A release ignores its `not_after`.
     LateRelease = "a late release applied" in 60_000,
-    /// A revoke ends whatever grant its lease has.
+    /// A revoke ends the lease's current grant, even if the token differs.
     RevokeWithoutToken = "revoke without token" in 500,
-    /// A pin keeps a grant that nobody confirmed.
+    /// A pin keeps an unconfirmed grant from expiring.
     PinKeepsUnconfirmed = "a pinned unconfirmed grant kept" in 500,
-    /// A claim does not mind who waits in line.
+    /// A claim overtakes the waiters in the queue.
     ClaimPastQueue = "plain claim past the queue" in 500,
-    /// Belief counts from when the answer came.
+    /// Belief counts from the arrival of the response instead of the sending of the request.
     DeadlineFromReceipt = "deadline from receive time" in 500,
-    /// A session tells its caller what came of a call, and again.
+    /// A session reports the result of a call twice.
     ToldTwice = "caller told twice" in 500,
-    /// Tokens are counted from one again once nothing is held.
+    /// Tokens restart at 1 when no lease is held.
     TokensCountedAnew = "tokens counted anew once every lease is free" in 500,
-    /// A new leader's grace is as long as a lease.
+    /// A new leader's grace lasts a whole ttl.
     GraceOfWholeTtl = "a whole ttl more at a change of leader" in 500,
     ;
     /// A wait reads the table when it comes, and is registered later.
@@ -73,42 +93,44 @@ bugs! {
     AckBeforeSync = "acknowledged before the sync" in 40,
     /// A vote is given before it is synced.
     VoteNotSynced = "vote not synced" in 40,
-    /// What a new leader overrules stays in the log on the disk.
+    /// Entries that a new leader overrules stay in the log on disk.
     TruncationNotWritten = "truncated log kept" in 20,
-    /// A member answers a read from its own state at once.
+    /// A member answers a read from its local state, without a read barrier.
     ReadWithoutIndex = "stale leader's read without ReadIndex" in 20,
-    /// What a snapshot restores has forgotten which tokens were given.
+    /// Loading a snapshot resets the token counter.
     TokensNotRestored = "snapshot without tokens" in 20,
-    /// What a snapshot restores begins its lease clock anew.
+    /// Loading a snapshot resets the lease clock.
     ClockNotRestored = "restored lease clock runs back" in 20,
-    /// A snapshot that comes in is counted as applied, and the old table stays.
+    /// An installed snapshot counts as applied, but the old table stays.
     InstallKeepsState = "state kept at a snapshot's install" in 20,
-    /// Nobody looks after those who wait when a snapshot comes in.
+    /// Waits are not rechecked after a snapshot is installed.
     WaitsNotRechecked = "waits not looked at after a snapshot's install" in 400,
-    /// Whoever was removed may be taken in again under the same id.
+    /// A removed member's id can be added again.
     RemovedIdTaken = "a removed member's id given again" in 20,
-    /// The log gives more entries back than the snapshot has.
+    /// The log is purged beyond the last entry of the snapshot.
     PurgeBeyondSnapshot = "log purged beyond the snapshot" in 100,
-    /// The checksum of a record's body is not looked at.
+    /// The checksum of a log record's body is ignored.
     LogChecksumIgnored = "checksum of the log not looked at" in 400,
-    /// That of a snapshot's chunk is not.
+    /// The checksum of a snapshot chunk is ignored.
     SnapshotChecksumIgnored = "corrupt snapshot accepted" in 50,
-    /// Damage with synced batches behind it is taken for a torn tail.
+    /// Corruption that is followed by synced batches is treated as a torn tail.
     DamageTakenForTorn = "torn tail accepted in the middle" in 20,
-    /// The folder is not synced after a snapshot got its name.
+    /// The folder is not synced after a snapshot is renamed.
     SnapshotNameNotSynced = "no sync of the folder after a snapshot's rename" in 40,
-    /// A member that does not lead carries out the commands of an entry from the last to the first.
+    /// A follower applies the commands of an entry in reverse order.
     OtherOrder = "commands of an entry applied out of order" in 20,
-    /// A stamp is what the leader's machine reads, whatever was applied before.
+    /// A stamp is the leader's raw clock reading, regardless of earlier stamps.
     StampOfMachine = "new leader's stamp without an anchor" in 20,
 }
 
-/// Plants `bug` in this process, in place of what was planted before.
+/// Enables `bug` in this process, and disables the previous one.
+#[cfg(planted)]
 pub fn plant(bug: Bug) {
     PLANTED.store(bug as u8, Ordering::Relaxed);
 }
 
-/// Whether `bug` is planted.
+/// Whether `bug` is enabled. Constant `false` without `--cfg planted`.
+#[inline(always)]
 pub fn is(bug: Bug) -> bool {
-    PLANTED.load(Ordering::Relaxed) == bug as u8
+    cfg!(planted) && PLANTED.load(Ordering::Relaxed) == bug as u8
 }
