@@ -1,12 +1,13 @@
-//! The whole state as one stream, which is a backup once it is kept: the bytes of a snapshot, frozen at one applied entry.
+//! Streams a backup: a snapshot of the whole state, frozen at one applied entry.
 //!
 //! ```text
-//!   barrier ─▶ freeze ─▶ blocking thread: a piece at a time ──channel of one──▶ body ──▶ client
+//!   read barrier ─▶ freeze ─▶ blocking thread encodes ── channel of one chunk ──▶ body ─▶ client
 //! ```
 //!
-//! However large the state, a few pieces are in memory, and the client's reading sets the pace; one that reads nothing for as long as
-//! a session's client may is cut off, for the frozen state is paid for by everyone. A stream that ends before its time is cut off and
-//! never ended in order, and what has come of it has no trailer.
+//! Only a few chunks are in memory at a time, and the client sets the pace. A client that reads
+//! nothing for the stall timeout is disconnected, because the frozen state uses the member's
+//! memory. An incomplete stream is aborted and has no trailer, so it cannot be mistaken for a
+//! backup.
 
 use std::io;
 use std::sync::Arc;
@@ -30,24 +31,26 @@ use crate::admission::Permit;
 use crate::identity::{Caller, Came, Scope, Verb};
 use crate::service::{Service, unanswered};
 
-/// How long the barrier may take: a little longer than its own deadline.
+/// Timeout for the read barrier, slightly longer than the barrier's own deadline.
 const FROZEN_WITHIN: Duration = Duration::from_millis(5_500);
 
-/// A piece, or the word that the one before was the last.
+/// A chunk of the backup, or the end marker.
 enum Sent {
     Piece(Vec<u8>),
     End,
 }
 
-/// The whole state as a backup: every grant, pin, setting and end in history, at one applied entry that has all that was answered
-/// before. The bytes are drawn in docs/format.md; keep them as a secret, for they name the instances that may extend.
+/// Download a backup of all grants, pins, settings and history.
+///
+/// It includes every change acknowledged before the request. docs/format.md describes the format.
+/// Keep backups secret: they contain the instances that may extend a grant.
 #[utoipa::path(
     get, path = "/v1/backup", tag = "operator",
     responses(
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 200, description = "The backup. It is whole where it ends with its trailer", content_type = "application/octet-stream"),
-        (status = 503, description = "`overloaded` while another is being given, `behind`, `no_leader`, `stopping`", body = ErrorBody),
+        (status = 200, description = "The backup. It is complete only if it ends with its trailer", content_type = "application/octet-stream"),
+        (status = 503, description = "`overloaded` while another backup is running, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
 pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking) -> Response {
@@ -66,7 +69,7 @@ pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking)
     let (pieces, taken) = mpsc::channel(1);
     let here = Handle::current();
     tokio::task::spawn_blocking(move || {
-        // Here, and not on the door's thread: the state's lock is held while it is frozen.
+        // Freezing holds the state's lock, so it must not run on a client thread.
         let frozen = protocols.service.freeze();
         give(&frozen, (cluster, member), |sent| {
             here.block_on(send(&protocols, &asking.caller, &pieces, sent))
@@ -77,12 +80,12 @@ pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking)
     ([(header::CONTENT_TYPE, octets)], body(taken)).into_response()
 }
 
-/// A place for it, once what was answered before is in the state.
+/// Takes a backup permit and waits for a read barrier.
 async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
     let place = protocols.service.enter_backup()?;
     let (sender, passed) = oneshot::channel();
     protocols.service.barrier(move |passed| {
-        // Whoever asked may be gone.
+        // The client may have disconnected.
         let _ = sender.send(passed);
     });
     match tokio::time::timeout(FROZEN_WITHIN, passed).await {
@@ -92,13 +95,13 @@ async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
     }
 }
 
-/// Nobody takes what is sent any more.
+/// The client can no longer receive the backup.
 struct Gone;
 
 fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Sent) -> Result<(), Gone>) {
     let given = frozen.give(of.0, of.1, |piece| send(Sent::Piece(piece)));
     if given.and_then(|()| send(Sent::End)).is_err() {
-        tracing::warn!(revision = frozen.reading().revision.0, "a backup was not taken whole");
+        tracing::warn!(revision = frozen.reading().revision.0, "a backup was aborted before it was complete");
     }
 }
 
@@ -108,7 +111,7 @@ async fn send(
     pieces: &mpsc::Sender<Sent>,
     sent: Sent,
 ) -> Result<(), Gone> {
-    // Between two pieces, so that whoever is known no more has no whole backup.
+    // Checked for each chunk, so that a revoked credential cannot complete a backup.
     protocols.service.still(caller).map_err(|_| Gone)?;
     let mut stop = protocols.stop.clone();
     tokio::select! {
@@ -123,7 +126,7 @@ fn body(taken: mpsc::Receiver<Sent>) -> Body {
         match taken.recv().await {
             Some(Sent::Piece(piece)) => Some((Ok(Bytes::from(piece)), Some(taken))),
             Some(Sent::End) => None,
-            None => Some((Err(io::Error::other("the backup was given up")), None)),
+            None => Some((Err(io::Error::other("the backup was aborted")), None)),
         }
     }))
 }

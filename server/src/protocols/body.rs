@@ -1,4 +1,4 @@
-//! A request's JSON body: its type, its size, its time and its text are checked, each with its own answer.
+//! Reads the JSON body of a request, checking its content type, size, arrival time and syntax.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use super::json;
 use super::reply::{problem, problem_as};
 use crate::service::clean;
 
-/// How long a body may take to arrive: a client that sends a byte a second would hold its connection for ever.
+/// Timeout for receiving a body. Without it, a slow sender could hold a connection indefinitely.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
-/// A body, read.
+/// Extractor for a parsed JSON body.
 pub(super) struct Body<T>(pub(super) T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
@@ -51,7 +51,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), Response> {
     Err(problem_as(StatusCode::UNSUPPORTED_MEDIA_TYPE, error))
 }
 
-/// A body that says it is too large is refused before a byte of it is kept.
+/// Rejects a body by its declared length, before any of it is buffered.
 fn check_length(headers: &HeaderMap) -> Result<(), Problem> {
     let length =
         headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
@@ -66,7 +66,7 @@ fn unread(rejection: &BytesRejection) -> Problem {
         StatusCode::PAYLOAD_TOO_LARGE => too_large("more bytes"),
         _ => Problem::new(
             Code::BadRequest,
-            format!("the body did not arrive whole: {}", clean(&rejection.body_text())),
+            format!("the body is incomplete: {}", clean(&rejection.body_text())),
         ),
     }
 }

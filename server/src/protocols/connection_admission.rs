@@ -1,13 +1,13 @@
-//! What a connection meets before it is served: whether there is a place for it, how soon while the member is pressed, and when it is
-//! given up because the machine at its other end answers nothing.
+//! Admission of new connections: the connection limit, accept pacing and TCP keepalive.
 //!
 //! ```text
-//!   kernel's backlog ──▶ place? ──▶ pace ──▶ tuned ──▶ handshake (64 at a time) ──▶ served
-//!                        │ none: told, closed   └ pressed: 500 a second
+//!   listen backlog ─▶ permit ─▶ pacing ─▶ socket options ─▶ TLS handshake (64 at a time) ─▶ HTTP
+//!                     │         └ under load: 500 per second
+//!                     └ none left: rejected
 //! ```
 //!
-//! Those who are in go before those who come: a login is less urgent than any command. Whoever has no place yet waits where it
-//! costs us nothing, in the kernel.
+//! Commands on existing connections have priority over logins. Under load, new connections wait in
+//! the kernel's backlog, where they cost the server nothing.
 
 use std::io;
 use std::sync::Arc;
@@ -22,28 +22,29 @@ use super::handshake::Handshakes;
 use crate::admission::Gate;
 use crate::service::Service;
 
-/// Tries without an answer after which a connection is given up.
+/// Unanswered keepalive probes after which a connection is closed.
 const TRIES: u32 = 3;
-/// What the kernel counts them in.
+/// The kernel's resolution for keepalive times.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The port's bounds on those who come.
+/// The client port's limits on new connections.
 pub(crate) struct ConnectionAdmission {
     pub(super) gate: Arc<Gate>,
-    /// With them connections are secured first.
+    /// Set if the port uses TLS.
     pub(super) handshakes: Option<Arc<Handshakes>>,
     service: Arc<Service>,
     silence: Silence,
 }
 
-/// When a client's machine is given up that answers nothing, whatever its connection speaks.
+/// TCP keepalive settings, which detect an unreachable client under any protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Silence {
-    /// A connection on which nothing passes is tried after so long,
+    /// Idle time before the first probe.
     after: Duration,
-    /// and then so often.
+    /// Interval between probes.
     every: Duration,
-    /// The kernel ends a connection whose client reads nothing too. That is for the session to do, by this time of its own.
+    /// Lower bound of the TCP user timeout. That timeout also hits a client that does not read, so
+    /// it must exceed the session's own stall timeout.
     at_least: Duration,
 }
 
@@ -57,16 +58,17 @@ impl ConnectionAdmission {
         ConnectionAdmission { gate, handshakes, service, silence: Silence::of(times) }
     }
 
-    /// Makes a connection ready. Where the system refuses that it is served all the same: it is noticed later that its client is gone.
+    /// Sets the socket options. A failure only delays the detection of a dead client, so the
+    /// connection is served anyway.
     pub(super) fn tune(&self, stream: &TcpStream) {
         // A reply is one small packet, and must not wait for a full segment.
         let tuned = stream.set_nodelay(true).and_then(|()| self.silence.set(stream));
         if let Err(error) = tuned {
-            tracing::debug!(%error, "a connection's socket could not be tuned");
+            tracing::debug!(%error, "could not set the socket options of a connection");
         }
     }
 
-    /// Waits while those who are in need all there is.
+    /// Delays the next accept while the member is under load.
     pub(super) async fn pace(&self) {
         if self.service.is_pressed() {
             tokio::time::sleep(SECOND / CONNECTIONS_PRESSED_A_SECOND).await;
@@ -75,13 +77,14 @@ impl ConnectionAdmission {
 }
 
 impl Silence {
-    /// Sooner than a session that is silent is closed, because the client's own machine answers for a client that is only slow.
+    /// These times are shorter than the session's idle timeout. That is safe because the kernel of
+    /// a slow client still answers probes.
     fn of(times: &Times) -> Silence {
         let (after, every) = ((times.ping_every / 2).max(SECOND), (times.ping_every / 10).max(SECOND));
         Silence { after, every, at_least: times.stall_after + every }
     }
 
-    /// After so long without any answer, or with something sent and not acknowledged, the connection ends.
+    /// How long probes or data may stay unacknowledged before the connection is closed.
     fn gone_after(self) -> Duration {
         (self.after + self.every * TRIES).max(self.at_least)
     }
@@ -99,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_that_is_gone_is_noticed_before_its_session_is_silent_for_too_long() {
+    fn keepalive_fires_before_the_session_timeout() {
         let times = |ping_every| Times {
             ping_every,
             dead_after: 2 * ping_every,

@@ -1,17 +1,18 @@
-//! Connections beyond the limit: a few are served all the same, so that load balancers can see how the member is, operators can act,
-//! and everyone else is told why they are turned away, inside TLS too.
+//! Overflow connections: a few connections are accepted beyond the limit. They let load balancers
+//! probe the member and operators manage it. Other clients get a proper error, even over TLS.
 //!
 //! ```text
-//! a place? ──yes──▶ served
+//! below the limit? ──yes──▶ served
 //!    │ no
 //!    ▼
-//! an extra place (32)? ──yes──▶ /healthz, /readyz, known operators and auditors: served; others: 503 `overloaded`
-//!    │ no                        closed after 2 s, once what is under way is answered
+//! overflow permit (32)? ──yes──▶ public paths, operators, auditors: served; others: 503
+//!    │ no                        closed after 2 s, once pending requests are answered
 //!    ▼
-//! told in plain HTTP, or closed without a word where the port speaks TLS
+//! 503 in plain HTTP; a TLS port just closes the connection
 //! ```
 //!
-//! Operators are known by a token or a certificate. Where nobody is asked who they are, only the public paths are served here.
+//! Operators must present a token or certificate. Without authentication, overflow connections
+//! serve only the public paths.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,14 +32,15 @@ use crate::identity::Source;
 use crate::log::Limited;
 use crate::service::retry_after_ms;
 
-/// Connections beyond the limit that are served at a time.
+/// Maximum number of overflow connections.
 pub(super) const EXTRA: usize = 32;
-/// How long one of them may stay open without a request under way. A session that an operator has opened stays.
+/// How long an overflow connection stays open without a pending request. An operator's session
+/// stays open.
 pub(super) const WITHIN: Duration = Duration::from_secs(2);
 
 static TURNED_AWAY: Limited = Limited::new(Duration::from_secs(1));
 
-/// Lets a request of a connection beyond the limit go on where it may, and tells all others that there is no place.
+/// Middleware that rejects unprivileged requests on overflow connections.
 pub(super) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
     match refusal(&protocols, &request) {
         Some(full) => problem(full),
@@ -61,20 +63,20 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
     Some(full(limit))
 }
 
-/// What whoever finds no place is told.
+/// The error for a connection beyond the limit.
 pub(super) fn full(limit: usize) -> Problem {
     let millis = retry_after_ms(Ttl::from_millis(2_000), rand::random());
     let message = format!(
-        "{limit} connections are open, the limit: nothing was done; try again in {}, or at another member",
+        "{limit} connections are open, the limit. Nothing was done; retry in {}, or use another member",
         Span(millis)
     );
     Problem::new(Code::Overloaded, message).retry_after_ms(millis)
 }
 
-/// Logs that a connection was turned away.
+/// Logs a rejected connection.
 pub(super) fn tell_full(peer: Option<SocketAddr>, limit: usize) {
     if let Some(held_back) = TURNED_AWAY.pass(Instant::now()) {
         let peer = peer.map(tracing::field::display);
-        tracing::warn!(peer, limit, held_back, "turned a connection away: there are as many as there may be");
+        tracing::warn!(peer, limit, held_back, "rejected a connection: the connection limit is reached");
     }
 }

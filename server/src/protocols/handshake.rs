@@ -1,16 +1,18 @@
-//! The TLS handshakes of the client port: bounded in number and in time, so that those who connect do not starve those who
-//! are connected.
+//! TLS handshakes of the client port. Their number and duration are limited, so that new
+//! connections cannot starve existing ones.
 //!
 //! ```text
-//! accepted ─▶ its first byte ─▶ first record ─▶ its source's place ─▶ a slot ─▶ keys, certificates ─▶ HTTP
-//!             │ no TLS: told     (no crypto      (128 each)           (64)     │ refused: told why
-//!             ▼                   until here)                                  ▼
-//!           closed ◀──────────────── all of it within 5 s ────────────────── closed
+//! accept ─▶ first byte ─▶ first record ─▶ source permit ─▶ slot ─▶ key exchange ─▶ HTTP
+//!           │ not TLS                     (128 each)       (64)    │ failed: alert
+//!           ▼                                                      ▼
+//!         closed ◀────────────── 5 s for all steps ───────────── closed
 //! ```
 //!
-//! A slot is for our own work, which is done at once. Whoever answers it slowly keeps the slot for 50 ms and goes on without, which costs
-//! them nothing: so it takes 1,280 hellos a second that nothing follows to keep newcomers out. And one address has no more than 128
-//! handshakes under way, 25 a second that say no more: to keep others out takes fifty addresses, and those who are in are served on.
+//! A *slot* limits the server's cryptographic work; none is done without one. A slow client loses
+//! its slot after 50 ms and continues its handshake without it. Occupying all slots therefore takes
+//! 1,280 abandoned hellos per second. One address may have 128 handshakes in progress, or 25
+//! abandoned hellos per second, so an attacker needs fifty addresses. Existing connections are
+//! served even then.
 
 mod sources;
 #[cfg(test)]
@@ -34,24 +36,24 @@ use crate::log::Limited;
 use crate::tls::{Kept, Stream};
 use sources::Sources;
 
-/// From the connection to the end of its handshake.
+/// Timeout from accept to the end of the handshake.
 const WITHIN: Duration = Duration::from_secs(5);
-/// How long one may keep its slot while it is waited for: so long that of a fleet that comes at once those whose keys are made are through
-/// before the next ones' are.
+/// How long a handshake keeps its slot while it waits for the client. In a burst of connections,
+/// this lets started handshakes finish before the next ones begin.
 const SLOT_FOR: Duration = Duration::from_millis(50);
-/// How long one that was refused may take to read why.
+/// How long a rejected client has to read the error.
 const FAREWELL: Duration = Duration::from_secs(1);
-/// The first byte of every TLS connection: a record with a handshake in it.
+/// The first byte of every TLS connection: the content type of a handshake record.
 const RECORD_HANDSHAKE: u8 = 22;
 
 static NO_TLS: Limited = Limited::new(Duration::from_secs(1));
 static FAILED: Limited = Limited::new(Duration::from_secs(1));
 static SLOW: Limited = Limited::new(Duration::from_secs(1));
 
-/// A connection inside TLS. Boxed from birth: it is large, and would be copied into each future that carries it.
+/// A TLS connection. It is boxed because it is large and would be copied into each future.
 pub(super) type Secured = Box<Stream<TcpStream>>;
 
-/// The port's handshakes.
+/// The TLS configuration and handshake limits of the port.
 pub(crate) struct Handshakes {
     sources: Sources,
     slots: Semaphore,
@@ -60,7 +62,7 @@ pub(crate) struct Handshakes {
     config: Arc<Kept<Arc<ServerConfig>>>,
 }
 
-/// How far a handshake came that was not done in time.
+/// The step at which a handshake timed out.
 #[derive(Clone, Copy)]
 enum Stage {
     Hello,
@@ -75,7 +77,8 @@ impl Handshakes {
         Handshakes { sources, slots, within: WITHIN, slot_for: SLOT_FOR, config }
     }
 
-    /// Makes a connection a secured one. Where that fails the client is told, where it can be, and the connection is over.
+    /// Performs the TLS handshake. On failure, sends the client an error if possible and closes the
+    /// connection.
     pub(super) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Secured> {
         let mut stage = Stage::Hello;
         match timeout(self.within, self.steps(stream, peer, &mut stage)).await {
@@ -85,24 +88,25 @@ impl Handshakes {
                     let within = self.within;
                     match stage {
                         Stage::Hello => {
-                            tracing::warn!(%peer, ?within, held_back, "closed: no TLS hello came in time")
+                            tracing::warn!(%peer, ?within, held_back, "closed a connection: timed out waiting for the TLS hello")
                         }
                         Stage::Place => {
                             tracing::warn!(
                                 %peer, ?within, held_back,
-                                "closed: {HANDSHAKES_OF_SOURCE_MAX} handshakes of its address were under way, the limit: have them \
-                                 come more slowly, or from more addresses"
+                                "closed a connection: its address is at the limit of \
+                                 {HANDSHAKES_OF_SOURCE_MAX} concurrent handshakes; connect more \
+                                 slowly, or from more addresses"
                             );
                         }
                         Stage::Slot => {
                             tracing::warn!(
                                 %peer, ?within, held_back,
-                                "closed: {HANDSHAKES_MAX} handshakes were under way, the limit: have clients come more slowly, or to more \
-                                 members"
+                                "closed a connection: this member is at the limit of {HANDSHAKES_MAX} \
+                                 concurrent handshakes; connect more slowly, or to more members"
                             );
                         }
                         Stage::Crypto => {
-                            tracing::warn!(%peer, ?within, held_back, "closed: its TLS handshake was not done in time");
+                            tracing::warn!(%peer, ?within, held_back, "closed a connection: the TLS handshake timed out");
                         }
                     }
                 }
@@ -117,7 +121,7 @@ impl Handshakes {
             Ok(1..) if first[0] == RECORD_HANDSHAKE => {}
             Ok(1..) => {
                 tell_no_tls(peer);
-                // Only what looks like HTTP is answered in HTTP.
+                // Send an HTTP error only if the request looks like HTTP.
                 if first[0].is_ascii_uppercase() {
                     farewell(stream, plain_answer().as_bytes()).await;
                 }
@@ -137,11 +141,11 @@ impl Handshakes {
             return None;
         }
         *stage = Stage::Place;
-        // Kept until the end, unlike the slot.
+        // Unlike the slot, this permit is held for the whole handshake.
         let place = self.sources.enter(peer).await;
         *stage = Stage::Slot;
         let slot = self.slots.acquire().await.ok()?;
-        // Who waited too long for a slot has gone, and its keys would be made for nobody.
+        // Skip the key exchange if the client disconnected while waiting for a slot.
         if let Some(Ok(0) | Err(_)) = secured.under().peek(&mut first).now_or_never() {
             return None;
         }
@@ -167,8 +171,8 @@ impl Handshakes {
     }
 }
 
-/// Sends the last words, and reads what the client sent: closed before that, the connection would be reset, and the client
-/// would not see them.
+/// Sends a final message and drains the socket. Closing with unread data would reset the connection
+/// before the client sees the message.
 async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]) {
     let goodbye = async {
         stream.write_all(words).await?;
@@ -176,13 +180,13 @@ async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]
         let mut most = stream.take(1 << 20);
         tokio::io::copy(&mut most, &mut tokio::io::sink()).await
     };
-    // It is over either way.
+    // The connection is closed either way.
     let _ = timeout(FAREWELL, goodbye).await;
 }
 
 fn tell_no_tls(peer: SocketAddr) {
     if let Some(held_back) = NO_TLS.pass(Instant::now()) {
-        tracing::warn!(%peer, held_back, "closed a connection that speaks no TLS");
+        tracing::warn!(%peer, held_back, "closed a connection that does not use TLS");
     }
 }
 
@@ -192,9 +196,9 @@ fn tell_failed(peer: SocketAddr, error: &std::io::Error) {
     }
 }
 
-/// To a plain HTTP request.
+/// The response to a plain HTTP request.
 fn plain_answer() -> String {
-    let message = "this port speaks TLS: use https, and the cluster's CA to know the member by";
+    let message = "this port speaks TLS: use https, and verify the member with the cluster's CA";
     let error = Problem::new(Code::BadRequest, message);
     let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
     format!(

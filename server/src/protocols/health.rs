@@ -1,4 +1,4 @@
-//! Whether the process lives, and whether it is ready, with the reason where it is not.
+//! The liveness and readiness probes.
 
 use api::{Code, Problem};
 use axum::Json;
@@ -13,35 +13,35 @@ use super::RouterState;
 use super::identify::known_here;
 use crate::identity::{Scope, Verb, authorize};
 
-/// The process lives.
+/// The process is alive.
 #[derive(Serialize, ToSchema)]
 pub(super) struct Health {
     /// Always `ok`.
     status: &'static str,
 }
 
-/// Whether the member is ready for calls. Only `ready` is there for whoever is not known.
+/// The member is ready for calls. Unauthenticated callers see only `ready`.
 #[derive(Default, Serialize, ToSchema)]
 pub(super) struct Ready {
-    /// Whether it is.
+    /// Whether the member is ready.
     ready: bool,
     /// The member's id.
     #[schema(value_type = Option<String>, example = "1")]
     #[serde(skip_serializing_if = "Option::is_none")]
     member: Option<String>,
-    /// The leader's id, where this member knows of one.
+    /// The leader's id, if this member knows it.
     #[schema(value_type = Option<String>, example = "1")]
     #[serde(skip_serializing_if = "Option::is_none")]
     leader: Option<String>,
-    /// The leader's term: how many elections there were, those among them that nobody won.
+    /// The Raft term: the number of elections, including those without a winner.
     #[schema(value_type = Option<String>, example = "1")]
     #[serde(skip_serializing_if = "Option::is_none")]
     term: Option<String>,
-    /// How far the log is applied here.
+    /// The index of the last log entry that this member has applied.
     #[schema(value_type = Option<String>, example = "7")]
     #[serde(skip_serializing_if = "Option::is_none")]
     applied: Option<String>,
-    /// How many leases are held; only for who may count them all.
+    /// The number of held leases. Shown only to callers who may count all namespaces.
     #[serde(skip_serializing_if = "Option::is_none")]
     held: Option<u64>,
 }
@@ -51,24 +51,27 @@ pub(super) struct Ready {
 pub(super) struct NotReady {
     /// Always false.
     ready: bool,
-    /// Why, for those who are known.
+    /// The reason. Shown only to authenticated callers.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Problem>,
 }
 
-/// Whether the process lives.
-#[utoipa::path(get, path = "/healthz", tag = "member", responses((status = 200, description = "It does", body = Health)))]
+/// Check whether the process is alive.
+#[utoipa::path(get, path = "/healthz", tag = "member", responses((status = 200, description = "Alive", body = Health)))]
 pub(super) async fn healthz() -> Response {
     Json(Health { status: "ok" }).into_response()
 }
 
-/// Whether the member is ready for calls. Anyone may ask, so that load balancers can; the details and the reason are for whoever comes
-/// with a good token or certificate.
+/// Check whether the member is ready for calls.
+///
+/// No credential is needed, so load balancers can use it. The details and the reason require a
+/// valid token or certificate.
 #[utoipa::path(
     get, path = "/readyz", tag = "member",
     responses(
-        (status = 200, description = "It is", body = Ready),
-        (status = 503, description = "It is not: `no_leader`, `behind`, `draining`, `stopping`, `disk_full`, `disk_stalled`, `overloaded`", body = NotReady),
+        (status = 200, description = "Ready", body = Ready),
+        (status = 503, description = "Not ready: `no_leader`, `behind`, `draining`, `stopping`, `disk_full`, `disk_stalled`, \
+             `overloaded`", body = NotReady),
     )
 )]
 pub(super) async fn readyz(State(protocols): State<RouterState>, request: Request) -> Response {
@@ -96,7 +99,7 @@ pub(super) async fn readyz(State(protocols): State<RouterState>, request: Reques
     }
 }
 
-/// Why whoever can should go to another member.
+/// The message for clients of a draining member.
 pub(crate) fn drains(member: u64) -> String {
     format!("member {member} is draining; `tenure members drain {member} --end` ends that")
 }
@@ -121,7 +124,7 @@ fn why_not(stopping: bool, status: &replica::Status) -> Option<Problem> {
     };
     let remedy = match (trouble, status.leader) {
         (Unavailable::Unanswered, Some(leader)) => {
-            format!(": see that member {} reaches member {leader} at its peer address", status.member)
+            format!(": check that member {} can reach member {leader} at its peer address", status.member)
         }
         _ => String::new(),
     };

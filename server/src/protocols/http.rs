@@ -1,4 +1,4 @@
-//! The HTTP/JSON door: one call a request, for curl and for programs that need no session.
+//! The HTTP/JSON protocol: one call per request, for curl and for programs that need no session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use crate::service::{
     Done, Service, TURN_SLACK, Waiting, bounds, clean, patience, stopping, unanswered, unauthenticated,
 };
 
-/// Take a free lease; or extend it, where this holder and instance hold it already.
+/// Claim a free lease. If this holder and instance already hold it, extend it.
 #[utoipa::path(
     post, path = "/v1/claim", tag = "leases", request_body = Claim,
     responses(
@@ -38,8 +38,8 @@ use crate::service::{
         (status = 409, description = "`held`, `cooldown`, `queued`, `full`", body = ErrorBody),
         (status = 413, description = "`too_large`", body = ErrorBody),
         (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn claim(asking: Asking, Body(claim): Body<Claim>) -> Response {
@@ -57,15 +57,15 @@ pub(super) async fn claim(asking: Asking, Body(claim): Body<Claim>) -> Response 
         (status = 409, description = "`lost`, `stale_token`, `ending`, `not_yours`", body = ErrorBody),
         (status = 413, description = "`too_large`", body = ErrorBody),
         (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn extend(asking: Asking, Body(extend): Body<Extend>) -> Response {
     answer(&asking, Call::Extend(extend)).await
 }
 
-/// End a grant, so that the next one may claim.
+/// End a grant, so that the next holder can claim the lease.
 #[utoipa::path(
     post, path = "/v1/release", tag = "leases", request_body = Release,
     responses(
@@ -76,30 +76,31 @@ pub(super) async fn extend(asking: Asking, Body(extend): Body<Extend>) -> Respon
         (status = 409, description = "`lost`, `stale_token`, `not_yours`", body = ErrorBody),
         (status = 413, description = "`too_large`", body = ErrorBody),
         (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn release(asking: Asking, Body(release): Body<Release>) -> Response {
     answer(&asking, Call::Release(release)).await
 }
 
-/// How one lease is read.
+/// Query parameters of a read.
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct HowRead {
-    /// Answer from the state that the member has, without asking a leader: it may be old, and needs no quorum.
+    /// Read this member's local state without contacting the leader. The result may be stale, but
+    /// needs no quorum.
     #[serde(default)]
     pub(super) stale: bool,
 }
 
-/// See one lease. A lease that nobody holds is answered as free, known or not.
+/// Get one lease. An unknown lease is reported as free.
 #[utoipa::path(
     get, path = "/v1/leases/{namespace}/{name}", tag = "leases",
     params(
         ("namespace" = String, Path, description = "The lease's namespace, percent-encoded"),
-        ("name" = String, Path, description = "The lease's name, percent-encoded; slashes may stand as they are"),
+        ("name" = String, Path, description = "The lease's name, percent-encoded; slashes need no encoding"),
         HowRead,
     ),
     responses(
@@ -125,12 +126,12 @@ pub(super) async fn get(
     }
 }
 
-/// A path that ends where the name should stand: the name is empty, and the answer says so.
+/// Handles a path without a name, so that the error reports the empty name.
 pub(super) async fn get_unnamed(asking: Asking, Path(namespace): Path<String>) -> Response {
     answer(&asking, Call::Get(Get { namespace, ..Get::default() })).await
 }
 
-/// See many leases, a page at a time, ordered by namespace and name.
+/// List leases one page at a time, ordered by namespace and name.
 #[utoipa::path(
     get, path = "/v1/leases", tag = "leases", params(List),
     responses(
@@ -148,7 +149,7 @@ pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
     }
 }
 
-/// How many leases are held.
+/// Count the held leases.
 #[utoipa::path(
     get, path = "/v1/count", tag = "leases", params(Count),
     responses(
@@ -166,7 +167,7 @@ pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
     }
 }
 
-/// Be told once a lease is free: the answer comes when it is, or when `timeout_ms` has passed.
+/// Wait until a lease is free, or until `timeout_ms` has passed.
 #[utoipa::path(
     get, path = "/v1/wait", tag = "leases", params(Wait),
     responses(
@@ -188,8 +189,9 @@ pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, u
     }
 }
 
-/// Take a free lease, or wait in line for it: the answer comes when it is granted, or when `timeout_ms` has passed. A grant that
-/// came by waiting is unconfirmed: extend it at once, and believe in it from then on.
+/// Claim a lease, or queue for it until it is granted or `timeout_ms` has passed.
+///
+/// A grant from the queue is unconfirmed. Extend it at once, and rely on it only after that.
 #[utoipa::path(
     post, path = "/v1/acquire", tag = "leases", request_body = Acquire,
     responses(
@@ -200,8 +202,8 @@ pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, u
         (status = 409, description = "`still_held`, `queued`, `full`", body = ErrorBody),
         (status = 413, description = "`too_large`", body = ErrorBody),
         (status = 415, description = "The content type is not application/json", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn acquire(
@@ -215,7 +217,8 @@ pub(super) async fn acquire(
 
 type Sink = Box<dyn FnOnce(Done) + Send>;
 
-/// The answer of a call that waits: when it comes, or when it has lasted too long, or when its caller is not known any more.
+/// Runs a wait or an acquire until it completes, it times out, the member stops or the credential
+/// ends.
 async fn answer_when_due(
     protocols: RouterState,
     caller: &Caller,
@@ -226,7 +229,8 @@ async fn answer_when_due(
         Ok(begun) => begun,
         Err(error) => return problem(error),
     };
-    // Dropped with this future, where the client goes away: a wait for nobody would stay in the table for ever.
+    // If the client disconnects, this future is dropped. The guard then cancels the wait, which
+    // would otherwise leak.
     let waiting = GivenUp(waiting);
     let mut stop = protocols.stop;
     let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
@@ -241,7 +245,8 @@ async fn answer_when_due(
     if let Some(error) = waiting.0.time_out() {
         return problem(why.unwrap_or(error));
     }
-    // Its claim may be on its way already: then what comes of that is the answer, and not why it was given up.
+    // A claim may already be in flight. Its outcome takes precedence over the reason for
+    // cancelling.
     let answer = match tokio::time::timeout(TURN_SLACK, receiver).await {
         Ok(done) => worded(done, true),
         Err(_) => Reply::Error(unanswered(true)),
@@ -262,78 +267,79 @@ impl Drop for GivenUp {
     }
 }
 
-/// Hand a grant on to another holder in one step. Whoever asks may not believe in it from the moment this leaves.
+/// Transfer a grant to another holder atomically. Stop relying on the grant before sending this
+/// request.
 #[utoipa::path(
     post, path = "/v1/transfer", tag = "leases", request_body = Transfer,
     responses(
-        (status = 200, description = "Handed on: the grant of that token has ended", body = Released),
+        (status = 200, description = "Transferred: the grant of that token has ended", body = Released),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`not_waiting`, `lost`, `ending`, `not_yours`", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn transfer(asking: Asking, Body(transfer): Body<Transfer>) -> Response {
     answer(&asking, Call::Transfer(transfer)).await
 }
 
-/// An operator takes a grant away: it may not be extended, and is free at its deadline; with `now`, at once.
+/// Revoke a grant. It can no longer be extended and ends at its deadline, or at once with `now`.
 #[utoipa::path(
     post, path = "/v1/revoke", tag = "operator", request_body = Revoke,
     responses(
-        (status = 200, description = "It ends at its deadline; with `now`, it has ended: then only its `token` is there", body = Ending),
+        (status = 200, description = "The grant ends at its deadline. With `now`, it has ended and only `token` is returned", body = Ending),
         (status = 400, description = "`bad_request`, `bad_name`, `bad_ttl`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
         (status = 409, description = "`lost`, `not_yours`", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn revoke(asking: Asking, Body(revoke): Body<Revoke>) -> Response {
     answer(&asking, Call::Revoke(revoke)).await
 }
 
-/// Keep whoever holds a lease from expiring, held or not, until the pin is taken away. Idempotent.
+/// Pin a lease, so that its current and future grants do not expire. Idempotent.
 #[utoipa::path(
     post, path = "/v1/pin", tag = "operator", request_body = Pin,
     responses(
-        (status = 204, description = "It is pinned"),
+        (status = 204, description = "The lease is pinned"),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`full`: there are 16 pins on it", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 409, description = "`full`: the lease already has 16 pins", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn pin(asking: Asking, Body(pin): Body<Pin>) -> Response {
     answer(&asking, Call::Pin(pin)).await
 }
 
-/// Take a pin away. Idempotent.
+/// Remove a pin. Idempotent.
 #[utoipa::path(
     post, path = "/v1/unpin", tag = "operator", request_body = Unpin,
     responses(
-        (status = 204, description = "There is no such pin any more"),
+        (status = 204, description = "The pin no longer exists"),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
 pub(super) async fn unpin(asking: Asking, Body(unpin): Body<Unpin>) -> Response {
     answer(&asking, Call::Unpin(unpin)).await
 }
 
-/// How grants ended, the newest first.
+/// List how grants ended, newest first.
 #[utoipa::path(
     get, path = "/v1/history", tag = "leases", params(History),
     responses(
-        (status = 200, description = "The ends", body = Ends),
+        (status = 200, description = "The ended grants", body = Ends),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
@@ -347,15 +353,16 @@ pub(super) async fn history(asking: Asking, uri: Uri) -> Response {
     }
 }
 
-/// Ask whether a token is that of a lease's living grant: for resources that fence.
+/// Check whether a token belongs to the current grant of a lease. Resources use this for fencing.
 #[utoipa::path(
     get, path = "/v1/check", tag = "leases", params(Check),
     responses(
-        (status = 200, description = "It is", body = Checked),
+        (status = 200, description = "The token is current", body = Checked),
         (status = 400, description = "`bad_request`, `bad_name`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "It is not: `not_yours` where it is another lease's, `stale_token` where there is a newer grant, else `lost`", body = ErrorBody),
+        (status = 409, description = "Not current: `not_yours` for a token of another lease, `stale_token` if there is a newer \
+             grant, otherwise `lost`", body = ErrorBody),
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
@@ -366,7 +373,8 @@ pub(super) async fn check(asking: Asking, uri: Uri) -> Response {
     }
 }
 
-/// A query on a path that takes none is refused, as an unknown field is: what it was to change would silently stay as it is.
+/// Middleware that rejects a query on a path that takes none, so that no parameter is silently
+/// ignored.
 pub(super) async fn no_query(request: Request, next: Next) -> Response {
     let uri = request.uri();
     let takes_one = matches!(
@@ -375,7 +383,7 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
     );
     let introspects = uri.path().strip_prefix("/introspection").unwrap_or(uri.path());
     let takes_one = takes_one || matches!(introspects, "/leases" | "/leases/revoke");
-    // To see the members takes one, and to change them none.
+    // Listing members takes a query; changing them does not.
     let takes_one = takes_one || (uri.path() == "/v1/members" && request.method() == Method::GET);
     let takes_one = takes_one || uri.path().starts_with("/v1/leases/");
     match uri.query().filter(|query| !takes_one && !query.is_empty()) {
@@ -383,7 +391,7 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
         Some(query) => {
             let field = query.split(['=', '&']).next().unwrap_or_default();
             let message = format!(
-                "the query is wrong: unknown parameter `{}`; {} takes none",
+                "invalid query: unknown parameter `{}`; {} takes none",
                 clean(field),
                 clean(uri.path())
             );
@@ -392,11 +400,11 @@ pub(super) async fn no_query(request: Request, next: Next) -> Response {
     }
 }
 
-/// No such path.
+/// Handles an unknown path.
 pub(super) async fn not_found(uri: Uri) -> Response {
     let path = clean(uri.path());
     let message = match path.strip_prefix("/v1/leases/").filter(|namespace| !namespace.is_empty()) {
-        // Only a path without a name comes here.
+        // A lease path reaches this handler only if it has no name.
         Some(namespace) => format!(
             "there is no path {path}: did you mean /v1/leases?namespace={namespace}, or for one lease {path}/NAME?"
         ),
@@ -405,7 +413,7 @@ pub(super) async fn not_found(uri: Uri) -> Response {
     problem(Problem::new(Code::NotFound, message))
 }
 
-/// The path is right, and the method is not.
+/// Handles a known path with the wrong method.
 pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
     let takes = match uri.path() {
         "/v1/claim" | "/v1/extend" | "/v1/release" | "/v1/acquire" | "/v1/transfer" | "/v1/revoke"
@@ -420,7 +428,7 @@ pub(super) async fn answer(asking: &Asking, call: Call) -> Response {
     reply(asked(&asking.service, &asking.caller, call).await)
 }
 
-/// Asks for one thing, and awaits what comes of it, by its deadline at the latest.
+/// Submits a call and waits for its reply, at most until its deadline.
 pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
     let (patience, is_command) = (patience(&call), call.has_effect());
     let (sender, receiver) = oneshot::channel();
@@ -431,7 +439,8 @@ pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -
     }
 }
 
-/// A sink that was dropped unanswered is a replica that is gone: that is no answer either.
+/// Converts a result to a reply. A dropped sender means that the replica stopped without
+/// responding.
 fn worded(done: Result<Done, oneshot::error::RecvError>, is_command: bool) -> Reply {
     match done {
         Ok(done) => done.reply(&mut rand::random),
@@ -452,10 +461,10 @@ pub(super) fn read_query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
                 Some(rest) => rest.split('`').next(),
                 None => why.split_once(": ").map(|(field, _)| field),
             };
-            // A number that is none, or is below zero, is told what is one.
+            // For an invalid number, state the valid range.
             let remedy = field.filter(|_| named.is_none()).and_then(bounds);
             let remedy = remedy.map_or(String::new(), |bounds| format!(": {bounds}"));
-            let error = Problem::new(Code::BadRequest, format!("the query is wrong: {}{remedy}", clean(why)));
+            let error = Problem::new(Code::BadRequest, format!("invalid query: {}{remedy}", clean(why)));
             Err(match field {
                 Some(field) => error.in_field(clean(field)),
                 None => error,

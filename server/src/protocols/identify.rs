@@ -1,11 +1,15 @@
-//! Who asks, at each request: by a bearer token, or by the certificate that the connection came with, or because nobody is asked.
+//! Authenticates each HTTP request, unless authentication is disabled.
 //!
 //! ```text
-//! Authorization: Bearer … ──good──▶ Caller        one that is there decides: a bad token is not made good by a certificate
-//!          │ not known: the cluster is asked, so often and no more ─▶ Caller, 401, or 503 where too many come
-//!          none ─▶ certificate that is not over ───▶ Caller
-//!                   none ─▶ 401, except for the few paths that tell nothing of leases
+//! bearer token? ──yes──▶ in the cache? ──no──▶ rate-limited read barrier ─▶ Caller, 401 or 503
+//!    │ no                   └─yes──▶ Caller
+//!    ▼
+//! valid client certificate? ──yes──▶ Caller
+//!    └─no──▶ 401, except on public paths
 //! ```
+//!
+//! A token takes precedence: a request with an invalid token fails even if its certificate is
+//! valid.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,34 +29,33 @@ use crate::identity::{Caller, Principal, Source, TooMany, Unknown};
 use crate::service::{Service, not_looked_for, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
-/// Paths that anyone may ask for: whether the process lives, whether the member is ready, and how to ask. `/readyz` says why it is not
-/// only to those who are known.
+/// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
 const FOR_ANYONE: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
 const SCHEME: &str = "bearer ";
-/// How long whoever comes with a token that is not known waits for the first of all to be set up: less than a client's patience with
-/// one endpoint. And how often it is looked.
+/// How long a request with an unknown token waits for the cluster's first token to be installed.
+/// This is shorter than a client's timeout for one endpoint.
 const FIRST_TOKEN_WITHIN: Duration = Duration::from_millis(1_500);
 const FIRST_TOKEN_LOOK: Duration = Duration::from_millis(20);
 
-/// How a request's connection came.
+/// Facts about the connection of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Arrived {
-    /// From where.
+    /// The client's address.
     pub(crate) peer: SocketAddr,
-    /// What stands in the certificate that it presented, where it did.
+    /// The client certificate, if one was presented.
     pub(crate) presented: Option<Arc<Presented>>,
 }
 
-/// What stands in a certificate.
+/// The relevant fields of a client certificate.
 #[derive(Debug)]
 pub(crate) struct Presented {
-    /// Whose it is; none where it names nobody.
+    /// The identity in the certificate, if it has one.
     pub(crate) name: Option<Name>,
-    /// The last second in which it is good, since 1970.
+    /// The last second of its validity, in Unix time.
     pub(crate) until: u64,
 }
 
-/// Who asks, and whom.
+/// Extractor for the authenticated caller and the service.
 pub(super) struct Asking {
     pub(super) service: Arc<Service>,
     pub(super) caller: Arc<Caller>,
@@ -68,7 +71,7 @@ impl FromRequestParts<RouterState> for Asking {
     }
 }
 
-/// Finds out who asks, and lets nobody on who is not known.
+/// Middleware that authenticates the request, or rejects it.
 pub(super) async fn identify(
     State(protocols): State<RouterState>,
     mut request: Request,
@@ -77,7 +80,7 @@ pub(super) async fn identify(
     let arrived = request.extensions().get::<Arrived>().cloned();
     let peer = arrived.as_ref().map(|arrived| arrived.peer);
     let presented = arrived.and_then(|arrived| arrived.presented);
-    // Before anybody is looked for: what is for anyone costs no read, whatever it comes with.
+    // Public paths skip authentication, so that they never cause a read barrier.
     let known = match is_for_anyone(request.uri().path()) {
         true => return next.run(request).await,
         false => known(&protocols.service, request.headers(), peer, presented.as_deref()).await,
@@ -85,7 +88,7 @@ pub(super) async fn identify(
     match known {
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
-            // Looked at again, since it was known a moment ago: from here on its end is waited for.
+            // This second check registers the credential's expiry with the cache.
             if !protocols.service.access_control.knows(&caller) {
                 return refused();
             }
@@ -98,19 +101,20 @@ pub(super) async fn identify(
         }
         Err(Stranger::TooMany(why)) => return problem(not_looked_for(&why)),
         Err(Stranger::NotYet) => {
-            let message = "this member cannot tell yet who may come: it has no leader, or the first token is being set up; try again";
+            let message = "this member cannot authenticate requests yet: it has no leader, or the first token is \
+                 being installed; try again";
             return problem(Problem::new(Code::NoLeader, message).retry_after_ms(500));
         }
     }
     next.run(request).await
 }
 
-/// Whether anyone may ask for a path.
+/// Whether a path needs no authentication.
 pub(super) fn is_for_anyone(path: &str) -> bool {
     FOR_ANYONE.contains(&path)
 }
 
-/// Who asks, by what this member knows now: the cluster is not asked after a token that is not known.
+/// Authenticates a request from local state only, without a read barrier for an unknown token.
 pub(super) fn known_here(service: &Service, request: &Request) -> Option<Arc<Principal>> {
     if service.access_control.is_open() {
         return Some(Principal::anyone());
@@ -122,13 +126,13 @@ pub(super) fn known_here(service: &Service, request: &Request) -> Option<Arc<Pri
     }
 }
 
-/// Why somebody was not let in.
+/// Why a request was not authenticated.
 pub(super) enum Stranger {
-    /// They are not known.
+    /// The credential is missing or invalid.
     Unknown(Unknown),
-    /// Too many like them have come to ask the cluster after each.
+    /// The rate limit for looking up unknown tokens is exceeded.
     TooMany(TooMany),
-    /// It cannot be told yet.
+    /// The member cannot verify the token yet.
     NotYet,
 }
 
@@ -148,9 +152,11 @@ async fn known(
     }
 }
 
-/// A token that was made a moment ago may not have come here: what a barrier brings decides. Nor may the first of all, which a new
-/// cluster sets up within a moment of its first leader. A barrier is work for the whole cluster, and whoever has no good token shall not
-/// make much of it: so often they are looked for, and no more.
+/// Authenticates a bearer token.
+///
+/// A new token may not have been replicated here yet, so an unknown token is looked up again after
+/// a read barrier. The lookup also waits for a new cluster to install its first token. Lookups are
+/// rate-limited because a barrier is work for the whole cluster.
 pub(super) async fn by_token(
     service: &Service,
     token: &str,
@@ -167,7 +173,7 @@ pub(super) async fn by_token(
             Err(Unknown::NoSuch(_)) => {}
             known => return known.map_err(Stranger::Unknown),
         }
-        // Asked before the barrier: what is set up by now is seen behind it.
+        // Read the flag first: a token installed by now is visible after the barrier.
         let waits = service.waits_for_first_token();
         let (sender, passed) = oneshot::channel();
         service.barrier(move |passed| _ = sender.send(passed.is_ok()));
@@ -180,7 +186,8 @@ pub(super) async fn by_token(
     }
 }
 
-/// The principal that a certificate's name stands for. It was looked at when the connection began, and its time may be over since.
+/// The principal of a client certificate. The certificate was verified in the handshake, but may
+/// have expired since.
 fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Principal>, Unknown> {
     let until = presented.until;
     if u64::try_from(wall_seconds()).is_ok_and(|now| now > until) {
@@ -200,7 +207,7 @@ fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Princi
     }
 }
 
-/// The token that a request shows; an `Authorization` of another kind is none that is good.
+/// The bearer token of a request. Any other `Authorization` scheme yields an invalid token.
 fn bearer(headers: &HeaderMap) -> Option<String> {
     let value = headers.get(header::AUTHORIZATION)?;
     let text = String::from_utf8_lossy(value.as_bytes()).into_owned();
@@ -212,10 +219,10 @@ fn refused() -> Response {
     unknown(unauthenticated())
 }
 
-/// The cause is told here: whoever presented the certificate can read its end.
+/// This error may name the cause, because the client can read the expiry of its own certificate.
 fn expired() -> Response {
-    let message = "the client's certificate has expired by this member's clock, and there is no token: come with a new one, or with a token \
-                   (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
+    let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
+         certificate or a token (--token-file, TENURE_TOKEN, or Authorization: Bearer)";
     unknown(Problem::new(Code::Unauthenticated, message))
 }
 

@@ -1,4 +1,5 @@
-//! Reading callers' JSON, at both doors: what is wrong, in which field, and what to do.
+//! Parses client JSON for the HTTP and session protocols. Errors name the fault, the field and the
+//! remedy.
 
 use api::{Code, Problem};
 use lease::FRAME_DEPTH_MAX;
@@ -24,14 +25,15 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
 /// # Errors
 /// As [`read`].
 pub(crate) fn read_text<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
-    // Before the parser, which would follow any nesting down its own stack.
+    // Check the depth first, because the parser recurses.
     check_depth(text)?;
     check_object(text)?;
-    // The path costs time and memory, so only a text that is wrong is read with it.
+    // Tracking the field path costs time and memory, so it is done in a second pass, on failure
+    // only.
     serde_json::from_str(text).map_err(|_| explain::<T>(text))
 }
 
-/// The call's number in a frame that is otherwise wrong, where it can be read.
+/// Extracts the call id from an otherwise invalid frame, if possible.
 pub(crate) fn call_id(text: &str) -> Option<u64> {
     #[derive(Deserialize)]
     struct Numbered {
@@ -45,7 +47,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
     let mut json = serde_json::Deserializer::from_str(text);
     let error = match serde_path_to_error::deserialize::<_, T>(&mut json) {
         Err(error) => error,
-        // The value is whole, and something follows it.
+        // The value is complete, but has trailing data.
         Ok(_) => {
             let why =
                 json.end().map_or_else(|error| error.to_string(), |()| "it could not be read".to_owned());
@@ -54,7 +56,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
         }
     };
     let path = error.path().to_string();
-    // It says `?` of what it was at when it could not even read a name.
+    // The path ends in `?` if the parser failed within a field name.
     let path = clean(path.trim_end_matches('?').trim_end_matches('.'));
     let why = error.inner().to_string();
     let code = match path.as_str() {
@@ -74,7 +76,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
     }
 }
 
-/// What the parser says, in words of JSON instead of its own.
+/// Rewrites a serde error in terms of JSON instead of Rust types.
 fn worded(why: &str, path: &str) -> String {
     let (what, place) = match why.rsplit_once(" at line ") {
         Some((what, place)) => (what, format!(" (line {})", place.replacen(" column ", ", column ", 1))),
@@ -87,7 +89,7 @@ fn worded(why: &str, path: &str) -> String {
         let name = path.rsplit('.').next().unwrap_or(path);
         return format!("takes an object: {{\"{name}\":{{}}}}{place}");
     }
-    // What a caller wrote stands before it, if anywhere.
+    // Split at the last occurrence, because earlier ones may be the client's own text.
     let (start, expected) = what.rsplit_once("expected ").unwrap_or((what, ""));
     let expected = match expected {
         "u64" | "u32" => "a whole number",
@@ -100,15 +102,16 @@ fn worded(why: &str, path: &str) -> String {
     }
 }
 
-/// serde would take a struct's fields from an array too, in an order that nobody promised.
+/// Requires an object. serde would also read a struct from an array, but field order is not part of
+/// the API.
 fn check_object(text: &str) -> Result<(), Problem> {
     match text.trim_start().as_bytes().first() {
         None | Some(b'{') => Ok(()),
-        Some(_) => Err(Problem::new(Code::BadRequest, "this is no JSON object: send one, {\"…\": …}")),
+        Some(_) => Err(Problem::new(Code::BadRequest, "this is not a JSON object: send one, {\"…\": …}")),
     }
 }
 
-/// Nesting is bounded before anything is read.
+/// Enforces the nesting limit without parsing.
 fn check_depth(text: &str) -> Result<(), Problem> {
     let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
     for (at, byte) in text.bytes().enumerate() {
@@ -147,14 +150,14 @@ mod tests {
         let problem = frame(&deep);
         assert_eq!(problem.message, "the JSON nests deeper than 16 at byte 16: flatten it");
         assert_eq!(call_id(&format!(r#"{{"id":1,"call":{deep}}}"#)), None);
-        // Brackets in a string do not nest, not even behind an escaped quote.
+        // Brackets in a string do not count, even after an escaped quote.
         let name = r#"\"[[[[[[[[[[[[[[[[[[[["#;
         let text = format!(r#"{{"name":"{name}","holder":"h"}}"#);
         assert!(read_text::<Claim>(&text).is_ok(), "{text}");
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_its_path() {
+    fn errors_name_the_field_path() {
         let cases = [
             (
                 r#"{"id":1,"call":{"claim":{"nme":"a"}}}"#,
@@ -225,14 +228,14 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_call_is_not_found_and_the_known_ones_are_listed() {
+    fn unknown_call_lists_the_known_calls() {
         let problem = frame(r#"{"id":1,"call":{"steal":{}}}"#);
         assert_eq!(problem.code, Code::NotFound);
         assert!(problem.message.contains("`steal`, expected one of `hello`, `claim`"), "{}", problem.message);
     }
 
     #[test]
-    fn text_behind_the_object_and_text_that_is_no_json_are_refused() {
+    fn trailing_data_and_invalid_json_are_rejected() {
         let problem = read_text::<Extend>(r#"{"name":"a","token":"1"} x"#).unwrap_err();
         assert!(
             problem.message.starts_with("trailing characters (line 1, column 26): send one JSON object"),
@@ -240,7 +243,7 @@ mod tests {
             problem.message
         );
         assert!(frame("{").message == "the JSON ends early (line 1, column 1)");
-        assert!(frame("[1,{\"count\":{}}]").message.contains("no JSON object"));
+        assert!(frame("[1,{\"count\":{}}]").message.contains("not a JSON object"));
         assert_eq!(call_id("[1]"), None);
         assert!(frame("").message.starts_with("the JSON ends early"));
         assert_eq!(
@@ -250,13 +253,13 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_a_wrong_call_is_found() {
+    fn call_id_is_read_from_an_invalid_frame() {
         assert_eq!(call_id(r#"{"call":{"claim":{"nme":1}},"id":7}"#), Some(7));
         assert_eq!(call_id(r#"{"id":"7"}"#), None);
         assert_eq!(call_id(r#"{"id":7"#), None);
     }
 
-    /// One frame of each kind of value that there is.
+    /// Frames that cover every kind of value.
     const FRAMES: [&str; 6] = [
         r#"{"id":1,"call":{"claim":{"name":"a","holder":"h","instance":"7","seq":"2","ttl_ms":5000,"value":"v"}}}"#,
         r#"{"id":18446744073709551615,"call":{"bulk":[{"release":{"name":"a","token":"1"}},{"extend":{"name":"b","token":"2"}}]}}"#,
@@ -295,7 +298,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_frame_that_was_changed_is_read_as_one_thing_or_refused(
+        fn mutated_frame_is_parsed_unambiguously_or_rejected(
             frame in proptest::sample::select(&FRAMES[..]), edits in edits_of_text(WORDS), raw in edits(),
         ) {
             let text = edited_text(frame, &edits);
@@ -305,7 +308,7 @@ mod tests {
         }
 
         #[test]
-        fn a_text_of_any_kind_is_read_or_refused(text in "\\PC{0,200}", json in r#"[\[\]{}",:0-9a-z\\ -]{0,200}"#) {
+        fn arbitrary_text_is_parsed_or_rejected(text in "\\PC{0,200}", json in r#"[\[\]{}",:0-9a-z\\ -]{0,200}"#) {
             for text in [text, json] {
                 within_bounds(text.len(), || parsers::client_frame(text.as_bytes()));
             }
@@ -313,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn every_frame_is_accepted_as_it_stands() {
+    fn sample_frames_are_valid() {
         for frame in FRAMES {
             assert!(
                 parsers::client_frame(frame.as_bytes()),
@@ -324,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_frame_of_the_smallest_things_takes_a_bounded_part_of_memory() {
+    fn frame_of_tiny_values_uses_bounded_memory() {
         let of = |start: &str, thing: &str, end: &str| {
             let count = (lease::FRAME_BYTES_MAX - start.len() - end.len()) / (thing.len() + 1);
             format!("{start}{}{end}", vec![thing; count].join(","))

@@ -1,4 +1,4 @@
-//! The client port: it is bound, it accepts, and each connection speaks HTTP until it is a session or is done.
+//! The client port: accepts connections and serves HTTP on each until it closes or is upgraded.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -25,16 +25,16 @@ pub(crate) use crate::admission::Permit;
 use crate::log::Limited;
 use crate::tls::Leaf;
 
-/// Connections that the kernel keeps for us until we accept them. With 128, a stampede of 15,000 clients overflowed it.
+/// The listen backlog. A backlog of 128 overflows when 15,000 clients connect at once.
 const BACKLOG: u32 = 4_096;
-/// How long a client may take to send a request's head, and be silent between two requests.
+/// Timeout for a request head, which also limits the idle time between requests.
 const HEAD_WITHIN: Duration = Duration::from_secs(10);
 /// The largest request head.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
-/// How long to leave the port alone where accepting failed, as with too many open files.
+/// Pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Connections that are being told that there is no place for them.
+/// Maximum number of connections that are being sent a rejection.
 const TURNED_AWAY_MAX: usize = 128;
 
 static DOORSTEP: OnceLock<Arc<Gate>> = OnceLock::new();
@@ -44,16 +44,16 @@ static NOT_ACCEPTED: Limited = Limited::new(Duration::from_secs(1));
 /// Binds the client port.
 ///
 /// # Errors
-/// The system's own.
+/// The operating system's error.
 pub(crate) fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    // A restart must not wait for the connections of the life before to be forgotten.
+    // A restart must not wait for old connections to leave `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
 
-/// Accepts until `stop` turns true, as the doorstep says. Connections go on by themselves.
+/// Accepts connections until `stop` becomes true. Each connection runs in its own task.
 pub(crate) async fn accept(
     listener: TcpListener,
     router: Router,
@@ -88,7 +88,8 @@ pub(crate) async fn accept(
                 let (http, stop) = (Arc::clone(&http), stop.clone());
                 match connection_admission.handshakes.clone() {
                     None => drop(tokio::spawn(serve(http, stream, peer, service, stop))),
-                    // The handshake's future is large, and ends before the connection's begins.
+                    // The handshake's future is large. A separate task frees it before the
+                    // connection is served.
                     Some(handshakes) => drop(tokio::spawn(async move {
                         if let Some(stream) = handshakes.shake(stream, peer).await {
                             service.arrived.presented = presented(&stream);
@@ -108,9 +109,9 @@ pub(crate) async fn accept(
     }
 }
 
-/// Once `stop` is true, or nobody is left to say so.
+/// Waits until `stop` is true or its sender is dropped.
 pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // What it returns borrows the channel, and must not be held over an await.
+    // The result borrows the channel and must not be held across an await.
     drop(stop.wait_for(|stop| *stop).await);
 }
 
@@ -126,14 +127,15 @@ fn http() -> Builder<TokioExecutor> {
     http
 }
 
-/// One connection's requests: each carries the connection's permit, which a session keeps.
+/// The HTTP service of one connection. It attaches the connection's permit to each request, so that
+/// a session can keep it.
 struct Connection {
     router: TowerToHyperService<Router>,
     permit: Arc<Permit>,
     arrived: Arrived,
 }
 
-/// What stands in the certificate that the other side has presented.
+/// Parses the client certificate, if there is one.
 fn presented(stream: &Secured) -> Option<Arc<Presented>> {
     let leaf = Leaf::read(stream.presented()?).ok();
     let until = leaf.as_ref().and_then(|leaf| u64::try_from(leaf.until).ok()).unwrap_or_default();
@@ -163,7 +165,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(stream), service));
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,
-        // What is under way is still answered.
+        // Pending requests are still answered.
         () = tokio::time::sleep(extra::WITHIN), if is_extra => {
             connection.as_mut().graceful_shutdown();
             connection.await
@@ -176,28 +178,29 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let Err(error) = ended else { return };
     let is_no_http = error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse);
     if is_no_http {
-        // Strangers must not fill the log: one line, however many such connections come.
+        // Rate-limited, so that unauthenticated clients cannot flood the log.
         if let Some(held_back) = NO_HTTP.pass(Instant::now()) {
-            tracing::warn!(%peer, %error, held_back, "closed a connection that speaks no HTTP");
+            tracing::warn!(%peer, %error, held_back, "closed a connection that does not use HTTP");
         }
     } else {
         tracing::debug!(%peer, %error, "connection ended");
     }
 }
 
-/// One connection too many, where even the extra places are taken, is told so at once, and when to come back; inside TLS nothing can be
-/// said for as little, and it is closed.
+/// Rejects a connection when the overflow permits are used up too. A plain connection gets a 503
+/// with a retry time. A TLS connection is just closed, because a response would cost a handshake.
 fn turn_away(mut stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
     tell_full(Some(peer), limit);
     if is_tls {
         return;
     }
     let answer = full_answer(limit);
-    // Beyond these they are closed without a word: who is turned away must not take what the others need.
+    // Beyond this limit, close without a response: rejections must not exhaust resources.
     let Some(place) = DOORSTEP.get_or_init(|| Gate::new(TURNED_AWAY_MAX)).enter() else { return };
     tokio::spawn(async move {
         let _place = place;
-        // What the client sent must be read, or closing would reset the connection before it sees the answer.
+        // Drain the request. Closing with unread data would reset the connection before the client
+        // sees the response.
         let _ = tokio::time::timeout(Duration::from_secs(1), async {
             stream.write_all(answer.as_bytes()).await?;
             stream.shutdown().await?;

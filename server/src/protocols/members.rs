@@ -1,4 +1,4 @@
-//! The members, over HTTP.
+//! HTTP handlers for cluster membership.
 
 use api::{Call, ChangeMembers, ErrorBody, Members};
 use axum::http::Uri;
@@ -9,7 +9,7 @@ use super::http::{HowRead, answer, read_query};
 use super::identify::Asking;
 use super::reply::problem;
 
-/// The cluster's members, as the leader sees them; or, stale, as the member that is asked knows them.
+/// List the members as the leader sees them. With `stale`, return this member's local view.
 #[utoipa::path(
     get, path = "/v1/members", tag = "member", params(HowRead),
     responses(
@@ -29,17 +29,17 @@ pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
     }
 }
 
-/// Change the cluster's members. Any member may be asked.
+/// Change the cluster's membership. Any member accepts this request.
 #[utoipa::path(
     post, path = "/v1/members", tag = "operator", request_body = ChangeMembers,
     responses(
-        (status = 200, description = "Done: the members as they are now", body = Members),
+        (status = 200, description = "The members after the change", body = Members),
         (status = 400, description = "`bad_request`", body = ErrorBody),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 409, description = "`members`: it would break a rule, which the message names", body = ErrorBody),
-        (status = 503, description = "Surely not done: `no_leader`, `stopping`", body = ErrorBody),
-        (status = 504, description = "`unknown`: it may have been done; look at the members", body = ErrorBody),
+        (status = 409, description = "`members`: the change would break a rule, which the message names", body = ErrorBody),
+        (status = 503, description = "Nothing was done: `no_leader`, `stopping`", body = ErrorBody),
+        (status = 504, description = "`unknown`: the change may have been applied; list the members to check", body = ErrorBody),
     )
 )]
 pub(super) async fn change(asking: Asking, Body(change): Body<ChangeMembers>) -> Response {

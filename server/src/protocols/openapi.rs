@@ -1,5 +1,5 @@
-//! The description of the HTTP calls that the server serves and docs/openapi.json keeps: made from the handlers and from
-//! `api`'s types, so that it cannot fall behind them. The session's frames are described with it.
+//! The OpenAPI document for the HTTP calls and session frames. It is generated from the handlers
+//! and the types of `api`, so it stays current. docs/openapi.json is a copy.
 
 use api::{ClientFrame, ServerFrame};
 use axum::http::{HeaderValue, header};
@@ -13,7 +13,8 @@ use super::{backup, health, http, introspection, members, session, tokens, watch
     info(
         title = "Tenure",
         description = "Leases and leadership: claim a name for a time, extend it, wait for it. Tokens and other u64 \
-            are decimal strings; durations are whole milliseconds, in fields named `…_ms`. docs/api.md tells it in examples.",
+             values are decimal strings. Durations are whole milliseconds, in fields named `…_ms`. See \
+             docs/api.md for examples.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     paths(
@@ -25,15 +26,15 @@ use super::{backup, health, http, introspection, members, session, tokens, watch
     ),
     components(schemas(ClientFrame, ServerFrame)),
     tags(
-        (name = "leases", description = "One call a request"),
-        (name = "operator", description = "What an operator does to a lease"),
+        (name = "leases", description = "Lease operations, one per request"),
+        (name = "operator", description = "Administrative operations"),
         (name = "session", description = "Many calls on one WebSocket"),
-        (name = "member", description = "The member itself"),
+        (name = "member", description = "Member status"),
     ),
 )]
 struct Described;
 
-/// The OpenAPI document as the server serves it, and as docs/openapi.json keeps it.
+/// The OpenAPI document, as served and as stored in docs/openapi.json.
 pub fn openapi_json() -> String {
     let mut json = Described::openapi().to_pretty_json().unwrap_or_else(|error| {
         debug_assert!(false, "the document is always JSON: {error}");
@@ -43,7 +44,7 @@ pub fn openapi_json() -> String {
     json
 }
 
-/// This document.
+/// Get this OpenAPI document.
 #[utoipa::path(
     get, path = "/v1/openapi.json", tag = "member",
     responses((status = 200, description = "An OpenAPI document", content_type = "application/json"))

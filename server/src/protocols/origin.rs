@@ -1,5 +1,7 @@
-//! Who may ask: not a web page. A browser sends a page's requests to any address, this machine's own included, and says in
-//! `Origin` whose page it is and in `Host` which name it resolved. Checked here, for every path, before any of them is read.
+//! Rejects cross-site requests and DNS rebinding, on every path and before any handler runs.
+//!
+//! A web page can make a browser send requests to any address, including loopback. The browser
+//! reports the page's site in `Origin` and the name it resolved in `Host`.
 
 use api::{Code, Problem};
 use axum::extract::{Request, State};
@@ -11,16 +13,16 @@ use axum::response::Response;
 use super::reply::problem_as;
 use crate::service::Echo;
 
-/// Which names a listener answers to.
+/// The `Host` values that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Names {
-    /// It is on loopback: only to names of this machine. Another name is one that a page's owner points here.
+    /// Only loopback names. On a loopback listener, any other name indicates DNS rebinding.
     Loopback,
-    /// Other machines reach it, by whatever name they know.
+    /// Any name, because other machines may know this one by any name.
     Any,
 }
 
-/// Lets a request go on, or refuses it with 403.
+/// Middleware that rejects a foreign `Host` or `Origin` with 403.
 pub(super) async fn guard(State(names): State<Names>, request: Request, next: Next) -> Response {
     match check(names, request.uri(), request.headers()) {
         Ok(()) => next.run(request).await,
@@ -29,7 +31,8 @@ pub(super) async fn guard(State(names): State<Names>, request: Request, next: Ne
 }
 
 fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
-    // HTTP/2 has the host in the target, and so has HTTP/1.1 to a proxy. Where both are given, both must be right.
+    // HTTP/2 and proxied HTTP/1.1 put the host in the request target. If the header is present too,
+    // both must pass.
     let in_target = uri.authority().map(|authority| authority.as_str().to_owned());
     let in_headers = headers.get_all(header::HOST).iter().map(|host| lossy(host.as_bytes()));
     let hosts: Vec<String> = in_target.into_iter().chain(in_headers).collect();
@@ -37,7 +40,8 @@ fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
         && let Some(foreign) = hosts.iter().find(|host| !is_loopback(host))
     {
         return Err(format!(
-            "the Host {} is no name of this machine's loopback, where this member listens: use localhost, 127.0.0.1 or [::1]",
+            "the Host {} is not a loopback name, and this member listens on loopback: use localhost, \
+             127.0.0.1 or [::1]",
             Echo(foreign)
         ));
     }
@@ -45,7 +49,8 @@ fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
         let origin = lossy(origin.as_bytes());
         if hosts.is_empty() || !hosts.iter().all(|host| is_same(&origin, host)) {
             return Err(format!(
-                "the Origin {} is not the Host that was asked: a web page of another site may not call this member",
+                "the Origin {} does not match the Host: web pages of other sites may not call this \
+                 member",
                 Echo(&origin)
             ));
         }
@@ -61,17 +66,18 @@ fn is_loopback(host: &str) -> bool {
     let Ok(authority) = host.parse::<Authority>() else { return false };
     let name = authority.host();
     let address = name.trim_start_matches('[').trim_end_matches(']').parse::<std::net::IpAddr>();
-    // `user@localhost` is no Host, whatever stands behind the sign.
+    // A host with user information, such as `user@localhost`, is invalid.
     !host.contains('@')
         && (name.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback()))
 }
 
-/// Whether an origin such as `http://localhost:7400` is that of `host`; each may leave its scheme's own port out.
+/// Whether an origin such as `http://localhost:7400` matches `host`. Either may omit the scheme's
+/// default port.
 fn is_same(origin: &str, host: &str) -> bool {
     let (rest, port) = match origin.split_once("://") {
         Some(("http" | "ws", rest)) => (rest, ":80"),
         Some(("https" | "wss", rest)) => (rest, ":443"),
-        // As "null" is, of a page in a sandbox.
+        // For example "null", the origin of a sandboxed page.
         _ => return false,
     };
     let tidy = |text: &str| text.strip_suffix(port).unwrap_or(text).to_ascii_lowercase();
@@ -92,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_answers_to_its_own_names_only() {
+    fn loopback_listener_accepts_only_loopback_names() {
         let host = |host| checked(Names::Loopback, "/", &[("host", host)]);
         for own in ["localhost", "LocalHost:7400", "127.0.0.1:1", "127.8.9.1", "[::1]", "[::1]:7400"] {
             assert_eq!(host(own), Ok(()), "{own}");
@@ -112,14 +118,14 @@ mod tests {
         assert_eq!(
             checked(Names::Loopback, "/", &[]),
             Ok(()),
-            "HTTP/1.0 has none, and a browser always has one"
+            "HTTP/1.0 may omit the Host; browsers never do"
         );
         assert!(checked(Names::Loopback, "http://evil.example/", &[]).is_err());
         assert_eq!(checked(Names::Any, "/", &[("host", "lease.example:7400")]), Ok(()));
     }
 
     #[test]
-    fn a_pages_origin_must_be_the_host_that_was_asked() {
+    fn origin_must_match_host() {
         let from = |origin, host| checked(Names::Any, "/", &[("host", host), ("origin", origin)]);
         for (origin, host) in [
             ("http://localhost:7400", "localhost:7400"),
@@ -138,6 +144,6 @@ mod tests {
             let message = from(origin, host).unwrap_err();
             assert!(message.contains(&format!("the Origin \"{origin}\"")), "{message}");
         }
-        assert!(checked(Names::Any, "/", &[("origin", "http://a")]).is_err(), "no host to be the same as");
+        assert!(checked(Names::Any, "/", &[("origin", "http://a")]).is_err(), "an Origin requires a Host");
     }
 }

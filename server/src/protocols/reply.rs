@@ -1,11 +1,11 @@
-//! From a reply or a problem to an HTTP answer.
+//! Converts replies and problems to HTTP responses.
 
 use api::{Code, ErrorBody, Problem, Reply};
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-/// The HTTP answer of a reply.
+/// The HTTP response for a reply.
 pub(super) fn reply(reply: Reply) -> Response {
     match reply {
         Reply::Granted(grant) => Json(grant).into_response(),
@@ -23,19 +23,19 @@ pub(super) fn reply(reply: Reply) -> Response {
         Reply::Done => StatusCode::NO_CONTENT.into_response(),
         Reply::Error(error) => problem(error),
         Reply::Welcome(_) | Reply::Bulk(_) | Reply::Watching(_) | Reply::Cancelled => {
-            debug_assert!(false, "only sessions are answered so");
-            problem(Problem::new(Code::NotFound, "only a session has this answer"))
+            debug_assert!(false, "this reply exists only in sessions");
+            problem(Problem::new(Code::NotFound, "this reply exists only in sessions"))
         }
     }
 }
 
-/// The HTTP answer of a problem, with the status of its code.
+/// The HTTP response for a problem, with the status of its code.
 pub(super) fn problem(error: Problem) -> Response {
     let status = StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     problem_as(status, error)
 }
 
-/// The HTTP answer of a problem whose status says more than its code.
+/// The HTTP response for a problem, with a more specific status than its code has.
 pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
     let retry_after = error.retry_after_ms.map(|millis| HeaderValue::from(millis.div_ceil(1_000)));
     let mut response = (status, Json(ErrorBody { error })).into_response();

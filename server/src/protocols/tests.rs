@@ -1,4 +1,4 @@
-//! The doors in front of a replica that never answers: no call is left hanging, and nothing stays behind.
+//! The protocols with an unresponsive replica: every call still gets a response.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -76,7 +76,7 @@ impl Mute {
 }
 
 #[test]
-fn strangers_learn_that_a_member_is_not_ready_and_not_why() {
+fn unauthenticated_readiness_probe_omits_the_reason() {
     let get = "GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     for (is_open, expected) in [(false, "{\"ready\":false}"), (true, "\"no_leader\"")] {
         let answer = Mute::behind(AccessControl::new(7, is_open, None)).http(get);
@@ -86,7 +86,7 @@ fn strangers_learn_that_a_member_is_not_ready_and_not_why() {
 }
 
 #[test]
-fn an_http_command_without_an_answer_is_unknown_and_a_read_was_not_made() {
+fn unanswered_http_command_is_unknown() {
     let mute = Mute::start();
     let body = r#"{"name":"a","holder":"h","deadline_ms":1}"#;
     let head = "POST /v1/claim HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json\r\n";
@@ -97,7 +97,7 @@ fn an_http_command_without_an_answer_is_unknown_and_a_read_was_not_made() {
 }
 
 #[test]
-fn a_sessions_command_without_an_answer_is_unknown_and_a_late_answer_is_dropped() {
+fn unanswered_session_command_is_unknown_and_late_result_is_dropped() {
     let mute = Mute::start();
     let url = format!("ws://{}/v1/session", mute.address);
     let (mut session, _) = tungstenite::client::client(url, mute.connect()).unwrap();

@@ -1,4 +1,4 @@
-//! The one timer of a connection that is a task without futures of its own.
+//! The single timer of a hand-written connection future.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use tokio::time::Sleep;
 
-/// Wakes the task at `wanted`, the earliest time at which there is something to do. A timer that is set earlier than that stays so: it
-/// costs one look, and moving it at every frame would cost more.
+/// Wakes the task no later than `wanted`. An earlier timer is left alone, because one spurious poll
+/// is cheaper than a reset for every frame.
 pub(super) fn wake_at(wanted: Instant, mut timer: Pin<&mut Sleep>, cx: &mut Context<'_>) {
     loop {
         if timer.is_elapsed() || wanted < timer.deadline().into_std() {
@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_timer_is_moved_forward_and_not_back_and_what_is_due_wakes_at_once() {
+    async fn timer_is_advanced_but_never_postponed() {
         let woken = Arc::new(Woken(AtomicBool::new(false)));
         let waker = Waker::from(Arc::clone(&woken));
         let mut cx = Context::from_waker(&waker);
@@ -47,15 +47,15 @@ mod tests {
         let mut timer = Box::pin(tokio::time::sleep(Duration::from_secs(60)));
         let far = timer.deadline();
         wake_at((far + Duration::from_secs(60)).into_std(), timer.as_mut(), &mut cx);
-        assert_eq!(timer.deadline(), far, "it is not moved back");
+        assert_eq!(timer.deadline(), far, "the timer is not postponed");
         let near = tokio::time::Instant::now() + Duration::from_millis(200);
         wake_at(near.into_std(), timer.as_mut(), &mut cx);
         assert_eq!(timer.deadline(), near);
         while !was_woken() {
             tokio::task::yield_now().await;
         }
-        assert!(tokio::time::Instant::now() >= near, "it is woken in time, and not before");
-        // Elapsed, it is set anew; and what is due by now is not waited for.
+        assert!(tokio::time::Instant::now() >= near, "the task is not woken early");
+        // An elapsed timer is reset, and a past deadline wakes the task at once.
         let past = Instant::now() - Duration::from_millis(1);
         wake_at(past, timer.as_mut(), &mut cx);
         assert!(was_woken());

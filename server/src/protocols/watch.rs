@@ -1,4 +1,5 @@
-//! Watches over HTTP: server-sent events, as browsers and curl read them.
+//! Watches over HTTP, as [server-sent
+//! events](https://html.spec.whatwg.org/multipage/server-sent-events.html).
 //!
 //! ```text
 //! id: 1841
@@ -6,9 +7,9 @@
 //! data: {"revision":"1841","namespace":"default","name":"db/primary","granted":{"token":"41",…}}
 //! ```
 //!
-//! The `id` of an event is its revision, so that a client that comes back with `Last-Event-ID` goes on behind it. A comment
-//! every 15 s keeps what stands between from closing the connection. The stream ends with an event `error`, whose data is a
-//! problem: `compacted`, `stopping`, or `unauthenticated` where who asked for it is known no more.
+//! The `id` of an event is its revision, so a client can resume with `Last-Event-ID`. A comment
+//! every 15 s keeps proxies from closing the connection. The stream ends with an `error` event that
+//! carries a problem: `compacted`, `stopping`, or `unauthenticated` if the credential has ended.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -33,14 +34,15 @@ use crate::service::{Done, Echo, Service, Watching, stopping, unanswered, unauth
 
 /// Events pulled at a time.
 const PULL: usize = 256;
-/// How long a watch waits to begin.
+/// Timeout for starting a watch.
 const BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-/// See every change of a lease, or of all whose names start so, from a revision on, as server-sent events.
+/// Stream the changes of one lease or of a name prefix as server-sent events, starting after a
+/// revision.
 #[utoipa::path(
     get, path = "/v1/watch", tag = "leases",
-    params(Watch, ("Last-Event-ID" = Option<String>, Header, description = "As `after`, where that is not given: what a browser sends when it comes back")),
+    params(Watch, ("Last-Event-ID" = Option<String>, Header, description = "Used if `after` is absent. Browsers send it when they reconnect")),
     responses(
         (status = 200, description = "A stream: `id` is the revision, `event` what happened, `data` the event", body = Event, content_type = "text/event-stream"),
         (status = 400, description = "`bad_request`, `bad_name`, `index_ahead`", body = ErrorBody),
@@ -116,9 +118,9 @@ async fn begin(
     Ok(stream::unfold(seen, |mut seen| async { Some((Ok(seen.next().await?), seen)) }))
 }
 
-/// What a watch has seen and its client has not.
+/// The state of an event stream, including the events that are pulled but not yet sent.
 struct Seen {
-    /// None once it has ended.
+    /// `None` after the watch has ended.
     watching: Option<Watching>,
     service: Arc<Service>,
     caller: Arc<Caller>,
@@ -129,13 +131,13 @@ struct Seen {
 }
 
 impl Seen {
-    /// The next event; none behind the one that told the end.
+    /// The next event, or `None` after the final error event.
     async fn next(&mut self) -> Option<sse::Event> {
         loop {
             if let Some(event) = self.pulled.pop_front() {
                 return Some(written(&event));
             }
-            // Its end was told: to wait for that once more would tell it for ever.
+            // Stop here, or the final error event would repeat endlessly.
             self.watching.as_ref()?;
             if !self.more {
                 tokio::select! {
@@ -183,7 +185,7 @@ fn ended(error: &Problem) -> sse::Event {
 
 fn json(value: &impl serde::Serialize) -> String {
     serde_json::to_string(value).unwrap_or_else(|error| {
-        debug_assert!(false, "what is told is always JSON: {error}");
+        debug_assert!(false, "events always serialize to JSON: {error}");
         "{}".to_owned()
     })
 }

@@ -1,8 +1,8 @@
-//! How many handshakes each source has under way: so that whoever says hello and then nothing, over and over, keeps out others of its own
-//! address and nobody else.
+//! Limits concurrent handshakes per source, so that abandoned handshakes block only their own
+//! source.
 //!
-//! A source is what it is for tokens that are not known: an address, of IPv6 a network of 64 bits. It is known for as long as somebody
-//! of it is in a handshake or waits for one, so there are no more than there may be connections.
+//! A *source* is an IPv4 address or an IPv6 /64 network. It is tracked only while it has a running
+//! or waiting handshake, so the connection limit bounds the table.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -12,10 +12,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::identity::source_of;
 
-/// Every source that has come.
+/// The sources that have a running or waiting handshake.
 #[derive(Debug)]
 pub(super) struct Sources {
-    /// Handshakes of one at a time.
+    /// Maximum concurrent handshakes per source.
     each: usize,
     known: Mutex<BTreeMap<IpAddr, Known>>,
 }
@@ -23,16 +23,16 @@ pub(super) struct Sources {
 #[derive(Debug)]
 struct Known {
     turns: Arc<Semaphore>,
-    /// How many have a place or wait for one.
+    /// Handshakes that hold or wait for a permit.
     count: usize,
 }
 
-/// One of a source's handshakes, until it is dropped.
+/// A permit for one handshake, released on drop.
 #[derive(Debug)]
 pub(super) struct Place<'a> {
     sources: &'a Sources,
     source: IpAddr,
-    /// None while it waits.
+    /// `None` while waiting.
     turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -41,10 +41,10 @@ impl Sources {
         Sources { each, known: Mutex::default() }
     }
 
-    /// Once there is a place for one more of this one's source.
+    /// Waits for a permit of the peer's source.
     pub(super) async fn enter(&self, peer: SocketAddr) -> Place<'_> {
         let (mut place, turns) = self.come(source_of(peer));
-        // Never closed: an error would let everybody in.
+        // This cannot fail, because the semaphore is never closed.
         place.turn = turns.acquire_owned().await.ok();
         place
     }
@@ -57,7 +57,7 @@ impl Sources {
         (Place { sources: self, source, turn: None }, Arc::clone(&of_it.turns))
     }
 
-    /// How many have a place or wait for one.
+    /// The number of handshakes that hold or wait for a permit.
     #[cfg(test)]
     pub(super) fn count(&self) -> usize {
         self.known().values().map(|of_it| of_it.count).sum()
@@ -88,14 +88,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_source_has_its_places_and_is_forgotten_with_its_last() {
+    fn limit_is_per_source_and_idle_sources_are_removed() {
         let sources = Sources::new(2);
         let peer = |text: &str| SocketAddr::new(text.parse().unwrap(), 9);
         let enter = |text| sources.enter(peer(text)).now_or_never();
         let (first, second) = (enter("10.0.0.1").unwrap(), enter("::ffff:10.0.0.1").unwrap());
         let mut third = Box::pin(sources.enter(peer("10.0.0.1")));
         assert!(third.as_mut().now_or_never().is_none());
-        assert!(enter("10.0.0.2").is_some(), "another is another");
+        assert!(enter("10.0.0.2").is_some(), "another source has its own limit");
         drop(first);
         let third = third.as_mut().now_or_never().unwrap();
         let waits = Box::pin(sources.enter(peer("10.0.0.1")));

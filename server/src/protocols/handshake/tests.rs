@@ -1,4 +1,4 @@
-//! One slot, and two who come.
+//! Handshakes that compete for a single slot.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::*;
 use crate::init::Init;
 use crate::tls::{TlsFiles, client_port, provider};
 
-/// A port of a folder as `tenure init` makes it, with one slot and so many places for each source, and a client that knows it.
+/// A server with one slot and `of_source` permits per source, and a client that trusts it.
 fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {
     let init = Init { folder: folder.to_owned(), hosts: vec!["localhost".parse().unwrap()], listen: None };
     init.cluster("alice", Default::default()).unwrap();
@@ -32,7 +32,7 @@ fn sides(folder: &Path, of_source: usize) -> (Handshakes, Arc<ClientConfig>) {
     (Handshakes { sources, slots, within, slot_for, config }, Arc::new(client))
 }
 
-/// One that says hello, as a client does, and then nothing: the slot is taken for it, and it never answers.
+/// Connects a client that sends its hello and then stalls.
 async fn mute(listener: &TcpListener, client: &Arc<ClientConfig>) -> (TcpStream, TcpStream, SocketAddr) {
     let mut hello = Vec::new();
     let mut silent = ClientConnection::new(Arc::clone(client), localhost()).unwrap();
@@ -47,7 +47,7 @@ fn localhost() -> ServerName<'static> {
     ServerName::try_from("localhost").unwrap()
 }
 
-/// Whether a client that does all that it should is served, as one who comes from `from`.
+/// Whether a well-behaved client from address `from` completes its handshake.
 async fn is_served(
     handshakes: &Handshakes,
     listener: &TcpListener,
@@ -63,7 +63,7 @@ async fn is_served(
 }
 
 #[tokio::test]
-async fn who_says_no_more_in_a_handshake_keeps_its_slot_for_a_moment_and_is_waited_for_without() {
+async fn stalled_handshake_releases_its_slot() {
     let parent = tempfile::tempdir().unwrap();
     let (handshakes, client) = sides(&parent.path().join("tenure"), 2);
     let handshakes = Arc::new(handshakes);
@@ -71,17 +71,17 @@ async fn who_says_no_more_in_a_handshake_keeps_its_slot_for_a_moment_and_is_wait
     let (mut mute, stream, peer) = mute(&listener, &client).await;
     let waits = Arc::clone(&handshakes);
     let waited_for = tokio::spawn(async move { waits.shake(stream, peer).await.is_some() });
-    // Its flight has come: by now the mute one has the slot.
+    // The server has responded, so the stalled client has taken the slot.
     mute.read_exact(&mut [0]).await.unwrap();
     let served = is_served(&handshakes, &listener, &client, None);
     assert!(timeout(Duration::from_secs(20), served).await.unwrap());
-    assert!(!waited_for.is_finished(), "it is waited for all the same, until its five seconds are over");
+    assert!(!waited_for.is_finished(), "the stalled handshake continues until its timeout");
     drop(mute);
     assert!(!waited_for.await.unwrap());
 }
 
 #[tokio::test]
-async fn many_who_say_no_more_keep_out_their_own_address_and_nobody_else() {
+async fn stalled_handshakes_block_only_their_own_address() {
     let parent = tempfile::tempdir().unwrap();
     let (handshakes, client) = sides(&parent.path().join("tenure"), 3);
     let handshakes = Arc::new(handshakes);
@@ -101,13 +101,13 @@ async fn many_who_say_no_more_keep_out_their_own_address_and_nobody_else() {
         }
     };
     tokio::select! {
-        _ = same.as_mut() => panic!("there is no place for it"),
+        _ = same.as_mut() => panic!("the source has no permit left"),
         () = comes => {}
     }
     let from = Some("10.0.0.1:9".parse().unwrap());
     let other = is_served(&handshakes, &listener, &client, from);
     assert!(timeout(Duration::from_secs(20), other).await.unwrap());
-    // Once one of them is gone there is.
+    // A disconnect frees a permit.
     drop(mutes.pop());
     assert!(timeout(Duration::from_secs(20), same).await.unwrap());
 }

@@ -1,4 +1,4 @@
-//! From a text frame to calls under way.
+//! Parses a text frame and starts its call.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,11 +10,11 @@ use crate::identity::Caller;
 use crate::protocols::json;
 use crate::service::{Done, Service, Waiting, patience};
 
-/// How long a watch waits to begin, before it is answered that it has not.
+/// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
 
-/// Reads a text frame and begins its call. What is to be answered at once comes back; the rest comes through `outbox`.
-/// `due` is moved forward to when this call's answer is due, where that is earlier.
+/// Parses a text frame and starts its call. Returns an immediate response, if any; later responses
+/// arrive in `outbox`. Lowers `due` to this call's deadline if that is earlier.
 pub(super) fn begin(
     service: &Arc<Service>,
     caller: &Arc<Caller>,
@@ -55,7 +55,8 @@ pub(super) fn begin(
     }
 }
 
-/// A frame that cannot be read has no effect. Where its number can be, the call of that number is answered.
+/// The response to an invalid frame, which has no effect: a reply if the call id is readable,
+/// otherwise a push.
 fn unreadable(text: &str, problem: Problem) -> ServerFrame {
     match json::call_id(text) {
         Some(id) => ServerFrame::reply(id, Reply::Error(problem)),
@@ -83,7 +84,8 @@ fn begin_call(
     Ok(Some(due))
 }
 
-/// A bulk call that is too long is refused for that, by the service, and not for the session's quota.
+/// The steps charged to the session's quota. They are capped so that an oversized bulk call fails
+/// as `too_large`, not as `overloaded`.
 fn countable(steps: &[Step]) -> usize {
     steps.len().min(lease::FRAME_OPERATIONS_MAX)
 }
@@ -155,7 +157,8 @@ fn give_up(outbox: &Outbox, cancel: Cancel) -> Reply {
         }
         None => {
             let message = format!(
-                "there is no wait, acquire or watch {} on this session: it was answered, or never begun",
+                "there is no wait, acquire or watch {} on this session: it has completed or was never \
+                 started",
                 cancel.id
             );
             Reply::Error(Problem::new(Code::NotFound, message).in_field("call.cancel.id"))

@@ -1,17 +1,19 @@
-//! The session door: a WebSocket with many calls in flight, on one task, without a task or a future for each call.
+//! The session protocol: many concurrent calls on one WebSocket. A session is one task, with no
+//! task or future per call.
 //!
 //! ```text
-//! socket ── text frame ──▶ Call ──▶ service          (the session's task)
-//!   ◀── text frame ◀── word ◀── outbox ◀── Done ◀──  (the replica's thread)
+//! socket ── text frame ──▶ Call ──▶ service ──▶ replica
+//!   ◀────── text frame ◀── Reply ◀── outbox ◀──────┘
 //! ```
 //!
-//! Promises:
-//! * Each call is answered once: by the replica, or by the session where the replica is mute at its deadline.
-//! * A frame that cannot be read, is cut off or is too large has no effect, and the client is told so.
-//! * A client that is gone is noticed: by its socket's end, or by its silence after a ping.
-//! * A client that does not read is not written to for ever: reading stops while its replies wait, and it is closed when
-//!   they have waited too long.
-//! * An idle session is small: 1 KiB of read buffer, one timer, no queue.
+//! Guarantees:
+//! * Each call gets exactly one response: from the replica, or from the session at the call's
+//!   deadline.
+//! * An invalid, truncated or oversized frame has no effect. The client gets an error if it is
+//!   still connected.
+//! * A dead client is detected by the end of its socket or by an unanswered ping.
+//! * The session stops reading while its replies are blocked, and closes if they stay blocked.
+//! * An idle session is small: a 1 KiB read buffer, one timer and no queue.
 
 mod call;
 mod outbox;
@@ -38,37 +40,37 @@ use super::listen::Permit;
 use super::reply::problem;
 use crate::service::clean;
 
-/// What one read from the socket takes. An idle session keeps so much.
+/// Size of the read buffer, which an idle session also keeps.
 const READ_BYTES: usize = 1024;
-/// Replies that are written together. Nothing of it is kept by a session that never wrote so much.
+/// Replies are batched up to this size. The buffer grows only as needed.
 const WRITE_BYTES: usize = 4 * 1024;
 
-/// How long a session waits to begin at a member that has just joined, and has nothing of its cluster's state yet: less than a client's
-/// patience with one endpoint. And how often it is looked.
+/// How long a new session waits for a newly joined member to receive the cluster's state. This is
+/// shorter than a client's timeout for one endpoint.
 const KNOWN_WITHIN: Duration = Duration::from_millis(1_500);
 const KNOWN_LOOK: Duration = Duration::from_millis(20);
 
-/// A session's times.
+/// The timeouts of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
-    /// A client that is silent for so long is pinged.
+    /// Idle time after which the client is pinged.
     pub(crate) ping_every: Duration,
-    /// A client that is silent for so long is gone.
+    /// Idle time after which the client is considered dead.
     pub(crate) dead_after: Duration,
-    /// A client that reads nothing for so long while something is written to it is closed.
+    /// How long a write may stay blocked before the session is closed.
     pub(crate) stall_after: Duration,
-    /// How long a session that is told to go may deliver answers.
+    /// How long a session may deliver pending replies after a go-away notice.
     pub(crate) going_for: Duration,
 }
 
-/// A session: calls and replies as JSON text frames, described in docs/api.md.
+/// Open a session. Calls and replies are JSON text frames, described in docs/api.md.
 #[utoipa::path(
     get, path = "/v1/session", tag = "session",
     responses(
         (status = 101, description = "A session: each text frame is a ClientFrame to the server, a ServerFrame to the client", body = api::ServerFrame),
         (status = 401, description = "`unauthenticated`", body = api::ErrorBody),
-        (status = 400, description = "The request is no WebSocket upgrade", body = api::ErrorBody),
-        (status = 503, description = "`no_leader`: the member has joined, and has nothing of its cluster's state yet", body = api::ErrorBody),
+        (status = 400, description = "The request is not a WebSocket upgrade", body = api::ErrorBody),
+        (status = 503, description = "`no_leader`: the member has joined, but has not received the cluster's state yet", body = api::ErrorBody),
     )
 )]
 pub(super) async fn session(
@@ -98,7 +100,7 @@ pub(super) async fn session(
         .max_message_size(lease::FRAME_BYTES_MAX)
         .max_frame_size(lease::FRAME_BYTES_MAX)
         .on_upgrade(move |socket| {
-            // A task of its own: the one that upgraded is larger, and ends here.
+            // Spawn a new task, so that the larger upgrade task is freed.
             tokio::spawn(task::Session::new(
                 socket,
                 &protocols,

@@ -1,4 +1,5 @@
-//! What a session has in flight, and what has come of it: shared by the session's task and by whoever answers.
+//! The in-flight calls of a session and their results, shared by the session's task and the
+//! replica's thread.
 //!
 //! ```text
 //! session's task ── begin ──▶ flights          replica's thread
@@ -6,10 +7,10 @@
 //!       └────── pop ── finished ◀
 //! ```
 //!
-//! A call is answered once: whoever takes its flight out answers it, the replica or, at its due time, the session. What
-//! the replica says after that finds no flight and is dropped.
+//! Each call gets exactly one response, from the side that removes it from `flights`: the replica,
+//! or the session at the deadline. A later result finds no entry and is dropped.
 //!
-//! An idle session costs this struct and one slot: no task, future or channel for a call.
+//! A call needs no task, future or channel. An idle session keeps only this struct and one slot.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,36 +24,37 @@ use lease::{
 
 use crate::service::{Done, TURN_SLACK, Waiting, Watching, retry_after_ms};
 
-/// Capacity that an emptied queue may keep. A session that was busy once shall not stay large.
+/// Capacity that an empty queue may keep, so that a burst does not leave a session large.
 const KEPT_CAPACITY: usize = 16;
 
-/// Why a session should go.
+/// A go-away notice: asks the client to reconnect, and gives the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Going {
-    /// It is closed once what is in flight is answered.
+    /// Close the session after its in-flight calls complete.
     Must(Arc<str>),
-    /// It is closed as well: whoever opened it is known no more.
+    /// Close the session because its credential has expired or was revoked.
     NoMore,
-    /// It is closed soon, and answers in flight are not waited for: they may never come.
+    /// Close the session soon. In-flight calls may never complete, so they are not awaited.
     Now(Arc<str>),
-    /// It may stay: whoever knows no other member is served on.
+    /// Keep the session open, in case the client knows no other member.
     Should(Arc<str>),
 }
 
-/// One session's calls and answers.
+/// The calls and results of one session.
 pub(crate) struct Outbox(Mutex<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    /// In order of id, which clients count up: new ones go to the end, and the oldest is near the start.
+    /// In-flight calls, sorted by id. Clients count ids up, so insertions and removals are near the
+    /// ends.
     flights: VecDeque<Flight>,
     finished: VecDeque<(u64, Done)>,
     waits: usize,
     steps: usize,
     reads: usize,
-    /// By the id of the call that began each; most sessions have none.
+    /// Watches by the id of the call that started them. Usually empty.
     watches: BTreeMap<u64, Watch>,
-    /// Watches that have something to pull, each once.
+    /// Ids of watches with pending events, without duplicates.
     ready: VecDeque<u64>,
     tickets: u64,
     going: Option<Going>,
@@ -83,40 +85,41 @@ enum What {
     Wait(Option<Box<Waiting>>),
 }
 
-/// What a call is, as far as its session keeps books of it.
+/// The kind of a call, which selects the session quota that it counts against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A wait, which counts by itself.
+    /// A wait or an acquire.
     Wait,
-    /// A read, which surely changed nothing.
+    /// A read. It has no effect, even if it times out.
     Read,
-    /// The beginning of a watch, which counts by itself.
+    /// The start of a watch.
     Watch,
-    /// A command of so many steps.
+    /// A command or a bulk call.
     Command {
-        /// One, or a bulk call's.
+        /// The number of steps; 1 unless it is a bulk call.
         steps: usize,
     },
 }
 
-/// A call that was not answered by its due time.
+/// A call that missed its deadline.
 pub(super) struct Overdue {
-    /// Its number.
+    /// The call's id.
     pub(super) id: u64,
-    /// What to answer.
+    /// The call's state at the deadline.
     pub(super) what: Unanswered,
 }
 
-/// What is left of a call that was not answered in time.
+/// The state of a call that missed its deadline.
 pub(super) enum Unanswered {
-    /// A call whose answer the replica owes.
+    /// The replica has not responded.
     Call {
-        /// Whether it may have been done.
+        /// Whether the call may have had an effect.
         is_command: bool,
     },
-    /// A wait or an acquire that lasted too long, and is to be given up. An acquire is answered then.
+    /// A wait or an acquire timed out and must be cancelled. A cancelled acquire still gets a
+    /// result.
     Wait(Box<Waiting>),
-    /// An acquire that was given up, and left without an answer.
+    /// A cancelled acquire got no result.
     GivenUp,
 }
 
@@ -126,11 +129,11 @@ impl Outbox {
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
-        // Every change below is whole before it can panic, so what a panic left is still right.
+        // No update can panic halfway, so a poisoned lock still guards consistent state.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Who is to be woken when something has come.
+    /// Sets the waker that is notified of results, events and go-away notices.
     pub(super) fn register(&self, waker: &Waker) {
         let mut inner = self.inner();
         if !inner.waker.as_ref().is_some_and(|known| known.will_wake(waker)) {
@@ -138,16 +141,18 @@ impl Outbox {
         }
     }
 
-    /// Takes call `id` into the books. The ticket goes with its answer.
+    /// Registers call `id`. Returns a ticket that distinguishes it from later calls with the same
+    /// id.
     ///
     /// # Errors
-    /// The id is in use, or there are as many calls as there may be.
+    /// The id is in use, or a session quota is used up.
     pub(super) fn begin(&self, id: u64, kind: Kind, due: Option<Instant>) -> Result<u64, Problem> {
         let mut inner = self.inner();
         let at = match inner.flights.binary_search_by_key(&id, |flight| flight.id) {
             Err(at) if !inner.watches.contains_key(&id) => at,
             _ => {
-                let message = format!("call {id} is still in flight on this session: number each call anew");
+                let message =
+                    format!("call {id} is still in flight on this session: use a new id for each call");
                 return Err(Problem::new(Code::BadRequest, message).in_field("id"));
             }
         };
@@ -164,7 +169,7 @@ impl Outbox {
         Ok(ticket)
     }
 
-    /// Keeps what ends a wait with its flight, and until when it may last; unless it was answered meanwhile.
+    /// Stores the cancellation handle and deadline of a wait, unless it has already completed.
     pub(super) fn attach(&self, id: u64, ticket: u64, waiting: Waiting, due: Option<Instant>) {
         let mut inner = self.inner();
         if let Some(flight) = inner.find(id, ticket).and_then(|at| inner.flights.get_mut(at)) {
@@ -173,7 +178,7 @@ impl Outbox {
         }
     }
 
-    /// What came of call `id`. Any thread may say so.
+    /// Delivers the result of call `id`. May be called from any thread.
     pub(super) fn finish(&self, id: u64, ticket: u64, done: Done) {
         let waker = {
             let mut inner = self.inner();
@@ -182,18 +187,18 @@ impl Outbox {
             inner.finished.push_back((id, done));
             inner.waker.take()
         };
-        // Outside the lock, which the woken task takes first.
+        // Wake outside the lock, because the woken task needs it.
         if let Some(waker) = waker {
             waker.wake();
         }
     }
 
-    /// Takes call `id` out, which could not begin.
+    /// Removes call `id` after it failed to start.
     pub(super) fn drop_call(&self, id: u64) {
         self.inner().take_call(id);
     }
 
-    /// Takes wait `id` out, so that it is not answered. None where there is no such wait.
+    /// Removes wait `id`, which then gets no response. Returns `None` if there is no such wait.
     pub(super) fn cancel(&self, id: u64) -> Option<Option<Box<Waiting>>> {
         let mut inner = self.inner();
         let at = inner.flights.binary_search_by_key(&id, |flight| flight.id).ok()?;
@@ -206,14 +211,14 @@ impl Outbox {
         }
     }
 
-    /// Keeps a watch with the call that began it. What it has to pull may have been told before.
+    /// Stores the watch of call `id`. It may already have been marked ready.
     pub(super) fn keep_watch(&self, id: u64, watching: Arc<Watching>) {
         let mut inner = self.inner();
         let is_ready = inner.ready.contains(&id);
         inner.watches.insert(id, Watch { watching, is_ready });
     }
 
-    /// Watch `id` has something to pull. Any thread may say so.
+    /// Marks watch `id` as having events. May be called from any thread.
     pub(super) fn ready(&self, id: u64) {
         let waker = {
             let mut inner = self.inner();
@@ -221,7 +226,7 @@ impl Outbox {
             match watches.get_mut(&id) {
                 Some(watch) if watch.is_ready => return,
                 Some(watch) => watch.is_ready = true,
-                // It is told before it is kept.
+                // A notification can arrive before the watch is stored.
                 None if ready.contains(&id) => return,
                 None => {}
             }
@@ -233,7 +238,7 @@ impl Outbox {
         }
     }
 
-    /// The next watch that has something to pull. It is ready no more.
+    /// Returns the next watch with events and clears its ready flag.
     pub(super) fn pop_ready(&self) -> Option<(u64, Arc<Watching>)> {
         let mut inner = self.inner();
         while let Some(id) = inner.ready.pop_front() {
@@ -245,7 +250,8 @@ impl Outbox {
         None
     }
 
-    /// Ends a watch, which is answered no more where it has not begun. False where there is none of that number.
+    /// Ends watch `id`. If it has not started yet, its call gets no response. Returns false if
+    /// there is no such watch.
     pub(super) fn end_watch(&self, id: u64) -> bool {
         let watch = {
             let mut inner = self.inner();
@@ -255,11 +261,11 @@ impl Outbox {
             }
             watch
         };
-        // Outside the lock: its end takes the replica's.
+        // The watch is dropped outside the lock, because dropping it takes the replica's lock.
         watch.is_some()
     }
 
-    /// Ends every watch; gives their numbers.
+    /// Ends all watches and returns their ids.
     pub(super) fn end_watches(&self) -> Vec<u64> {
         let watches = {
             let mut inner = self.inner();
@@ -270,7 +276,8 @@ impl Outbox {
         watches.into_keys().collect()
     }
 
-    /// Gives what ends each acquire, for it to be given up: its answer is due then, for the claim of one may be on its way.
+    /// Returns the handles of all acquires for cancellation. The calls stay registered until `due`,
+    /// because a claim may be in flight.
     pub(super) fn give_up_acquires(&self, due: Instant) -> Vec<Waiting> {
         let mut inner = self.inner();
         let mut given_up = Vec::new();
@@ -285,7 +292,7 @@ impl Outbox {
         given_up
     }
 
-    /// Takes every wait out: the session is going. Acquires that were given up and are not answered yet stay.
+    /// Removes all waits when the session ends. Cancelled acquires that await their result stay.
     pub(super) fn cancel_all(&self) -> Vec<(u64, Box<Waiting>)> {
         let mut inner = self.inner();
         let mut waits = Vec::new();
@@ -301,7 +308,7 @@ impl Outbox {
         waits
     }
 
-    /// The next answer to be sent.
+    /// The next result to send.
     pub(super) fn pop(&self) -> Option<(u64, Done)> {
         let mut inner = self.inner();
         let next = inner.finished.pop_front();
@@ -311,7 +318,7 @@ impl Outbox {
         next
     }
 
-    /// Takes out what is due by `now`, and says when the next call is due.
+    /// Removes the calls that are overdue at `now`. Also returns the next deadline.
     pub(super) fn overdue(&self, now: Instant) -> (Vec<Overdue>, Option<Instant>) {
         let mut inner = self.inner();
         let is_over = |flight: &Flight| flight.due.is_some_and(|due| due <= now);
@@ -341,18 +348,18 @@ impl Outbox {
         (over, inner.flights.iter().filter_map(|flight| flight.due).min())
     }
 
-    /// Whether every call but waits that go on is answered, and every answer was taken.
+    /// Whether only active waits remain and all results have been taken.
     pub(super) fn is_idle(&self) -> bool {
         let inner = self.inner();
         let waits = |flight: &Flight| matches!(flight.what, What::Wait(Some(_)));
         inner.finished.is_empty() && inner.flights.iter().all(waits)
     }
 
-    /// Tells the session to go.
+    /// Delivers a go-away notice.
     pub(crate) fn go(&self, going: &Going) {
         let waker = {
             let mut inner = self.inner();
-            // Who must go is not told instead that they may stay.
+            // An advisory notice never replaces a pending notice.
             if inner.going.is_none() || !matches!(going, Going::Should(_)) {
                 inner.going = Some(going.clone());
             }
@@ -363,7 +370,7 @@ impl Outbox {
         }
     }
 
-    /// Whether and why to go, once.
+    /// Takes the pending go-away notice.
     pub(super) fn take_going(&self) -> Option<Going> {
         self.inner().going.take()
     }
@@ -427,10 +434,12 @@ impl Inner {
     }
 }
 
-/// The answer beyond a quota: which one it is, and when to try again.
+/// The error for an exceeded session quota.
 fn crowded(what: &str, limit: usize) -> Problem {
-    let message =
-        format!("there are {limit} {what} in flight on this session, the limit: not done; await some first");
+    let message = format!(
+        "this session is at its limit of {limit} {what} in flight. Nothing was done; wait for some \
+             responses, then retry"
+    );
     Problem::new(Code::Overloaded, message)
         .retry_after_ms(retry_after_ms(Ttl::from_millis(200), rand::random()))
 }

@@ -1,4 +1,4 @@
-//! Which sessions there are, so that all can be told to go.
+//! Tracks open sessions, so that the server can send them go-away notices.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,9 +8,9 @@ use tokio::sync::Notify;
 use super::outbox::{Going, Outbox};
 use crate::identity::Caller;
 
-/// Somebody who can be told to go: a session, or another door's connection that lasts.
+/// A long-lived connection of any protocol that accepts go-away notices.
 pub(in crate::protocols) trait Told: Send + Sync {
-    /// Tells it so. It is quick, and may be told again.
+    /// Delivers a notice. Must not block, and may be called repeatedly.
     fn go(&self, going: &Going);
 }
 
@@ -34,7 +34,7 @@ struct Sessions {
     going: Option<Going>,
 }
 
-/// A session's place in the registry, which it leaves when this is dropped.
+/// Removes a session from the registry when dropped.
 pub(in crate::protocols) struct Place {
     registry: Arc<Registry>,
     number: u64,
@@ -45,7 +45,7 @@ impl Registry {
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes a session in. One that comes while the others go is told to go at once.
+    /// Registers a session. If a notice for new sessions is set, delivers it at once.
     pub(in crate::protocols) fn join(self: &Arc<Self>, told: Arc<dyn Told>, caller: &Arc<Caller>) -> Place {
         let mut sessions = self.sessions();
         let number = sessions.next;
@@ -57,40 +57,40 @@ impl Registry {
         Place { registry: Arc::clone(self), number }
     }
 
-    /// Tells every session to go; and those that come from now on so, who know no better member, or hope to find one here.
+    /// Sends `going` to all open sessions, and `newcomers` to each session that opens later.
     pub(crate) fn go(&self, going: &Going, newcomers: Going) {
         let mut sessions = self.sessions();
         for (told, _) in sessions.live.values() {
             told.go(going);
         }
-        // Who must go from a member that stops may not stay for another reason.
+        // The notice of a stopping member is never replaced.
         if !matches!(sessions.going, Some(Going::Must(_))) {
             sessions.going = Some(newcomers);
         }
     }
 
-    /// Ends the sessions of those who are not known any more.
+    /// Sends `going` to the sessions of the callers that match `is_over`.
     pub(crate) fn end_where(&self, going: &Going, is_over: impl Fn(&Caller) -> bool) {
         for (told, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
             told.go(going);
         }
     }
 
-    /// Sessions that come from now on may stay, where this is what they were told to go for.
+    /// Clears the notice for new sessions if it equals the given one.
     pub(crate) fn stay(&self, told: &Going) {
         let mut sessions = self.sessions();
         sessions.going.take_if(|going| going == told);
     }
 
-    /// How many sessions there are.
+    /// The number of open sessions.
     pub(crate) fn count(&self) -> usize {
         self.sessions().live.len()
     }
 
-    /// Once there is no session.
+    /// Waits until all sessions have closed.
     pub(crate) async fn empty(&self) {
         loop {
-            // Asked for before the look, so that a session that leaves in between is not missed.
+            // Subscribe before checking, so that no wakeup is lost.
             let emptied = self.emptied.notified();
             if self.count() == 0 {
                 return;

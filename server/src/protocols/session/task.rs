@@ -1,4 +1,5 @@
-//! A session's task: one hand-written future, so that it holds its socket once and nothing else over an await.
+//! The task of a session. It is a hand-written future, which keeps it small: it stores the socket
+//! once and no temporaries across awaits.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -23,36 +24,37 @@ use crate::protocols::listen::Permit;
 use crate::protocols::timer::wake_at;
 use crate::service::{Done, Service, TURN_SLACK, Waiting, retry_after_ms, unanswered};
 
-/// Frames read in one turn, so that a busy session lets the others have theirs: with 64, those of 128 busy sessions kept an extend
-/// on one of its own waiting for 80 ms.
+/// Frames read per poll, so that a busy session yields to others. With 64, an extend waits 80 ms
+/// behind 128 busy sessions.
 const FRAMES_A_TURN: usize = 16;
-/// The same of bytes, for frames of many steps.
+/// Bytes read per poll, which limits large bulk frames in the same way.
 const BYTES_A_TURN: usize = 16 * 1024;
-/// How long a session that was closed from here waits for its client to see it.
+/// How long to wait for the client to acknowledge a close frame.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// How long answers in flight may take to come at a member that is cut off.
+/// How long a partitioned member waits for in-flight results.
 const LAST_ANSWERS: Duration = Duration::from_millis(200);
-/// How soon a client is told to come again.
+/// The suggested reconnect delay.
 const AGAIN: Ttl = Ttl::from_millis(1_000);
-/// The same, where this member is cut off: soon, for its leases run out, and yet not all clients at once.
+/// The suggested reconnect delay at a partitioned member. It is short because the client's leases
+/// are running out, but still spreads the reconnects.
 const AGAIN_SOON: Ttl = Ttl::from_millis(100);
 
-/// Events in one frame of a watch.
+/// Maximum watch events per frame.
 const EVENTS_A_FRAME: usize = 256;
 
-/// Why a session goes that was opened by what is good no more, and what to do.
-const TOKEN_OVER: &str = "the token that opened this session is good no more: it was revoked, or has expired; come with a good one \
-                          (--token-file, TENURE_TOKEN), which an operator makes with tenure token create";
+/// The go-away reason when the session's token ends.
+const TOKEN_OVER: &str = "the token of this session is no longer valid: it was revoked or has expired; use a valid one \
+     (--token-file, TENURE_TOKEN), which an operator can create with `tenure token create`";
 const CERTIFICATE_OVER: &str =
-    "the certificate that opened this session is good no more: its time is over; come with a renewed one";
+    "the certificate of this session is no longer valid: it has expired; reconnect with a renewed one";
 
 const CLOSE_GOING: u16 = 1001;
 const CLOSE_PROTOCOL: u16 = 1002;
 const CLOSE_NOT_TEXT: u16 = 1007;
 const CLOSE_TOO_LARGE: u16 = 1009;
 
-/// A session, as its task.
+/// The task of one session.
 pub(super) struct Session {
     socket: WebSocket,
     outbox: Arc<Outbox>,
@@ -60,22 +62,22 @@ pub(super) struct Session {
     caller: Arc<Caller>,
     times: Times,
     timer: Pin<Box<Sleep>>,
-    /// What the session itself says, ahead of replies.
+    /// Messages from the session itself, sent before queued replies.
     own: VecDeque<Message>,
     heard: Instant,
     pinged: bool,
-    /// Since when something waits for the client to read.
+    /// When writing became blocked.
     blocked: Option<Instant>,
-    /// The socket took no more messages when it was last asked.
+    /// The socket was not ready at the last send.
     full: bool,
-    /// Bytes of frames that were read in this turn.
+    /// Bytes read in this poll.
     taken: usize,
-    /// The socket failed and reads no more; what is written may still arrive.
+    /// Reading has failed. Writes may still reach the client.
     failed: bool,
-    /// When the next call's answer is due.
+    /// The earliest deadline of an in-flight call.
     due: Option<Instant>,
     phase: Phase,
-    /// Whether who opened it may come again.
+    /// False once the session's token has ended.
     is_known: bool,
     _place: Place,
     _permit: Option<Arc<Permit>>,
@@ -83,29 +85,29 @@ pub(super) struct Session {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// Calls are taken.
+    /// Accepting calls.
     Open,
-    /// Answers are delivered until then.
+    /// Delivering the remaining replies.
     Going { until: Instant },
-    /// The close frame is on its way; the client may answer it until then.
+    /// Waiting for the client to acknowledge the close frame.
     Closing { until: Instant },
 }
 
 /// The session has ended.
 struct Ended;
 
-/// For how long a client leaves whose waits are given up.
+/// Where a client can resume its waits after the session ends.
 enum Left {
-    /// It may go on waiting at another member.
+    /// At another member.
     Elsewhere,
-    /// It may by another session, at any member.
+    /// In a new session at any member.
     ToComeAgain,
-    /// Nothing that it has opens another.
+    /// Nowhere, because its token has ended.
     ForGood,
 }
 
 impl Left {
-    /// What whoever waited is told.
+    /// The error for an interrupted wait.
     fn told(&self, why: &str) -> Problem {
         let ended = format!("the wait ended early: {why}");
         let again = |ended| {
@@ -130,7 +132,8 @@ impl Session {
         let outbox = Outbox::new();
         let now = Instant::now();
         let place = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Told>, &caller);
-        // Asked again now that it would be told: between the request and this, nobody would have.
+        // Check again after registering. A revocation since the upgrade request would otherwise be
+        // missed.
         if !protocols.service.access_control.knows(&caller) {
             outbox.go(&Going::NoMore);
         }
@@ -167,7 +170,7 @@ impl Session {
             self.look_around(now)?;
             let sent = self.send(cx, now)?;
             self.close_when_done()?;
-            // A client that does not read is not read from either: its replies would pile up here.
+            // Backpressure: stop reading while replies are blocked, so that they do not pile up.
             let quiet = sent.is_pending() || self.receive(cx, now)?.is_pending();
             if quiet && (sent.is_pending() || self.own.is_empty()) {
                 wake_at(self.next_time(), self.timer.as_mut(), cx);
@@ -178,7 +181,7 @@ impl Session {
         Ok(())
     }
 
-    /// What time and the process ask for.
+    /// Handles go-away notices and timeouts.
     fn look_around(&mut self, now: Instant) -> Result<(), Ended> {
         match self.outbox.take_going() {
             Some(Going::Must(why)) => {
@@ -230,7 +233,8 @@ impl Session {
         }
     }
 
-    /// Whoever opened the session is known no more. A certificate's successor may open the next one; a token's is another token.
+    /// Ends the session because its credential has ended. A client can reconnect with a renewed
+    /// certificate, but a token cannot be renewed.
     fn end(&mut self, now: Instant) {
         match self.caller.principal.source {
             Source::Certificate { .. } | Source::Unasked => {
@@ -240,7 +244,8 @@ impl Session {
         }
     }
 
-    /// Tells the client, gives its waits up, and leaves what is in flight some time.
+    /// Sends the go-away notice, ends waits and watches, and gives in-flight calls time to
+    /// complete.
     fn go(&mut self, why: &str, left: &Left, again: Ttl, now: Instant) {
         if self.phase != Phase::Open {
             return;
@@ -248,12 +253,14 @@ impl Session {
         self.phase = Phase::Going { until: now + self.times.going_for };
         self.say_going(why, again);
         if matches!(left, Left::ForGood) {
-            // What comes of them is told yet: a claim may be on its way, and of that nobody may be told that it surely is not.
+            // Acquires still get their real result: a claim that may be in flight must not be
+            // reported as failed.
             self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(Waiting::cancel);
             (self.due, self.is_known) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {
-            // Whoever acquires finds its place again at another member, or the grant that was on its way.
+            // An acquire keeps its queue position, or a grant in flight, and resumes at another
+            // member.
             waiting.leave();
             self.say(&ServerFrame::reply(id, Reply::Error(left.told(why))));
         }
@@ -271,7 +278,7 @@ impl Session {
         let Phase::Going { until } = self.phase else { return Ok(()) };
         let delivered = self.outbox.is_idle() && self.own.is_empty() && self.blocked.is_none();
         if delivered || until <= Instant::now() {
-            self.close(CLOSE_GOING, "going: see the push before");
+            self.close(CLOSE_GOING, "going: see the preceding push");
         }
         Ok(())
     }
@@ -287,7 +294,7 @@ impl Session {
         }
     }
 
-    /// Hands what there is to the socket. Pending while the client does not read it.
+    /// Writes queued messages. Returns `Pending` while the socket is blocked.
     fn send(&mut self, cx: &mut Context<'_>, now: Instant) -> Result<Poll<()>, Ended> {
         loop {
             if Pin::new(&mut self.socket).poll_ready(cx).map_err(|_| Ended)?.is_pending() {
@@ -296,8 +303,8 @@ impl Session {
                 return Ok(Poll::Pending);
             }
             if std::mem::take(&mut self.full) {
-                // What it had is written: the client reads, if slowly. That is also its sign of life, for while its replies wait
-                // it is not read from.
+                // The client is reading, if slowly. This counts as activity, because the session
+                // does not read from it while replies are blocked.
                 self.blocked = None;
                 self.heard = now;
             }
@@ -320,7 +327,7 @@ impl Session {
         if let Some(message) = self.own.pop_front() {
             return Some(message);
         }
-        // Behind the close frame nothing may follow.
+        // No message may follow the close frame.
         if matches!(self.phase, Phase::Closing { .. }) {
             return None;
         }
@@ -329,7 +336,7 @@ impl Session {
             self.outbox.end_watch(id);
         }
         let reply = match done.reply(&mut rand::random) {
-            // It was in line, and not only this turn will not come.
+            // The acquire ended because the token did, so a retry would fail too.
             Reply::Error(problem)
                 if !self.is_known && matches!(problem.code, Code::StillHeld | Code::NoLeader) =>
             {
@@ -340,8 +347,8 @@ impl Session {
         text(&ServerFrame::reply(id, reply))
     }
 
-    /// What the next watch that has news has seen. Pulled only when the socket takes it: a client that reads slowly falls behind
-    /// in the ring, and costs nobody anything.
+    /// The next frame of watch events. Events are pulled only when the socket is ready, so a slow
+    /// client falls behind in the event ring and needs no buffer.
     fn next_events(&mut self) -> Option<Message> {
         while let Some((id, watching)) = self.outbox.pop_ready() {
             match watching.pull(EVENTS_A_FRAME) {
@@ -401,12 +408,12 @@ impl Session {
                 let message = format!("a binary frame of {} bytes: send JSON in text frames", bytes.len());
                 self.say(&ServerFrame::push(Push::Unreadable(Problem::new(Code::BadRequest, message))));
             }
-            // The library answers pings and closes by itself, with the next flush.
+            // The library answers pings and close frames with the next flush.
             Message::Ping(_) | Message::Pong(_) | Message::Close(_) => {}
         }
     }
 
-    /// The socket failed. Where the client can still be told, it is.
+    /// Handles a read error, and reports it to the client if possible.
     fn fail(&mut self, error: axum::Error) -> Result<(), Ended> {
         let Ok(error) = error.into_inner().downcast::<tungstenite::Error>() else { return Err(Ended) };
         let (code, problem) = match *error {
@@ -425,21 +432,20 @@ impl Session {
             tungstenite::Error::Protocol(tungstenite::error::ProtocolError::ResetWithoutClosingHandshake) => {
                 return Err(Ended);
             }
-            tungstenite::Error::Protocol(why) => (
-                CLOSE_PROTOCOL,
-                Problem::new(Code::BadRequest, format!("the WebSocket's rules are broken: {why}")),
-            ),
+            tungstenite::Error::Protocol(why) => {
+                (CLOSE_PROTOCOL, Problem::new(Code::BadRequest, format!("WebSocket protocol error: {why}")))
+            }
             _ => return Err(Ended),
         };
         self.failed = true;
         if !matches!(self.phase, Phase::Closing { .. }) {
             self.say(&ServerFrame::push(Push::Unreadable(problem)));
-            self.close(code, "unreadable: see the push before");
+            self.close(code, "unreadable: see the preceding push");
         }
         Ok(())
     }
 
-    /// The earliest time at which there is something to do.
+    /// The next deadline of any kind.
     fn next_time(&self) -> Instant {
         let silence = match self.pinged {
             false => self.times.ping_every,
@@ -478,7 +484,7 @@ impl Future for Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // A wait for nobody would stay in the table for ever.
+        // Waits that are not ended here would leak.
         self.outbox.cancel_all().into_iter().for_each(|(_, waiting)| waiting.leave());
         self.outbox.end_watches();
     }

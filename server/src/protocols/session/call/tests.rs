@@ -1,4 +1,4 @@
-//! What a session has no room for leaves its line.
+//! Auditing of calls that exceed a session's quota.
 
 use lease::SESSION_WAITS_MAX;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use crate::identity::{AccessControl, Audit, Principal, Source};
 use crate::service::fake::Fake;
 
 #[test]
-fn what_a_session_has_no_room_for_is_written_down_where_it_is_a_change_and_no_extend() {
+fn changes_over_the_session_quota_are_audited_except_extends() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("audit.jsonl");
     let keeper = AccessControl::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
@@ -45,7 +45,7 @@ fn what_a_session_has_no_room_for_is_written_down_where_it_is_a_change_and_no_ex
     for call in crowded {
         assert_eq!(begin(id, call.clone()), Some(Code::Overloaded), "{call}");
     }
-    // A number that is taken is another fault, and no refusal of what it asks for.
+    // A duplicate id is a protocol error and is not audited.
     assert_eq!(begin(0, json!({"release": of("mysql/e")})), Some(Code::BadRequest));
     drop((service, fake));
     let text = std::fs::read_to_string(&path).unwrap();

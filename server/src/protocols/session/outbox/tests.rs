@@ -1,4 +1,4 @@
-//! Each call is answered once, quotas hold, and nothing stays behind.
+//! Exactly-once responses, session quotas and cleanup.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ fn a_call_is_answered_once() {
 }
 
 #[test]
-fn a_late_answer_does_not_answer_a_later_call_of_the_same_number() {
+fn late_result_does_not_complete_a_reused_id() {
     let outbox = Outbox::new();
     let now = Instant::now();
     let early = outbox.begin(7, Kind::Command { steps: 1 }, Some(now)).unwrap();
@@ -32,13 +32,13 @@ fn a_late_answer_does_not_answer_a_later_call_of_the_same_number() {
     assert_eq!(next, None);
     let again = outbox.begin(7, Kind::Command { steps: 1 }, None).unwrap();
     outbox.finish(7, early, done());
-    assert!(outbox.pop().is_none(), "the first call's answer is nobody's by now");
+    assert!(outbox.pop().is_none(), "the result of the first call is dropped");
     outbox.finish(7, again, done());
     assert!(outbox.pop().is_some());
 }
 
 #[test]
-fn a_number_in_flight_is_refused_and_answers_come_in_any_order() {
+fn duplicate_id_is_rejected_and_results_arrive_in_any_order() {
     let outbox = Outbox::new();
     let tickets: Vec<u64> = [5, 1, 3].map(|id| outbox.begin(id, Kind::Read, None).unwrap()).to_vec();
     let problem = outbox.begin(3, Kind::Read, None).unwrap_err();
@@ -52,7 +52,6 @@ fn a_number_in_flight_is_refused_and_answers_come_in_any_order() {
     assert!(outbox.is_idle());
 }
 
-/// The 10,001st wait.
 #[test]
 fn quotas_are_named_and_freed() {
     let outbox = Outbox::new();
@@ -63,7 +62,7 @@ fn quotas_are_named_and_freed() {
     assert_eq!(problem.code, Code::Overloaded);
     assert!(problem.message.contains("10000 waits"), "{}", problem.message);
     assert!(problem.retry_after_ms.is_some());
-    // Waits do not count as calls, and one given up makes room.
+    // Waits do not count as calls, and cancelling one frees its quota.
     let call = outbox.begin(90_001, Kind::Command { steps: SESSION_STEPS_MAX }, None).unwrap();
     assert!(
         outbox.begin(90_002, Kind::Command { steps: 1 }, None).unwrap_err().message.contains("40000 steps")
@@ -72,7 +71,7 @@ fn quotas_are_named_and_freed() {
     outbox.begin(90_002, Kind::Command { steps: 1 }, None).unwrap();
     assert!(outbox.cancel(17).is_some());
     assert!(outbox.cancel(17).is_none());
-    assert!(outbox.cancel(90_002).is_none(), "only waits can be given up");
+    assert!(outbox.cancel(90_002).is_none(), "only waits can be cancelled");
     outbox.begin(90_000, Kind::Wait, None).unwrap();
     assert!(!outbox.is_idle(), "a command is in flight");
 }
@@ -94,7 +93,7 @@ fn the_next_due_time_is_the_earliest() {
 }
 
 #[test]
-fn reads_are_few_and_a_wake_without_a_watch_is_nothing() {
+fn reads_are_limited_and_stray_wakeups_are_ignored() {
     let outbox = Outbox::new();
     let tickets: Vec<u64> =
         (0..SESSION_READS_MAX as u64).map(|id| outbox.begin(id, Kind::Read, None).unwrap()).collect();
@@ -104,11 +103,11 @@ fn reads_are_few_and_a_wake_without_a_watch_is_nothing() {
     outbox.begin(1_001, Kind::Watch, None).unwrap();
     outbox.ready(1_001);
     outbox.ready(1_001);
-    assert!(outbox.pop_ready().is_none(), "a wake without a watch is of one that has ended");
+    assert!(outbox.pop_ready().is_none(), "the wakeup of an ended watch is ignored");
 }
 
 #[test]
-fn an_emptied_session_is_small_again() {
+fn drained_outbox_frees_its_memory() {
     let outbox = Outbox::new();
     let tickets: Vec<u64> =
         (0..1_000).map(|id| outbox.begin(id, Kind::Command { steps: 1 }, None).unwrap()).collect();
@@ -120,7 +119,7 @@ fn an_emptied_session_is_small_again() {
     assert_eq!((inner.flights.capacity(), inner.finished.capacity()), (0, 0));
 }
 
-/// A service whose replica says nothing.
+/// A service with an unresponsive replica.
 fn mute() -> Arc<Service> {
     let fake = Arc::new(Fake::new());
     fake.fall_silent();
@@ -133,9 +132,9 @@ fn acquire(service: &Arc<Service>) -> Waiting {
     service.acquire(&crate::identity::Caller::anyone(), acquire, |_| {}).unwrap().0
 }
 
-/// A grant may be on its way to it: it stays in the books until that is known, or for so long.
+/// A grant may be in flight, so the call stays registered until its result or a second deadline.
 #[test]
-fn an_acquire_that_lasts_too_long_is_given_up_once_and_answered_yet() {
+fn overdue_acquire_is_cancelled_once_and_still_answered() {
     let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
     for id in [1, 2] {
         let ticket = outbox.begin(id, Kind::Wait, None).unwrap();
@@ -145,7 +144,7 @@ fn an_acquire_that_lasts_too_long_is_given_up_once_and_answered_yet() {
         assert_eq!(next, Some(now + TURN_SLACK));
         if id == 1 {
             outbox.finish(id, ticket, done());
-            assert!(outbox.pop().is_some(), "its answer came");
+            assert!(outbox.pop().is_some(), "the result is delivered");
         }
     }
     let (over, next) = outbox.overdue(now + TURN_SLACK);
@@ -153,23 +152,24 @@ fn an_acquire_that_lasts_too_long_is_given_up_once_and_answered_yet() {
     assert_eq!(next, None);
 }
 
-/// Nobody is told that a claim which may be on its way surely is not.
+/// A claim that may be in flight must not be reported as failed.
 #[test]
-fn of_waits_that_end_for_good_acquires_are_given_up_and_answered_yet() {
+fn closing_session_awaits_its_cancelled_acquires() {
     let (service, outbox, now) = (mute(), Outbox::new(), Instant::now());
     for id in [1, 2] {
         let ticket = outbox.begin(id, Kind::Wait, None).unwrap();
         outbox.attach(id, ticket, acquire(&service), None);
     }
-    assert!(outbox.is_idle(), "nobody waits for those who wait");
+    assert!(outbox.is_idle(), "active waits do not delay closing");
     assert_eq!(outbox.give_up_acquires(now + TURN_SLACK).len(), 2);
-    assert!(outbox.cancel_all().is_empty(), "they are not taken out");
-    assert!(!outbox.is_idle(), "they are waited for");
+    assert!(outbox.cancel_all().is_empty(), "cancelled acquires stay registered");
+    assert!(!outbox.is_idle(), "cancelled acquires delay closing");
     let (over, next) = outbox.overdue(now);
     assert!(over.is_empty() && next == Some(now + TURN_SLACK));
     let (over, _) = outbox.overdue(now + TURN_SLACK);
     assert!(over.iter().all(|over| matches!(over.what, Unanswered::GivenUp)) && over.len() == 2);
-    // Of a session that only moves, both go at once: they are acquired again, under the same number.
+    // If the client only moves to another member, its acquire is removed at once. The client
+    // repeats it there.
     let ticket = outbox.begin(3, Kind::Wait, None).unwrap();
     outbox.attach(3, ticket, acquire(&service), None);
     assert_eq!(outbox.cancel_all().len(), 1);
@@ -177,7 +177,7 @@ fn of_waits_that_end_for_good_acquires_are_given_up_and_answered_yet() {
 }
 
 #[test]
-fn who_must_go_is_not_told_instead_that_they_may_stay() {
+fn advisory_go_away_does_not_replace_a_mandatory_one() {
     let outbox = Outbox::new();
     outbox.go(&Going::NoMore);
     outbox.go(&Going::Should("this member drains".into()));
