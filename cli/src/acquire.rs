@@ -1,4 +1,4 @@
-//! `acquire`: take a lease, or wait in line for it.
+//! `tenure acquire`: claims a lease, and waits in its queue if it is held.
 
 use std::time::Duration;
 
@@ -18,19 +18,22 @@ use crate::pinned::with_pins;
 use crate::signals::unless_ended;
 use crate::wanted::Wanted;
 
-/// So long a call may take that may take for ever.
+/// The deadline of a call without `--timeout`.
 const FOR_EVER: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
-/// The server ends what waits; this much later it is taken for silent.
+/// The server enforces the timeout. The client waits this much longer for its response.
 const SLACK: Duration = Duration::from_secs(2);
 
-/// Take a lease as claim does, or wait in line for it: first come, first served. Nobody extends it once this command has ended.
+/// Claim a lease, waiting in its queue if it is held.
+///
+/// Waiters are served in order of arrival. This command does not keep the lease alive: use
+/// `tenure extend` afterwards, or `tenure run` instead.
 #[derive(Debug, Args)]
 pub(crate) struct Acquire {
     #[command(flatten)]
     wanted: Wanted,
-    /// How long to wait in line [default: for ever], outages included. Then it is refused as still held, or unavailable
-    /// where the cluster could not say who has the lease.
+    /// How long to wait in the queue, outages included [default: no limit]. On timeout the exit
+    /// code is 1 if the lease is still held, or 3 if the cluster could not determine its state.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
     timeout: Option<Duration>,
     #[command(flatten)]
@@ -49,7 +52,7 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
     let holder = wanted.holder();
     let session = args.reach.connect_aloud().await?;
     let by = wanted.signature(&session, holder);
-    // Without an instance the session gives its own.
+    // Without `--instance`, the session fills in its own.
     let acquire = api::Acquire {
         namespace: args.reach.namespace.clone(),
         name: wanted.name.clone(),
@@ -62,7 +65,7 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
     };
     let call = session.call(Call::Acquire(acquire), args.timeout.map_or(FOR_EVER, |timeout| timeout + SLACK));
     let in_line = |lease: &api::Lease| {
-        format!("in line for {}\n{}", quoted(&wanted.name), announce::present_holder(lease))
+        format!("waiting in the queue for {}\n{}", quoted(&wanted.name), announce::present_holder(lease))
     };
     let lease = (&session, args.reach.namespace.as_str(), wanted.name.as_str());
     let (reply, _) = announce::waiting(call, lease, Some(&by.holder), in_line).await;
@@ -71,14 +74,16 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
         Ok(reply) => Ok(reply),
     };
     let reply = match reply {
-        // The session confirms what it gave its own instance to; another's grant is confirmed here, while that is possible.
+        // The session confirms only grants for its own instance. A grant for `--instance` must be
+        // confirmed here, before the confirmation timeout.
         Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &by, &grant).await,
         reply => reply,
     };
     reply.map_err(|failure| doubt::with_remedy(failure, &args.reach, &wanted.name, &by))
 }
 
-/// Confirms a grant that came by waiting; where there is a value, by the claim that sets it.
+/// Confirms a grant from the queue: with a claim if there is a value to set, otherwise with an
+/// extend.
 async fn confirm(
     args: &Acquire,
     session: &Session,
@@ -133,7 +138,8 @@ pub(crate) async fn not_acquired(
 fn interrupted(name: &str, signal: Signal) -> Failure {
     let name = quoted(name);
     let message = format!(
-        "the wait in line for {name} was ended by a signal: its place is given up, and what it may be granted in this moment ends by itself"
+        "a signal interrupted the wait for {name}. This command has left the queue; a grant made at \
+         the last moment expires by itself"
     );
     Failure::interrupted(signal, message)
 }

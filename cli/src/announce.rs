@@ -1,5 +1,5 @@
-//! That a command waits for a lease, said once it is so: a command that gets the lease at once says
-//! nothing.
+//! Prints a notice on stderr when a command has to wait for a lease. A command that gets the lease
+//! at once prints none.
 
 use std::time::Duration;
 
@@ -11,22 +11,22 @@ use tokio::time::sleep;
 use crate::exit::quoted;
 use crate::output::say;
 
-/// How long to wait in silence, and between two looks whether another has the lease.
+/// The delay before the lease is first read, and between reads.
 const SILENT: Duration = Duration::from_millis(200);
 
-/// After how many looks a lease that the waiting holder itself has is another's of the same name.
-/// Before that, it is more likely a grant whose answer is still on its way.
+/// After this many reads, a grant under our holder name is attributed to another process with that
+/// name. Before that, it is probably our own grant with the response still in flight.
 const OWN_LOOKS: u32 = 5;
 
-/// Whether a wait was announced.
+/// Whether the notice was printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Told {
     Yes,
     No,
 }
 
-/// Waits, and says `text` once it has waited for a while and the lease is another's: a slow disk is
-/// no wait in line.
+/// Awaits `waits`, and prints `text` once a read shows that another holder has the lease. Delay
+/// alone is not enough, because a slow disk causes delay too.
 pub(crate) async fn waiting<T>(
     waits: impl Future<Output = T>,
     (session, namespace, name): (&Session, &str, &str),
@@ -56,15 +56,16 @@ pub(crate) async fn waiting<T>(
     }
 }
 
-/// Who has a lease that another waits for, for how long already, and for how long still.
+/// Describes the current holder of a lease, the grant's age and its remaining time.
 pub(crate) fn present_holder(lease: &Lease) -> String {
     match (&lease.held, &lease.cooldown) {
         (Some(held), _) => {
-            // The cluster does not keep when a grant began; but it was not before the last one
-            // ended.
+            // The cluster does not record when a grant began. The end of the previous grant is the
+            // earliest possible start.
             let since =
                 lease.last_end.as_ref().map(|end| format!(" for at most {} so far", seconds(end.ago_ms)));
-            let unless = if held.ending.is_some() { ", as it is revoked" } else { " unless it is extended" };
+            let unless =
+                if held.ending.is_some() { ", because it was revoked" } else { " unless it is extended" };
             format!(
                 "held by {} under token {}{}; ends in {}{unless}",
                 quoted(&held.holder),
@@ -84,7 +85,7 @@ pub(crate) fn present_holder(lease: &Lease) -> String {
     }
 }
 
-/// A time in whole seconds, rounded up.
+/// Rounds up to whole seconds.
 fn seconds(millis: u64) -> GoDuration {
     GoDuration::from(Duration::from_secs(millis.div_ceil(1_000)))
 }

@@ -1,8 +1,8 @@
-//! `backup`: the whole state of a cluster into a file, checked before it has its name; and what a file holds.
+//! `tenure backup`: downloads the state of a cluster, or verifies a backup file.
 //!
 //! ```text
-//!   GET /v1/backup ──▶ aside, beside FILE ──▶ read and checked whole ──▶ synced, named FILE: never over another
-//!                      (unnamed, for -)                             └──▶ stdout
+//!   GET /v1/backup ──▶ temporary file ──▶ verify ─┬─▶ sync, rename to FILE (never overwrites)
+//!                                                 └─▶ stdout, if FILE is -
 //! ```
 
 use std::fs::File;
@@ -21,23 +21,25 @@ use crate::output::{JsonFlag, print, say};
 use crate::parse::{self, Endpoints};
 use crate::trust::Trust;
 
-/// How long a member may be silent within its answer.
+/// The download fails if the member sends nothing for this long.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 
 const TITLES: &[&str] = &["FILE", "CLUSTER", "REVISION", "HELD", "BYTES"];
 
-/// Keep the whole state of a cluster in a file, for `tenure restore`.
+/// Save the state of a cluster to a file, for `tenure restore`.
 ///
-/// It is taken from a running member, as it is at one moment, with all that was answered before; it is checked, and only then has its
-/// name. It is never written over another file. Keep it as a secret: whoever has it can extend any lease.
+/// The backup is a consistent snapshot from a running member, and includes every change
+/// acknowledged so far. FILE appears only after the backup has been verified, and an existing file
+/// is never overwritten. Keep the backup secret: it allows its reader to extend any lease.
 ///
-/// Columns: FILE; CLUSTER, its id; REVISION of the state; HELD, how many leases are held in it; BYTES of the file. In a pipe they are
-/// separated by tabs, without titles. With FILE - the backup is on stdout, and they are on stderr.
+/// Columns: FILE; CLUSTER (id); REVISION (of the state); HELD (number of held leases); BYTES (file
+/// size). Piped output is tab-separated, without a header. If FILE is -, the backup goes to stdout
+/// and the columns go to stderr.
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
-    /// Where to keep it, or - for stdout.
+    /// The file to write, or - for stdout.
     file: PathBuf,
-    /// Ask no cluster: read FILE whole, check it, and say what it holds.
+    /// Verify FILE and print its summary, without contacting a cluster.
     #[arg(long, visible_alias = "verify")]
     check: bool,
     /// Where the members are: HOST:PORT, with commas between, tried in this order; https://HOST:PORT by TLS.
@@ -52,7 +54,7 @@ pub(crate) struct Backup {
     pub(crate) json: JsonFlag,
 }
 
-/// What a backup holds, for `--json`.
+/// The summary of a backup, for `--json`.
 #[derive(Debug, Serialize)]
 struct Held {
     file: String,
@@ -68,7 +70,9 @@ struct Held {
 pub(crate) fn backup(args: &Backup) -> Result<Exit, Failure> {
     let to_stdout = args.file.as_os_str() == "-";
     match (args.check, to_stdout) {
-        (true, true) => Err(Failure::usage("--check reads a file from its end too; name the file")),
+        (true, true) => {
+            Err(Failure::usage("--check needs a seekable file and cannot read stdin; give the file's path"))
+        }
         (true, false) => {
             let backup = server::read_backup(&args.file)?;
             tell(args, &held(&args.file, &backup))?;
@@ -80,7 +84,7 @@ pub(crate) fn backup(args: &Backup) -> Result<Exit, Failure> {
 }
 
 fn keep_in_file(args: &Backup) -> Result<Exit, Failure> {
-    // Also said before anything is fetched; that nothing is written over is seen to at the end.
+    // Fail before the download. The final rename checks again, atomically.
     if args.file.symlink_metadata().is_ok() {
         return Err(there_already(&args.file));
     }
@@ -108,7 +112,7 @@ fn name(aside: NamedTempFile, file: &Path) -> Result<(), Failure> {
     }
 }
 
-/// It is kept in a file that has no name until it has been checked: what stands in a pipe cannot be taken back.
+/// Goes through a temporary file, so that only a verified backup reaches the pipe.
 fn keep_on_stdout(args: &Backup) -> Result<Exit, Failure> {
     let unwritten = |error: io::Error| unwritten(&std::env::temp_dir(), &error);
     let mut aside = NamedTempFile::new().map_err(unwritten)?;
@@ -121,7 +125,7 @@ fn keep_on_stdout(args: &Backup) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Fetches a backup into a file.
+/// Downloads a backup into a file.
 fn take(args: &Backup, into: &mut File) -> Result<(), Failure> {
     runtime()?.block_on(async {
         let (endpoints, patience) = (&args.endpoints.0, args.patience);
@@ -138,12 +142,13 @@ fn take(args: &Backup, into: &mut File) -> Result<(), Failure> {
 
 fn there_already(file: &Path) -> Failure {
     let file = quoted(&file.display().to_string());
-    Failure::usage(format!("there is a file {file} already; nothing was changed: give another name"))
+    Failure::usage(format!("{file} already exists; nothing was changed. Choose another name"))
 }
 
 fn unwritten(file: &Path, error: &io::Error) -> Failure {
     let file = quoted(&file.display().to_string());
-    let message = format!("the backup cannot be written to {file}: {error}; name a place with room for it");
+    let message =
+        format!("cannot write the backup to {file}: {error}; choose a writable folder with enough space");
     match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied | io::ErrorKind::NotADirectory => {
             Failure::usage(message)

@@ -1,9 +1,10 @@
-//! Where a new cluster begins that goes on with what another has had: flags of `restore` and of `recover`.
+//! The flags that tell `restore` and `recover` where to create the new cluster's first member.
 //!
 //! ```text
-//!   --data DIR      a data folder and no more
-//!   --config FILE   into the data folder of a new cluster that `tenure init` has made, with new CAs
-//!   otherwise       a member's whole folder, made after that of a member of the old cluster: clients keep what they have
+//!   --data DIR      a data folder only
+//!   --config FILE   the data folder of a cluster that `tenure init` created, with new CAs
+//!   otherwise       a complete member folder, copied from a member of the old cluster,
+//!                   so that clients keep their CA and certificates
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -15,32 +16,35 @@ use crate::exit::Failure;
 use crate::output::say;
 use crate::serve;
 
-/// A member's configuration, in its folder.
+/// The name of the configuration file in a member's folder.
 const SETTINGS: &str = "tenure.toml";
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("where").args(["data", "config", "folder"])))]
 pub(crate) struct Target {
-    /// Make a data folder and nothing else: an empty one, or one that is yet to be made.
+    /// Create only a data folder, at DIR. DIR must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Use the configuration of a new cluster's first member, as `tenure init` makes it: its data folder, its ids, its certificates.
+    /// Use the data folder, ids and certificates of this configuration, which `tenure init` created
+    /// for the first member of a new cluster.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Make the new member's whole folder there [default: the old member's name with -recovered or -restored behind it].
+    /// Create the new member's complete folder at DIR [default: the old member's folder with the
+    /// suffix -recovered or -restored].
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// Where the other members will reach the new one: HOST:PORT [default: as in the old cluster, where that is known].
+    /// The address at which other members will reach the new one [default: its address in the old
+    /// cluster, if known].
     #[arg(long, value_name = "HOST:PORT")]
     address: Option<String>,
-    /// Allow a data folder on a file system that forgets, or that cannot promise to have synced.
+    /// Allow a data folder on a file system that is volatile or cannot guarantee syncs.
     #[arg(long)]
     allow_volatile_data: bool,
 }
 
 impl Target {
-    /// Where the new cluster begins. `member` is its first member's id, where it was said; `old` a member's configuration of the old
-    /// cluster, and what is done to it.
+    /// Resolves the flags. `member` is the id of the first member, if given. `old` is the
+    /// configuration file of an old member, and the suffix for the new folder's default name.
     pub(crate) fn beginning(
         &self,
         member: Option<u64>,
@@ -59,15 +63,15 @@ impl Target {
             }
             (None, None) => {
                 return Err(Failure::usage(
-                    "the new cluster needs a folder: name the folder of a member of the old cluster, which contains its tenure.toml; or give \
-                     --data DIR to make a data folder only",
+                    "the new cluster needs a folder: give the folder of an old member (the one with \
+                     its tenure.toml), or use --data DIR to create only a data folder",
                 ));
             }
         };
         Ok(Beginning { data, cluster: None, member, address, whole, allow_volatile_data })
     }
 
-    /// How the new cluster is started.
+    /// The command line that starts the new cluster.
     pub(crate) fn to_start(&self, beginning: &Beginning) -> String {
         let config = beginning.whole.as_ref().map(|whole| whole.folder.join(SETTINGS));
         match self.config.as_ref().or(config.as_ref()) {
@@ -76,34 +80,35 @@ impl Target {
         }
     }
 
-    /// Says what else there is to do before other members can join.
+    /// Prints the steps that remain before other members can join.
     pub(crate) fn say_what_others_need(&self, beginning: &Beginning, made: &NewCluster) {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted(folder));
             match made.has_ca {
-                HasCa::Yes => say(format!("further members' folders: `{further}`")),
+                HasCa::Yes => say(format!("create folders for more members with `{further}`")),
                 HasCa::No => say(format!(
-                    "further members need the key of the clients' CA, which is kept elsewhere: copy ca/client.key from there to {}; then \
-                     `{further}`",
+                    "adding members requires the key of the client CA, which this member does not \
+                     have: copy ca/client.key to {}, then run `{further}`",
                     quoted(&folder.join("ca/client.key"))
                 )),
                 HasCa::NotNeeded => {}
             }
         } else if self.config.is_none() {
-            say(
-                "so that others can join, give the first start --peer-listen ADDRESS:PORT too: later ones remember it",
-            );
+            say("to let other members join, add --peer-listen ADDRESS:PORT to the first start; later \
+                 starts remember it");
         }
         if made.address.is_none() {
             let member = made.member;
             say(format!(
-                "once it serves, say where others reach it: `tenure members set-address {member} HOST:PORT`"
+                "once the member is running, set its peer address: `tenure members set-address \
+                 {member} HOST:PORT`"
             ));
         }
     }
 }
 
-/// The configuration of the member that `path` names: its folder, its data folder, or the file itself.
+/// Finds a member's configuration file. `path` is the member's folder, its data folder, or the file
+/// itself.
 pub(crate) fn settings_of(path: &Path) -> Option<PathBuf> {
     if path.is_file() {
         return Some(path.to_owned());
@@ -123,13 +128,13 @@ pub(crate) fn data_of(settings: &Path) -> Result<PathBuf, Failure> {
     Ok(serve::load(&Flags { config: Some(settings.to_owned()), ..Flags::default() })?.data)
 }
 
-/// The folder beside that of an old member's configuration.
+/// The default folder of the new member: the old member's folder with a suffix.
 fn beside(settings: &Path, done: &str) -> PathBuf {
     let mut own = match settings.file_name().is_some_and(|name| name == SETTINGS) {
         true => settings.parent().unwrap_or(Path::new("")).to_owned(),
         false => settings.with_extension(""),
     };
-    // This folder, or one above it: it is named by its whole path.
+    // Paths such as `.` and `..` have no file name until they are resolved.
     if own.file_name().is_none() {
         own = Path::new(".").join(own).canonicalize().unwrap_or_default();
     }

@@ -1,5 +1,5 @@
-//! `ca`: new CAs for a cluster that serves, step by step. Each step changes the folder that vouches and says what to bring where, and
-//! which step is next; what happens in the folder is the server's to say.
+//! `tenure ca`: rotates the CAs of a running cluster in three steps. The `server` crate changes the
+//! files; this module prints what to copy where, and the next step.
 
 use std::path::{Path, PathBuf};
 
@@ -9,10 +9,11 @@ use server::{FOLDER_DEFAULT, add_authorities, retire_authorities, shell_quoted, 
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 
-/// Change the CAs of a cluster while it serves: add, switch, retire.
+/// Rotate the CAs of a running cluster: add, switch, retire.
 ///
-/// A CA is changed before it expires, or when its key was lost or seen by others. Members read their files again within a minute, or at
-/// once at SIGHUP, and clients at their next connection: no lease is lost.
+/// Rotate a CA before it expires, or if its key was lost or exposed. No lease is lost. Members
+/// reload their certificate files within a minute, or at once on SIGHUP. Clients reload theirs when
+/// they next connect.
 #[derive(Debug, Args)]
 pub(crate) struct Ca {
     #[command(subcommand)]
@@ -21,17 +22,17 @@ pub(crate) struct Ca {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Step 1: make new CAs, and trust them beside the old ones.
+    /// Step 1: create new CAs, and trust them in addition to the old ones.
     Add(Folder),
-    /// Step 2: have the new CAs sign the certificates that are made from now on.
+    /// Step 2: sign new certificates with the new CAs.
     Switch(Folder),
-    /// Step 3: trust the old CAs no more.
+    /// Step 3: stop trusting the old CAs.
     Retire(Folder),
 }
 
 #[derive(Debug, Args)]
 struct Folder {
-    /// The folder that `tenure init` made first, with the CAs' keys.
+    /// The folder with the CA keys, created by the first `tenure init`.
     #[arg(value_name = "DIR", default_value = FOLDER_DEFAULT)]
     folder: PathBuf,
 }
@@ -42,18 +43,18 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
             add_authorities(folder)?;
             let dir = quoted(folder);
             say(format!(
-                "{dir}/ca/client.crt and {dir}/ca/peer.crt hold the old and the new CAs. Bring both files to every member, in the place of \
-                 its own, and client.crt to every client (TENURE_CA). Wait a minute, or send each member SIGHUP. Only then:"
+                "{dir}/ca/client.crt and {dir}/ca/peer.crt now contain the old and the new CAs. \
+                 Replace both files on every member, and client.crt on every client (TENURE_CA). Wait \
+                 a minute, or send SIGHUP to each member. Only then run:"
             ));
             write_out(format!("  tenure ca switch {dir}\n").as_bytes())?;
         }
         Verb::Switch(Folder { folder }) => {
             switch_authorities(folder)?;
             let dir = quoted(folder);
-            say(
-                "The new CAs sign from now on. Make new certificates for every member and operator, and put them in the place of the old \
-                 ones: those of a member within a minute, or at once at SIGHUP. When no old one is left, the last line:",
-            );
+            say("The new CAs now sign certificates. Replace the certificates of every member and \
+                 operator, using the first two commands below. A member reloads them within a minute, \
+                 or at once on SIGHUP. When no old certificate is in use, run the third command:");
             write_out(
                 format!(
                     "  tenure init --from {dir} --node N --renew --old CERT\n  tenure init --from {dir} --operator NAME\n  tenure ca retire \
@@ -66,8 +67,9 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
             retire_authorities(folder)?;
             let dir = quoted(folder);
             say(format!(
-                "{dir}/ca/client.crt and {dir}/ca/peer.crt hold the new CAs alone. Bring both files to every member, in the place of its own, \
-                 and client.crt to every client: a certificate of the old CAs is then refused at the next connection. That was the last step."
+                "{dir}/ca/client.crt and {dir}/ca/peer.crt now contain only the new CAs. Replace both \
+                 files on every member, and client.crt on every client. New connections with an old \
+                 certificate are then rejected. This completes the rotation."
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! `tenure claimer`: the flags of the load tool. What it does is in the crate `claimer`.
+//! `tenure claimer`: the flags of the load test, which is implemented in the crate `loadtest`.
 
 mod juju;
 
@@ -24,101 +24,106 @@ use crate::signals::{Held, end_of};
 use crate::trust::Trust;
 use crate::usage::is_given;
 
-/// Measure: holders that compete for leases, one connection each, and a verdict at the end.
+/// Run a load test in which holders compete for leases.
 ///
-/// Each holder claims its lease, extends it every --renewtime, and waits where another has it. At the end the run is
-/// judged: no two holders believed in one lease at once, tokens rose, every lease is held. Exit code 1 where not so.
+/// Each holder has its own connection. It claims its lease and extends it every --renewtime, or
+/// waits if the lease is held. A final check verifies that no two holders believed they held a
+/// lease at the same time, that tokens increased, and that every lease is held. The exit code is 1
+/// if the check fails.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Claimer {
-    /// Holders, each app/N; the lease is app. Without any, and without --leases, it is --unit.
+    /// Holders in the form app/N, which compete for the lease app [default: --unit, unless --leases
+    /// is given].
     #[arg(value_parser = parse::prefix())]
     holders: Vec<String>,
-    /// Make up N leases (a0000, a0001, …) with --units holders each.
+    /// Generate N leases (a0000, a0001, …) with --units holders each.
     #[arg(long, value_name = "N", conflicts_with = "holders")]
     leases: Option<usize>,
-    /// Holders of each lease of --leases.
+    /// Number of holders per lease, with --leases.
     #[arg(long, value_name = "N", default_value_t = 3)]
     units: usize,
-    /// How long each claim and extend asks for.
+    /// The ttl of each claim and extend.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse::ttl())]
     claimtime: Duration,
-    /// How long after each success the next extend goes out [default: half of --claimtime].
+    /// The delay from each success to the next extend [default: half of --claimtime].
     #[arg(long, value_name = "TIME", value_parser = parse::span())]
     renewtime: Option<Duration>,
-    /// How long to wait before the start.
+    /// How long to wait before starting.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = parse::span())]
     sleep: Duration,
-    /// Over how long the first connections are spread.
+    /// Spread the initial connections over this period.
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse::span())]
     ramp: Duration,
-    /// How long to go on [default: until Ctrl-C].
+    /// How long to run [default: until Ctrl-C].
     #[arg(long, value_name = "TIME", value_parser = parse::span())]
     duration: Option<Duration>,
-    /// Divide every time above by F; the lines tell them undivided, and latencies as measured.
+    /// Divide all durations above by F. The output shows the original durations, and latencies as
+    /// measured.
     #[arg(long, value_name = "F", default_value_t = 1.0, value_parser = scale)]
     scale_time: f64,
-    /// What to speak: tenure, its own session; or juju, the wire of Juju's agents, at a member's Juju door or at Juju itself.
+    /// The protocol to use. With juju, the server can be Tenure or a Juju controller.
     #[arg(long, value_name = "WIRE", default_value = "tenure")]
     target: Wire,
-    /// Short lines, and none for what was denied or waited for.
+    /// Print short lines, and omit denied claims and waits.
     #[arg(long)]
     quiet: bool,
-    /// Where the servers are: HOST:PORT, with commas between; https://HOST:PORT by TLS. Holder N starts at number N mod their count.
+    /// Comma-separated server addresses: HOST:PORT, or https://HOST:PORT for TLS. Holders are
+    /// assigned to them round-robin.
     #[arg(long, env = "TENURE_ENDPOINTS", value_parser = parse::endpoints())]
     endpoints: Option<Endpoints>,
     #[command(flatten)]
     trust: Trust,
-    /// The servers' hosts, with commas between; all listen on --port.
+    /// Comma-separated server hosts, which all listen on --port.
     #[arg(long, visible_alias = "host", value_name = "HOSTS", value_parser = parse::prefix())]
     hosts: Option<String>,
-    /// The port of --hosts [default: 7400, and with --target juju 17070].
+    /// The port of --hosts [default: 7400, or 17070 with --target juju].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// With --target juju: reach --hosts without TLS, as `tenure serve --dev` listens.
+    /// With --target juju: connect to --hosts without TLS, as `tenure serve --dev` requires.
     #[arg(long)]
     no_tls: bool,
     /// The leases' namespace.
     #[arg(long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
     namespace: String,
-    /// The Juju model to log in to: its uuid. A Tenure session has none, and passes it over.
+    /// The UUID of the Juju model to log in to. Ignored with --target tenure.
     #[arg(long, default_value = "")]
     uuid: String,
-    /// The Juju unit to log in as; also the one holder where none is named.
+    /// The Juju unit to log in as. It is also the default holder.
     #[arg(long, default_value = "ubuntu-lite/0", value_parser = parse::prefix())]
     unit: String,
-    /// That unit's password [default: the token of --token-file, TENURE_CREDENTIAL or
-    /// TENURE_TOKEN]. Others of this machine see what stands on a command line. A Tenure session
-    /// has none, and passes it over.
+    /// The unit's password [default: the token from --token-file, TENURE_CREDENTIAL or
+    /// TENURE_TOKEN]. Other users of this machine can see command lines. Ignored with --target
+    /// tenure.
     #[arg(long, default_value = "", hide_default_value = true)]
     password: String,
-    /// Split the holders over P processes [default: one for each 8,000 holders].
+    /// Split the holders over P processes [default: one per 8,000 holders].
     #[arg(long, value_name = "P")]
     processes: Option<usize>,
-    /// Start a node of our own, in a temporary folder, and measure it.
+    /// Start a server in a temporary folder, and test against it.
     #[arg(long, conflicts_with = "hosts")]
     embedded: bool,
     /// Write the figures as JSON to FILE; "-" is stdout, and the lines then go to stderr.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Be a process of another claimer's run: all that it is told is on its stdin, and nothing that its shell has set counts.
+    /// Run as a worker of another claimer: read instructions from stdin and ignore the environment.
     #[arg(long, hide = true)]
     child: bool,
 }
 
-/// What is spoken.
+/// The protocol of a load test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Wire {
-    /// Tenure's own session.
+    /// Tenure's session protocol.
     Tenure,
-    /// Juju's agents'.
+    /// The protocol of Juju's agents.
     Juju,
 }
 
 fn scale(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(scale) if (0.001..=1_000.0).contains(&scale) => Ok(scale),
-        _ => Err("it is no number from 0.001 to 1000; 10 makes every time ten times shorter".to_owned()),
+        _ => Err("expected a number from 0.001 to 1000; for example, 10 runs ten times faster".to_owned()),
     }
 }
 
@@ -154,12 +159,13 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
     };
     say(&report);
     write_json(&report, json_file, json_on_stdout)
-        .map_err(|error| Failure::unavailable(format!("the figures cannot be written: {error}")))?;
+        .map_err(|error| Failure::unavailable(format!("cannot write the results: {error}")))?;
     Ok(if report.verdict.is_clean() { Exit::Done } else { Exit::Refused })
 }
 
 impl Claimer {
-    /// A node of our own, hosts, and endpoints: which is meant? TENURE_ENDPOINTS is only a default, and gives way.
+    /// Rejects `--endpoints` together with `--embedded` or `--hosts`. TENURE_ENDPOINTS is only a
+    /// default, so it does not conflict.
     fn check_place(&self) -> Result<(), Failure> {
         let places = [(self.embedded, "--embedded"), (self.hosts.is_some(), "--hosts")];
         match places.into_iter().find(|(is_named, _)| *is_named) {
@@ -170,7 +176,7 @@ impl Claimer {
         }
     }
 
-    /// The endpoints, where nothing else says where the servers are.
+    /// The endpoints, unless `--embedded` or `--hosts` overrides them.
     fn named(&self) -> Option<&[Endpoint]> {
         let Endpoints(endpoints) = self.endpoints.as_ref()?;
         (!self.embedded && self.hosts.is_none()).then_some(endpoints)
@@ -196,7 +202,7 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
     let (endpoints, trust, token, juju) = match args.target {
         Wire::Tenure if args.no_tls => {
             return Err(Failure::usage(
-                "--no-tls goes with --target juju; else an endpoint without https:// is reached without TLS",
+                "--no-tls requires --target juju; with --target tenure, only https:// endpoints use TLS",
             ));
         }
         Wire::Tenure => {
@@ -207,7 +213,7 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
         }
         Wire::Juju => {
             let (endpoints, trust, login) = juju::reached(args)?;
-            // There the token is the password.
+            // Juju's protocol sends the token as the password.
             (endpoints, trust, None, Some(login))
         }
     };
@@ -218,7 +224,7 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
 fn trust(args: &Claimer, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
     let files = match args.embedded {
         true => None,
-        // Read now too: what is wrong with a file is the command's fault, and not each holder's.
+        // Load the files now, so that a bad file is one usage error instead of an error per holder.
         false => args.trust.load(endpoints)?.and(args.trust.files(endpoints)?),
     };
     Ok(files.map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) }))
@@ -239,7 +245,7 @@ fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {
     }
 }
 
-/// Each of the hosts, at one port.
+/// Turns a list of hosts into a list of endpoints.
 fn at_port(hosts: &str, scheme: &str, port: u16) -> String {
     let list = hosts.split(',').map(|host| format!("{scheme}{}:{port}", host.trim()));
     list.collect::<Vec<_>>().join(",")
@@ -257,14 +263,15 @@ fn write_json(report: &Report, file: Option<File>, on_stdout: bool) -> std::io::
     }
 }
 
-/// A flag that the first Ctrl-C or SIGTERM raises, for an orderly end; the second ends the program as usual.
+/// Returns a flag that the first SIGINT or SIGTERM sets, for a graceful stop. A second signal
+/// terminates the process.
 fn stop_on_signal() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let raised = stop.clone();
     let signals = Held::hold();
     std::thread::spawn(move || {
         signals.wait();
-        say("stopping; once more to stop at once");
+        say("stopping; press Ctrl-C again to stop at once");
         raised.store(true, Ordering::Relaxed);
         end_of(signals.wait())
     });

@@ -1,4 +1,4 @@
-//! `config check`: every mistake in a file with settings at once, before a member is started or told to read it again.
+//! `tenure config check`: lists all mistakes in a configuration file, before a start or reload.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use crate::output::{JsonFlag, print, say};
 
 const TITLES: &[&str] = &["LINE", "MISTAKE"];
 
-/// Check a file with settings of tenure serve.
+/// Check a configuration file for `tenure serve`.
 #[derive(Debug, Args)]
 pub(crate) struct Config {
     #[command(subcommand)]
@@ -20,13 +20,13 @@ pub(crate) struct Config {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Print every mistake in a file with settings, with its line, and end with exit code 2 where there is one.
+    /// List every mistake in a configuration file; the exit code is 2 if there are any.
     ///
-    /// The certificates and keys that it names are read too. Flags and TENURE_… variables are left out: `tenure serve --print-config`
-    /// with the same flags prints what all of them give together.
+    /// Also reads the certificates and keys that the file names. Flags and TENURE_… variables are
+    /// ignored; to see their combined effect, use `tenure serve --print-config`.
     ///
-    /// Columns: LINE, a dash where it is of the whole file; MISTAKE, what is wrong and what to do. In a pipe they are separated by tabs,
-    /// without titles.
+    /// Columns: LINE (a dash for the whole file); MISTAKE (what is wrong and how to fix it). Piped
+    /// output is tab-separated, without a header.
     Check {
         /// The TOML file.
         file: PathBuf,
@@ -42,7 +42,7 @@ impl Config {
     }
 }
 
-/// What was found, for `--json`.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct Checked {
     mistakes: Vec<Shown>,
@@ -65,7 +65,7 @@ fn check(file: &Path, json: JsonFlag) -> Result<Exit, Failure> {
     let all = mistakes.len();
     mistakes.retain(|mistake| mistake.error != ConfigError::NoData);
     if mistakes.len() < all {
-        say("no data folder is named: start the member with --data DIR or TENURE_DATA, or set `data`");
+        say("the file sets no data folder: set `data`, or start the member with --data DIR or TENURE_DATA");
     }
     let mistakes: Vec<Shown> = mistakes.iter().map(shown).collect();
     let row = |it: &Shown| vec![it.line.map_or("-".to_owned(), |line| line.to_string()), it.message.clone()];
@@ -86,7 +86,7 @@ fn check(file: &Path, json: JsonFlag) -> Result<Exit, Failure> {
 fn shown(mistake: &Mistake) -> Shown {
     let line = mistake.at.as_ref().and_then(|origin| origin.line());
     let message = mistake.error.to_string();
-    // The place has a column of its own.
+    // The line number has its own column.
     let place = mistake.at.as_ref().map(|origin| format!("{origin}: "));
     let message = place.and_then(|place| message.strip_prefix(&place)).unwrap_or(&message);
     Shown { line, message: escaped(&input::secret::hidden(message)) }

@@ -1,4 +1,4 @@
-//! How a verb reaches the cluster: where it is, as whom, and the one session that it opens.
+//! The flags that locate a cluster, and the session that a command opens to it.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use crate::output::{JsonFlag, say};
 use crate::parse::{self, Endpoints};
 use crate::trust::Trust;
 
-/// Where a cluster is sought where nobody says: the node of `tenure serve --dev`.
+/// The address of `tenure serve --dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
 
 /// What to do about a call that may have happened, where nothing more is known of it.
 pub(crate) const UNKNOWN_REMEDY: &str = ": repeat it, or look with get";
 
-/// How long a verb waits for its answer, connecting included.
+/// The default timeout of a request, including the time to connect.
 pub(crate) const PATIENCE_DEFAULT: &str = "5s";
 
-/// Where the cluster is, and in which namespace the lease.
+/// The connection flags and `--namespace`, for commands on leases.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Reach {
     #[command(flatten)]
@@ -34,21 +34,21 @@ pub(crate) struct Reach {
     pub(crate) namespace: String,
 }
 
-/// Where the cluster is.
+/// The connection flags.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Way {
-    /// Where the members are: HOST:PORT, with commas between, tried in this order; https://HOST:PORT by TLS.
+    /// Comma-separated member addresses, tried in order: HOST:PORT, or https://HOST:PORT for TLS.
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
     endpoints: Endpoints,
-    /// How long to try before giving up; of wait, how long to try to connect at first: after that it goes on trying until its
-    /// --timeout.
+    /// How long to keep trying before giving up. For `wait`, this limits only the first connection,
+    /// and --timeout limits the rest.
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]
     pub(crate) trust: Trust,
 }
 
-/// The way to the members, and how what they say is printed: what each verb of operators takes.
+/// The connection flags and `--json`, for administrative commands.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Reached {
     #[command(flatten)]
@@ -57,7 +57,7 @@ pub(crate) struct Reached {
     pub(crate) json: JsonFlag,
 }
 
-/// A session's connection, as far as it was told.
+/// The last reported state of a session's connection.
 const NEW: u8 = 0;
 const LINKED: u8 = 1;
 const LOST: u8 = 2;
@@ -71,13 +71,13 @@ impl Deref for Reach {
 }
 
 impl Way {
-    /// The endpoints, as a flag or variable takes them.
+    /// The endpoints in the syntax of `--endpoints`.
     pub(crate) fn endpoints(&self) -> String {
         let endpoints = self.endpoints.0.iter().map(ToString::to_string);
         endpoints.collect::<Vec<_>>().join(",")
     }
 
-    /// Makes one call on a session of its own.
+    /// Opens a session and makes one call.
     pub(crate) fn call(&self, call: Call) -> Result<Reply, Failure> {
         runtime()?.block_on(async {
             let session = self.connect().await?;
@@ -90,19 +90,19 @@ impl Way {
         self.connect_telling(None).await
     }
 
-    /// Opens a session that says on stderr when it has lost its members, and when it has one again: once each.
+    /// Opens a session that reports the start and the end of each outage on stderr.
     pub(crate) async fn connect_aloud(&self) -> Result<Session, Failure> {
         let state = AtomicU8::new(NEW);
         self.connect_telling(Some(Arc::new(move |news| match news {
             LinkNews::Reached { endpoint } => {
                 if state.swap(LINKED, Ordering::Relaxed) == LOST {
-                    say(format!("reached {endpoint} again"));
+                    say(format!("reconnected to {endpoint}"));
                 }
             }
             LinkNews::Lost { endpoint, cause } => {
-                // What is not reached at first is said by the error.
+                // A failed first connection is reported by the returned error.
                 if state.compare_exchange(LINKED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
-                    say(format!("lost {endpoint} ({}): trying again", escaped(cause)));
+                    say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
                 }
             }
         })))
@@ -149,50 +149,50 @@ impl From<client::Failure> for Failure {
     }
 }
 
-/// Whether each member that was tried answered that it does not know who comes: trying again gives the same.
+/// Whether every member rejected the credentials. A retry would not help.
 fn are_strangers(tries: &[client::Try]) -> bool {
     !tries.is_empty() && tries.iter().all(|it| it.cause.starts_with("HTTP 401"))
 }
 
-/// What is known of a call that may have happened.
+/// Describes a call with an unknown outcome.
 fn unknown(doubt: &Unknown) -> String {
-    // To a reader, attempts that left are attempts that remain.
     let sent = match doubt.unanswered {
-        1 => "the request was sent and not answered".to_owned(),
-        times => format!("the request was sent {times} times, without an answer"),
+        1 => "the request was sent but got no response".to_owned(),
+        times => format!("the request was sent {times} times but got no response"),
     };
-    let last = doubt.last.as_ref().map(|problem| format!(" (a later answer said {problem})"));
+    let last = doubt.last.as_ref().map(|problem| format!(" (a later response was: {problem})"));
     format!("{sent}{}; it may have happened or may yet{UNKNOWN_REMEDY}", last.unwrap_or_default())
 }
 
-/// A holder that nobody else has: host, process and chance. A name fixed by the user would make two runs one holder.
+/// A unique holder name, `host:pid:random`. With a fixed default, two runs would be the same
+/// holder.
 pub(crate) fn holder_default() -> String {
     format!("{}:{}:{:08x}", host(), std::process::id(), rand::random::<u32>())
 }
 
-/// This machine's name, as far as a name may hold it.
+/// The host name, reduced to the characters and length that are valid in a name.
 pub(crate) fn host() -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let host: String = host.trim().chars().filter(|c| c.is_ascii_graphic()).take(64).collect();
     if host.is_empty() { "localhost".to_owned() } else { host }
 }
 
-/// The runtime of a verb: one thread, for one session.
+/// A single-threaded runtime, which is enough for one session.
 pub(crate) fn runtime() -> Result<Runtime, Failure> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::unavailable(format!("this process cannot wait for anything: {error}")))
+        .map_err(|error| Failure::unavailable(format!("cannot start the async runtime: {error}")))
 }
 
-/// What a reply that fits no call is: a server that speaks another version.
+/// The failure for a reply of the wrong type, which suggests a different API version.
 pub(crate) fn misfit() -> Failure {
     Failure {
         exit: Exit::Unknown,
         code: "unknown".to_owned(),
         message: format!(
-            "the server answered something else than was asked for; this client speaks version {} of the API: \
-             look with `tenure get`",
+            "unexpected response from the server (this client uses API version {}). The request may \
+             have taken effect; check with `tenure get`",
             api::VERSION
         ),
         problem: None,

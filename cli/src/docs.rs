@@ -1,4 +1,4 @@
-//! Shell completions and the manual page, made from the same definitions that read the command line.
+//! Shell completions and manual pages, generated from the clap definitions.
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
@@ -6,17 +6,17 @@ use clap_complete::Shell;
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
 
-/// Print a shell's completions.
+/// Print a shell completion script.
 #[derive(Debug, Args)]
 pub(crate) struct Completions {
     /// The shell.
     shell: Shell,
 }
 
-/// Print the manual page, of all or of one verb.
+/// Print the manual page of tenure or of one command.
 #[derive(Debug, Args)]
 pub(crate) struct Man {
-    /// The verb; all where it is left out.
+    /// The command [default: the overview page].
     verb: Option<String>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn man(args: &Man) -> Result<Exit, Failure> {
             let found = tenure.find_subcommand(verb).cloned();
             found.ok_or_else(|| {
                 let verb = crate::exit::quoted(verb);
-                Failure::usage(format!("{verb} is no verb of tenure; tenure --help lists them"))
+                Failure::usage(format!("unknown command {verb}; `tenure --help` lists the commands"))
             })?
         }
     };
@@ -45,6 +45,6 @@ pub(crate) fn man(args: &Man) -> Result<Exit, Failure> {
 }
 
 fn put(bytes: &[u8]) -> Result<Exit, Failure> {
-    write_out(bytes).map_err(|error| Failure::unavailable(format!("stdout cannot be written: {error}")))?;
+    write_out(bytes).map_err(|error| Failure::unavailable(format!("cannot write to stdout: {error}")))?;
     Ok(Exit::Done)
 }

@@ -1,18 +1,19 @@
-//! A claim or acquire that may have happened: how to see whether it did, and how to repeat it without taking a second place.
+//! Advice for a claim or acquire with an unknown outcome: how to check it, and how to retry it
+//! idempotently.
 
 use server::shell_quoted as word;
 
 use crate::connect::{Reach, UNKNOWN_REMEDY};
 use crate::exit::{Exit, Failure, quoted};
 
-/// What makes a claim the same claim again.
+/// The fields by which the cluster recognises a retry of a claim.
 pub(crate) struct Signature {
     pub(crate) holder: String,
     pub(crate) instance: u64,
     pub(crate) seq: u64,
 }
 
-/// The same failure, with what to do where its outcome is unknown.
+/// Converts a failure, and adds the advice if the outcome is unknown.
 pub(crate) fn with_remedy(failure: Failure, reach: &Reach, name: &str, by: &Signature) -> Failure {
     if failure.exit != Exit::Unknown {
         return failure;
@@ -38,7 +39,7 @@ mod tests {
     use super::word;
 
     #[test]
-    fn a_shell_takes_each_value_for_one_word() {
+    fn values_are_quoted_for_the_shell() {
         assert_eq!(word("db/a-1"), "db/a-1");
         assert_eq!(word("it's $HOME"), "'it'\\''s $HOME'");
     }

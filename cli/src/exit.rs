@@ -1,16 +1,17 @@
-//! How the program ends: five codes that scripts branch on, and what is said of a failure.
+//! Exit codes, and the error type of all commands.
 //!
-//! | code | word | meaning |
+//! | code | name | meaning |
 //! |---|---|---|
-//! | 0 | done | what was asked for has happened |
-//! | 1 | refused | the cluster says no: trying the same again gives the same |
-//! | 2 | usage | the command itself is wrong |
-//! | 3 | unavailable | surely not done; worth another try |
-//! | 4 | unknown | it may have happened |
+//! | 0 | done | the request succeeded |
+//! | 1 | refused | the cluster rejected it; a retry gives the same result |
+//! | 2 | usage | the command line is invalid |
+//! | 3 | unavailable | nothing was done; a retry may succeed |
+//! | 4 | unknown | the request may have taken effect |
 //!
-//! `tenure run` ends as its command did, with any code; what it says itself on stderr tells the two apart.
+//! `tenure run` passes on its command's exit code, which can be any number. Its own failures are
+//! recognisable by their message on stderr.
 //!
-//! A sixth end is by a signal, and then the shell says so: 130 is Ctrl-C, 143 SIGTERM.
+//! An interrupted command dies of the signal: a shell reports 130 for SIGINT and 143 for SIGTERM.
 
 use std::fmt;
 use std::process::ExitCode;
@@ -22,27 +23,27 @@ use serde_json::json;
 
 use crate::output::json_line;
 
-/// How the program ended.
+/// How the process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// What was asked for has happened.
+    /// The request succeeded.
     Done,
-    /// The cluster says no.
+    /// The cluster rejected the request.
     Refused,
-    /// The command itself is wrong.
+    /// The command line is invalid.
     Usage,
-    /// Surely not done; worth another try.
+    /// Nothing was done; a retry may succeed.
     Unavailable,
-    /// It may have happened. Never to be rounded to no.
+    /// The request may have taken effect. Never report this as "not done".
     Unknown,
-    /// As the command that was run: a code of its own.
+    /// The exit code of the command under `tenure run`.
     Command(u8),
-    /// A signal wants the process to end, and it has said what it leaves behind.
+    /// The command was interrupted by this signal.
     Signal(Signal),
 }
 
 impl Exit {
-    /// Ends the process so: by this code, or of the signal itself.
+    /// Returns the exit code. For [`Exit::Signal`], raises the signal and does not return.
     pub(crate) fn code(self) -> u8 {
         match self {
             Exit::Done => 0,
@@ -73,12 +74,12 @@ impl From<Kind> for Exit {
     }
 }
 
-/// Why a verb did not do what was asked: `error[CODE]: what is wrong; what to do`.
+/// A command's error, printed as `error[CODE]: what is wrong; what to do`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
-    /// How the program ends.
+    /// How the process exits.
     pub(crate) exit: Exit,
-    /// What programs branch on, beyond the exit code.
+    /// The stable error code for scripts.
     pub(crate) code: String,
     /// What is wrong, with the value, and what to do.
     pub(crate) message: String,
@@ -87,17 +88,17 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// The command is wrong.
+    /// An invalid command line.
     pub(crate) fn usage(message: impl Into<String>) -> Failure {
         Failure { exit: Exit::Usage, code: "usage".to_owned(), message: message.into(), problem: None }
     }
 
-    /// A signal ended it before its time.
+    /// An interruption by a signal.
     pub(crate) fn interrupted(signal: Signal, message: String) -> Failure {
         Failure { exit: Exit::Signal(signal), code: "interrupted".to_owned(), message, problem: None }
     }
 
-    /// The cluster could not be asked, or the machine could not do its part.
+    /// An unreachable cluster, or a local system error.
     pub(crate) fn unavailable(message: impl Into<String>) -> Failure {
         Failure {
             exit: Exit::Unavailable,
@@ -109,7 +110,7 @@ impl Failure {
 }
 
 impl Failure {
-    /// The same failure in other words, for people and for programs.
+    /// Replaces the message, both on stderr and in JSON.
     pub(crate) fn saying(mut self, message: impl Into<String>) -> Failure {
         self.message = message.into();
         if let Some(problem) = &mut self.problem {
@@ -118,7 +119,8 @@ impl Failure {
         self
     }
 
-    /// The failure for programs: the same body as over HTTP, where a server gave one; else its code and message.
+    /// The output for `--json`: the HTTP error body if a server sent the problem, otherwise the
+    /// code and message.
     pub(crate) fn body(&self) -> std::io::Result<String> {
         match &self.problem {
             Some(problem) => json_line(&api::ErrorBody { error: api::Problem::clone(problem) }),
@@ -149,16 +151,16 @@ impl From<api::Problem> for Failure {
 
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Failure {
-        Failure::unavailable(format!("the result cannot be written: {error}"))
+        Failure::unavailable(format!("cannot write the result: {error}"))
     }
 }
 
-/// A value as a message shows it: in quotes, escaped and cut.
+/// Quotes, escapes and truncates a value for a message.
 pub(crate) fn quoted(value: &str) -> String {
     Quoted(value).to_string()
 }
 
-/// A text that cannot move the reader's cursor; line ends stay.
+/// Escapes control characters except newlines, so that the text cannot control the terminal.
 pub(crate) fn escaped(text: &str) -> String {
     text.split('\n').map(|line| Shown(line).to_string()).collect::<Vec<_>>().join("\n")
 }
@@ -168,7 +170,7 @@ mod tests {
     use super::{Exit, Failure, escaped};
 
     #[test]
-    fn exit_codes_are_those_of_the_contract() {
+    fn exit_codes_match_the_contract() {
         let codes =
             [Exit::Done, Exit::Refused, Exit::Usage, Exit::Unavailable, Exit::Unknown].map(Exit::code);
         assert_eq!(codes, [0, 1, 2, 3, 4]);

@@ -1,4 +1,4 @@
-//! `watch`, `history`, `check`: what has happened to leases, and whether a token still stands.
+//! `tenure watch`, `history` and `check`: lease events, past grants, and token validation.
 
 use std::time::Duration;
 
@@ -14,20 +14,23 @@ use crate::signals::unless_ended;
 
 const TITLES: &[&str] = &["REVISION", "NAME", "EVENT", "TOKEN", "DETAIL"];
 
-/// See every change of a lease, or of all whose names start so, as it happens: a line an event. Extends are no changes.
+/// Stream changes to leases, one event per line.
 ///
-/// Columns: REVISION, what to give --after to go on from there; NAME; EVENT: granted, confirmed, valued, ending, ended, pinned or
-/// unpinned; TOKEN of the grant, a dash where it is about none; DETAIL: the holder, the value, how it ended and whose it was, the
-/// reason, or who pins it. In a pipe they are separated by tabs, without titles.
+/// Extends produce no events.
+///
+/// Columns: REVISION (pass it to --after to resume); NAME; EVENT (granted, confirmed, valued,
+/// ending, ended, pinned or unpinned); TOKEN (a dash if the event has no grant); DETAIL (depending
+/// on the event: the holder, the value, the cause of the end with the holder, the reason, or the
+/// pin's owner). Piped output is tab-separated, without a header.
 #[derive(Debug, Args)]
 pub(crate) struct Watch {
-    /// Only the lease of this name [default: every lease of the namespace].
+    /// Watch only this lease [default: every lease in the namespace].
     #[arg(value_parser = parse::name(), conflicts_with = "prefix")]
     name: Option<String>,
-    /// Only leases whose names start so.
+    /// Watch only leases with this name prefix.
     #[arg(long, value_parser = parse::prefix())]
     prefix: Option<String>,
-    /// Every change after this revision [default: from now on].
+    /// Start with the changes after this revision [default: the current revision].
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]
     after: Option<u64>,
     #[command(flatten)]
@@ -36,17 +39,18 @@ pub(crate) struct Watch {
     pub(crate) json: JsonFlag,
 }
 
-/// See how grants ended, the newest first.
+/// Show how past grants ended, newest first.
 ///
-/// Columns: NAME; TOKEN and HOLDER of the grant; WHY: expired, unconfirmed, released, transferred, revoked or restored; REASON of
-/// the operator who revoked it, or a dash; AGO, on the lease clock, which stands still while nothing is held; REMAINED, how much
-/// time it had left when it was last extended. In a pipe they are separated by tabs, without titles.
+/// Columns: NAME; TOKEN; HOLDER; WHY (expired, unconfirmed, released, transferred, revoked or
+/// restored); REASON (given with a revoke, or a dash); AGO (by the lease clock, which pauses while
+/// no lease is held); REMAINED (the time that the grant had left when it was last extended). Piped
+/// output is tab-separated, without a header.
 #[derive(Debug, Args)]
 pub(crate) struct History {
-    /// Only of the lease of this name.
+    /// Show only this lease.
     #[arg(value_parser = parse::name())]
     name: Option<String>,
-    /// At most so many, 1 to 1000.
+    /// Maximum number of grants, 1 to 1000.
     #[arg(long, value_name = "NUMBER", default_value = "100", allow_negative_numbers = true, value_parser = parse::limit(1_000))]
     limit: u64,
     #[command(flatten)]
@@ -55,16 +59,16 @@ pub(crate) struct History {
     pub(crate) json: JsonFlag,
 }
 
-/// Ask whether a token is that of a lease's living grant: done where it is, refused where it is not.
+/// Check a fencing token: exit with 0 if it belongs to the lease's current grant, 1 if not.
 #[derive(Debug, Args)]
 pub(crate) struct Check {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The token that somebody showed; --token takes it too.
+    /// The token to check.
     #[arg(allow_negative_numbers = true, value_parser = parse::token(), required_unless_present = "as_flag")]
     token: Option<u64>,
-    /// The same, as the other verbs take it.
+    /// The token to check, as a flag instead of an argument.
     #[arg(long = "token", value_name = "TOKEN", allow_hyphen_values = true, value_parser = parse::token(), conflicts_with = "token")]
     as_flag: Option<u64>,
     #[command(flatten)]
@@ -74,7 +78,7 @@ pub(crate) struct Check {
 }
 
 pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {
-    // Whoever watches ends it so: nothing is left behind, and nothing is to be said.
+    // A signal is the normal way to end a watch, so it needs no message.
     unless_ended(follow(args), |signal| Ok(Exit::Signal(signal)))
 }
 
@@ -94,7 +98,7 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
     }
     while let Some(event) = watcher.next().await {
         let event = event?;
-        // A reader that has seen enough ends the watch.
+        // A closed pipe ends the watch.
         if print_line(format, &row(&event), &event)? == Next::Enough {
             break;
         }
@@ -102,11 +106,11 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// What is watched.
+/// Describes the watched leases.
 fn watched(args: &Watch) -> String {
     let what = match (&args.name, &args.prefix) {
         (Some(name), _) => format!("lease {}", quoted(name)),
-        (None, Some(prefix)) => format!("every lease whose name starts with {}", quoted(prefix)),
+        (None, Some(prefix)) => format!("every lease with prefix {}", quoted(prefix)),
         (None, None) => "every lease".to_owned(),
     };
     format!("{what} in namespace {}", quoted(&args.reach.namespace))
@@ -129,7 +133,7 @@ fn row(event: &Event) -> Vec<String> {
     vec![event.revision.to_string(), event.name.clone(), what.to_owned(), token, detail]
 }
 
-/// How a grant ended, and whose it was.
+/// Describes how a grant ended, and its holder.
 fn how(end: &api::End) -> String {
     match end.reason.as_deref().filter(|reason| !reason.is_empty()) {
         Some(reason) => format!("{}: {reason} ({})", end.why, end.holder),
@@ -158,12 +162,12 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
                 end.why.clone(),
                 reason.unwrap_or_else(|| "-".to_owned()),
                 span(end.ago_ms),
-                // Two times side by side tell nothing of which is which.
+                // The suffix distinguishes this duration from the previous column.
                 format!("{} left", span(end.remained_ms)),
             ]
         })
         .collect();
-    // AGO is on the lease clock, which stands still while nothing is held.
+    // AGO uses the lease clock, which pauses while no lease is held.
     let titles = ["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED"];
     print(args.json.format(), &titles, &rows, &ends)?;
     Ok(Exit::Done)
@@ -171,7 +175,7 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
 
 pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
     let Some(token) = args.token.or(args.as_flag) else {
-        return Err(Failure::usage("no token is given; give the one that somebody showed"));
+        return Err(Failure::usage("the token to check is missing; give it after the lease's name"));
     };
     let call = api::Check { namespace: args.reach.namespace.clone(), name: args.name.clone(), token };
     let Reply::Checked(checked) = args.reach.call(Call::Check(call))? else { return Err(misfit()) };

@@ -1,4 +1,4 @@
-//! `claim`, `extend`, `release`: one act on one lease each.
+//! `tenure claim`, `extend` and `release`.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::parse;
 use crate::pinned::with_pins;
 use crate::wanted::Wanted;
 
-/// Take a free lease.
+/// Claim a free lease.
 ///
-/// Prints its token first: extend and release need it, and so does every resource that the lease
-/// protects, before the first read.
+/// The first column of the output is the fencing token. `extend` and `release` need it. Present it
+/// to every resource that the lease protects, before the first read.
 #[derive(Debug, Args)]
 pub(crate) struct Claim {
     #[command(flatten)]
@@ -28,19 +28,20 @@ pub(crate) struct Claim {
     pub(crate) json: JsonFlag,
 }
 
-/// Let a grant go on: its deadline moves to at least the ttl from now.
+/// Extend a grant, so that it lasts at least its ttl from now.
 #[derive(Debug, Args)]
 pub(crate) struct Extend {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token, as claim printed it.
+    /// The grant's token, as printed by `claim`.
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: u64,
-    /// The new ttl [default: the grant's present one].
+    /// The new ttl [default: the grant's current ttl].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::ttl())]
     ttl: Option<Duration>,
-    /// The instance that claimed it, from 1; without it, the act is an operator's or an app-admin's.
+    /// The instance that claimed the lease (1 or higher). Only operators and app-admins may omit
+    /// it.
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
@@ -49,16 +50,17 @@ pub(crate) struct Extend {
     pub(crate) json: JsonFlag,
 }
 
-/// End a grant, so that the next one may claim. Prints its token.
+/// Release a lease so that another holder can claim it, and print the ended grant's token.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token, as claim printed it.
+    /// The grant's token, as printed by `claim`.
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: u64,
-    /// The instance that claimed it, from 1; without it, the act is an operator's or an app-admin's.
+    /// The instance that claimed the lease (1 or higher). Only operators and app-admins may omit
+    /// it.
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
@@ -73,7 +75,7 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
     let reply = runtime()?.block_on(async {
         let session = args.reach.connect().await?;
         let by = wanted.signature(&session, holder);
-        // Without an instance the session gives its own, and numbers the claim itself.
+        // Without `--instance`, the session fills in its own instance and sequence number.
         let claim = ClaimCall {
             namespace: args.reach.namespace.clone(),
             name: wanted.name.clone(),
@@ -127,7 +129,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
     }
 }
 
-/// Whoever releases what is not theirs any more wants to know whose it is.
+/// Adds the current holder to the message of a refused release.
 fn with_present_holder(mut failure: Failure, args: &Release) -> Failure {
     let knows_holder = failure.problem.as_ref().is_none_or(|problem| problem.holder.is_some());
     if failure.exit != Exit::Refused || knows_holder {
@@ -139,7 +141,7 @@ fn with_present_holder(mut failure: Failure, args: &Release) -> Failure {
         stale: false,
     });
     if let Ok(Reply::Lease(lease)) = args.reach.call(get) {
-        let present = lease.held.map_or("nobody holds it now".to_owned(), |held| {
+        let present = lease.held.map_or("it is not held now".to_owned(), |held| {
             format!("{} holds it now, under token {}", crate::exit::quoted(&held.holder), held.token)
         });
         let message = format!("{}; {present}", failure.message);

@@ -1,4 +1,5 @@
-//! `init`: a folder with certificates and a configuration. What stands in it is the server's to say.
+//! `tenure init`: creates a folder with certificates and a configuration. The `server` crate writes
+//! the files; this module prints the next steps.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -12,49 +13,54 @@ use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::parse::{self, Voters};
 
-/// The operator of a new cluster, where none is named.
+/// The default of `--operator`.
 const OPERATOR_DEFAULT: &str = "admin";
 
-/// Where a member listens whose hosts nobody named.
+/// The default of `--listen` when no `--host` is given.
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), api::PORT_DEFAULT);
 
-/// Make a new cluster's certificates and the configuration of its first member, in a folder that is not yet there.
+/// Create the certificates and configuration of a new cluster.
 ///
-/// With --from and --node N: those of another of its voters. With --from and --operator NAME: those of a further client. Prints the
-/// commands to go on with.
+/// Creates a new folder for the first member, and prints the commands to run next. With --from and
+/// --node, creates the folder of another member. With --from and --operator, creates a certificate
+/// for another operator.
 #[derive(Debug, Args)]
 pub(crate) struct Init {
-    /// The folder to make [default: tenure; with --node N, tenure-N, and with --renew
-    /// tenure-N-renewed; with --from and --operator NAME, tenure-NAME].
+    /// The folder to create [default: tenure; tenure-N with --node N; tenure-N-renewed with
+    /// --renew; tenure-NAME with --from and --operator NAME].
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// A name or address by which clients know this member, once for each or with commas between; the first is the one that is
-    /// shown [default: localhost, 127.0.0.1, ::1 and this machine's name].
+    /// A host name or address that clients use for this member. Repeat the flag or use commas for
+    /// several; the first is the one shown to clients [default: localhost, 127.0.0.1, ::1 and this
+    /// machine's name].
     #[arg(long = "host", value_name = "HOST", value_delimiter = ',', value_parser = parse::host())]
     hosts: Vec<Host>,
-    /// Where the member listens for clients [default: 127.0.0.1:7400, and with a --host that others know, 0.0.0.0:7400].
+    /// The listen address for clients [default: 127.0.0.1:7400, or 0.0.0.0:7400 with a non-local
+    /// --host].
     #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse::listen())]
     listen: Option<SocketAddr>,
-    /// The cluster's first voters, and where each is reached by the others: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT; this is the
-    /// first of them [default: member 1 alone].
+    /// The initial voters and their peer addresses: 1=HOST:PORT,2=HOST:PORT,3=HOST:PORT. The new
+    /// folder is for the first of them [default: only member 1].
     #[arg(long, value_name = "VOTERS", conflicts_with = "from", value_parser = parse::voters())]
     voters: Option<Voters>,
-    /// Who operates the cluster: the name in the client's certificate that is made [default: admin].
+    /// The name in the operator's client certificate [default: admin].
     #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::prefix())]
     operator: Option<String>,
-    /// Make voter N of a cluster that was made before.
+    /// Create the folder for member N of an existing cluster.
     #[arg(long, value_name = "N", requires = "from", value_parser = parse::member())]
     node: Option<u64>,
-    /// The folder of that cluster's first member, with the CAs' keys.
+    /// The folder of that cluster's first member, which has the CA keys.
     #[arg(long, value_name = "DIR")]
     from: Option<PathBuf>,
-    /// With --node N: a member that is none of the first voters, and is to join the cluster that runs, with tenure join.
+    /// With --node: the member is not an initial voter, and will join the running cluster with
+    /// `tenure join`.
     #[arg(long, requires = "node", conflicts_with = "renew")]
     join: bool,
-    /// Make new certificates of a member that has some, for the same hosts: then put what is in node/ in the place of its own.
+    /// With --node: renew the member's certificates for the same hosts. Afterwards, copy the files
+    /// in node/ over the member's own.
     #[arg(long, requires = "node")]
     renew: bool,
-    /// With --renew: the old certificate, that member's node/server.crt [default: the one in --from].
+    /// With --renew: the member's current node/server.crt [default: the one in --from].
     #[arg(long, requires = "renew", value_name = "CERT")]
     old: Option<PathBuf>,
 }
@@ -72,7 +78,7 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
             operator(&folder, name)
         }
         (Some(_), None, None) => Err(Failure::usage(
-            "--from says who vouches, and not for whom: give --node N or --operator NAME too",
+            "--from also needs --node N or --operator NAME, to say which certificate to create",
         )),
         (None, _, name) => {
             let voters = args.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
@@ -94,13 +100,14 @@ impl Init {
         Making {
             folder: self.folder(of),
             hosts: if self.hosts.is_empty() { hosts_default() } else { self.hosts.clone() },
-            // This machine's name is among the default hosts, and is no reason to let others in.
+            // The default hosts include this machine's name, which must not open the port to the
+            // network.
             listen: self.listen.or_else(|| self.hosts.is_empty().then_some(LOOPBACK)),
         }
     }
 }
 
-/// What every machine calls itself, and what this one is called.
+/// The loopback names and this machine's host name.
 fn hosts_default() -> Vec<Host> {
     let own = host();
     let names = ["localhost", "127.0.0.1", "::1", &own];
@@ -112,18 +119,18 @@ fn hosts_default() -> Vec<Host> {
 fn cluster(made: &Made) -> Result<Exit, Failure> {
     let folder = made.folder.display();
     say(format!(
-        "made {folder}: cluster {:032x}, member {}, and an operator's token and certificate. Its ca/*.key vouch for whoever they sign: \
-         keep them off the machines that serve.",
+        "created {folder}: cluster {:032x}, member {}, and an operator's token and certificate. The \
+         keys in ca/*.key can sign any identity: keep them off the servers.",
         made.cluster, made.member
     ));
     let others: Vec<&u64> = made.voters.keys().filter(|id| **id != made.member).collect();
     if !others.is_empty() {
-        say("The other voters' folders, each to be brought to its machine:");
+        say("Create a folder for each of the other voters, and copy it to that voter's machine:");
         for id in others {
             say(format!("  tenure init --node {id} --from {} --host HOST", quoted(&made.folder)));
         }
     }
-    say("Now type, the last two in another terminal:");
+    say("Now run these commands, the last two in another terminal:");
     write_out(
         format!(
             "  tenure serve --config {}\n  . {}\n  tenure claim db/primary --holder me\n",
@@ -140,8 +147,8 @@ fn member(made: &Made, further: Further) -> Result<Exit, Failure> {
     match further {
         Further::New => {
             say(format!(
-                "made {folder}: member {member} of cluster {:032x}. Bring it to that member's machine, by a way that others cannot \
-                 read, and type there:",
+                "created {folder}: member {member} of cluster {:032x}. Copy it securely to that \
+                 member's machine, and run there:",
                 made.cluster
             ));
             write_out(
@@ -150,9 +157,10 @@ fn member(made: &Made, further: Further) -> Result<Exit, Failure> {
         }
         Further::Joins => {
             say(format!(
-                "made {folder}: member {member} of cluster {:032x}, which is to join it. Bring it to that member's machine, by a way \
-                 that others cannot read; see that peer.listen in its tenure.toml is where the others reach it. Have a token made by \
-                 a member that runs, and type the other two there:",
+                "created {folder}: member {member}, ready to join cluster {:032x}. Copy it securely \
+                 to that member's machine. Check that the other members can reach peer.listen in its \
+                 tenure.toml. Run the first command against the cluster to get a join token, and the \
+                 other two on the new machine:",
                 made.cluster
             ));
             let config = quoted(&made.folder.join("tenure.toml"));
@@ -174,8 +182,8 @@ fn renewed(args: &Init, member: u64, from: &Path) -> Result<Exit, Failure> {
     let hosts: Vec<String> = renew.make(from)?.iter().map(Host::to_string).collect();
     let folder = folder.display();
     say(format!(
-        "made {folder}: new certificates of member {member}, known as {}. Put what is in {folder}/node in the place of that member's \
-         own: it has them within a minute, or at once at SIGHUP.",
+        "created {folder}: new certificates for member {member}, valid for {}. Copy the files in \
+         {folder}/node over that member's own. It reloads them within a minute, or at once on SIGHUP.",
         hosts.join(", ")
     ));
     Ok(Exit::Done)
@@ -183,8 +191,8 @@ fn renewed(args: &Init, member: u64, from: &Path) -> Result<Exit, Failure> {
 
 fn operator(folder: &Path, name: &str) -> Result<Exit, Failure> {
     say(format!(
-        "made {}: a certificate of operator {name}. Bring it to that operator, by a way that others cannot read; there, where its \
-         paths are right:",
+        "created {}: a certificate for operator {name}. Copy it securely to the operator's machine, \
+         check the paths in operator.env, and run there:",
         folder.display()
     ));
     write_out(format!("  . {}\n", sourced(folder)).as_bytes())?;

@@ -1,5 +1,7 @@
-//! `members invite`: a token by which one new member joins. The cluster is asked who it is, and remembers nothing of it: that a
-//! token is good once follows from the id in it, which is one member's for ever.
+//! `tenure members invite`: creates a join token for one new member.
+//!
+//! The token is built locally from the member list, and the cluster stores nothing. It works only
+//! once because it contains a member id, and ids are never reused.
 
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use crate::connect::{Way, misfit};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
-/// What was made, for `--json`.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct Invited {
     member: String,
@@ -20,7 +22,7 @@ struct Invited {
     expires_in_ms: u64,
 }
 
-/// Makes a token for the member `id`, good for so long.
+/// Creates and prints a join token for member `id`.
 pub(crate) fn invite(id: u64, life: Duration, way: &Way, json: JsonFlag) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
     let Reply::Members(members) = way.call(call)? else { return Err(misfit()) };
@@ -34,7 +36,10 @@ pub(crate) fn invite(id: u64, life: Duration, way: &Way, json: JsonFlag) -> Resu
     let invited =
         Invited { member: id.to_string(), token: token.to_string(), expires_in_ms: life.as_millis() as u64 };
     print(json.format(), &["TOKEN"], &[vec![invited.token.clone()]], &invited)?;
-    say(format!("Good once, for member {id}, within {}. On its machine:", GoDuration::from(life)));
+    say(format!(
+        "The token lets member {id} join once, within {}. Run on its machine:",
+        GoDuration::from(life)
+    ));
     let at = if members.peer_ca.is_empty() { "--data DIR" } else { "--config tenure.toml" };
     say(format!("  tenure join {at} --address HOST:PORT --token TOKEN"));
     Ok(Exit::Done)
@@ -45,14 +50,14 @@ fn check(id: u64, members: &Members) -> Result<(), Failure> {
     let free = last.map_or(1, |id| id.saturating_add(1));
     if let Some(member) = members.members.iter().find(|member| member.id == id) {
         return Err(refused(format!(
-            "member {id} is here already, at {}: invite one with an id that none has or had, such as {free}",
+            "member {id} already exists, at {}; choose an id that was never used, such as {free}",
             member.address
         )));
     }
     match members.removed.contains(&id) {
         true => Err(refused(format!(
-            "member {id} was removed, and what it has voted and acknowledged stands: invite one with an id that none has or had, \
-             such as {free}"
+            "member {id} was removed, and its past votes and acknowledgements still count; choose an \
+             id that was never used, such as {free}"
         ))),
         false => Ok(()),
     }

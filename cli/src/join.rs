@@ -1,4 +1,5 @@
-//! `join`: a new member is taken into a cluster, by the token that `members invite` made. What is checked is the server's to say.
+//! `tenure join`: adds this machine to a cluster with a token from `members invite`. The `server`
+//! crate does the work and the checks.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -14,41 +15,44 @@ use crate::parse::{self, Token};
 
 const TITLES: &[&str] = &["MEMBER", "CLUSTER", "DATA"];
 
-/// Have this machine become a member of a cluster that runs.
+/// Add this machine to a running cluster.
 ///
-/// An operator has a token made, with members invite. This makes the data folder and asks the cluster to take the member in, as an
-/// observer; then start it with tenure serve. A token is good once. Where the answer is lost, the same line may be typed again.
-/// Where the members are known by certificates, tenure init --join makes this one's before.
+/// First get a join token with `tenure members invite`. If the cluster uses TLS, also create this
+/// member's certificates with `tenure init --join`. This command creates the data folder and adds
+/// the member as an observer. Then start it with `tenure serve`.
 ///
-/// Columns: MEMBER, its id; CLUSTER; DATA, its folder. In a pipe they are separated by tabs, without titles.
+/// A token admits one member. If the response is lost, it is safe to repeat the same command.
+///
+/// Columns: MEMBER (id); CLUSTER (id); DATA (folder). Piped output is tab-separated, without a
+/// header.
 #[derive(Debug, Args)]
 pub(crate) struct Join {
-    /// What members invite printed.
+    /// The join token from `tenure members invite`.
     #[arg(long, value_parser = parse::join_token())]
     token: Token,
-    /// Where the other members will reach this one: HOST:PORT, which is where it listens with peer.listen.
+    /// The address at which other members will reach this member's peer.listen.
     #[arg(long, value_name = "HOST:PORT")]
     address: String,
-    /// The data folder: an empty one, or one that is yet to be made.
+    /// The data folder. It must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The TOML file with settings that it will be served with.
+    /// The TOML configuration file that `tenure serve` will use.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// For trying things: as serve --dev.
+    /// Use development defaults, like `tenure serve --dev`.
     #[arg(long)]
     dev: bool,
-    /// Allow a data folder on a file system that forgets, or that cannot promise to have synced.
+    /// Allow a data folder on a file system that is volatile or cannot guarantee syncs.
     #[arg(long)]
     allow_volatile_data: bool,
-    /// How long to try before giving up.
+    /// How long to keep trying before giving up.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse::patience())]
     patience: Duration,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
-/// What was done, for `--json`.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct Shown {
     member: String,
@@ -80,15 +84,16 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     let row = vec![shown.member.clone(), shown.cluster.clone(), shown.data.clone()];
     print(args.json.format(), TITLES, &[row], &shown)?;
     match is_served {
-        true => say("joined as an observer: its server runs already, and goes on by itself"),
+        true => say("joined as an observer; the server is already running and needs no restart"),
         false => say(format!(
-            "joined as an observer: start it with `{}`, with whatever else it needs",
+            "joined as an observer; start the member with `{}` and any other flags that it needs",
             args.serve(listen.is_some())
         )),
     }
     if let Some(listen) = listen.filter(|_| is_passed_on) {
         say(format!(
-            "the others look for it at {}, and it listens at {listen}: see that connections are passed on, or correct one of the two",
+            "other members will connect to {}, but this member listens on {listen}: forward the \
+             connections, or correct one of the addresses",
             args.address
         ));
     }
@@ -96,7 +101,7 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
 }
 
 impl Join {
-    /// How it is served.
+    /// The command line that starts the new member.
     fn serve(&self, listens: bool) -> String {
         let mut line = "tenure serve".to_owned();
         let quoted = |path: &PathBuf| shell_quoted(&path.display().to_string());

@@ -1,29 +1,31 @@
-//! The `tenure` binary: a file a family of verbs.
+//! The `tenure` binary.
+//!
+//! Most modules implement the command of the same name. These implement several:
 //!
 //! ```text
-//!   hold     claim extend release          parse    words on the command line to values
-//!   wait     wait                          usage    clap's errors in our form
-//!   acquire  acquire                       operate  transfer revoke pin unpin
-//!   read     get list count                connect  where the cluster is, and as whom
-//!   follow   watch history check           run      run, its guardian and its command
-//!   serve    serve                         output   tables, plain text, JSON
-//!   dev_cluster  dev-cluster               exit     five codes, and what is said of a failure
-//!   claimer  claimer                       signals  an end that the shell sees as its signal's
-//!   bench    bench                         announce that somebody waits, once it is so
-//!   docs     completions man               doubt    what to do where the outcome is unknown
-//!   init     init, join in join            pinned   that a pin is in the way
-//!   ca       ca add switch retire          config   config check
-//!   token    token create list revoke forget
-//!                                          namespace namespace list set
-//!   backup   backup                        trust    what members are known by, and this program
-//!   recover  recover, of a last member     wanted   what a claim and an acquire want alike
-//!   restore  restore                       beginning where restore and recover begin a cluster
-//!   juju     juju import export             report   report
+//!   lease_commands   claim, extend, release
+//!   read_commands    get, list, count
+//!   watch_commands   watch, history, check
+//!   admin_commands   transfer, revoke, pin, unpin
+//!   docs             completions, man
+//!   load             claimer, bench
 //! ```
 //!
-//! stdout is data, stderr is talk. A verb returns how the program ends or why it failed, and this file exits. The
-//! exceptions end the process where it stands: a node's failed log, broken invariant or second signal (in `server`), and a
-//! measurement's second signal (in `claimer`); `signals` ends it as a signal does.
+//! The commands share these:
+//!
+//! ```text
+//!   parse, usage               flag values, and clap's errors in our format
+//!   connect, credentials       connection flags, sessions, certificates and bearer tokens
+//!   claim_args, destination    flags of claim and acquire; flags of restore and recover
+//!   output, shell              tables, plain text and JSON; paths in suggested commands
+//!   exit, signals              exit codes and errors; SIGINT and SIGTERM
+//!   wait_notice, still_held    messages during a wait, and after its timeout
+//!   unknown_outcome            how to retry a claim that may have succeeded
+//! ```
+//!
+//! Data goes to stdout, and messages to stderr. A command returns an [`Exit`] or a [`Failure`], and
+//! `main` exits. The process exits elsewhere only on a signal, or when a server has a log failure
+//! or a broken invariant.
 
 mod acquire;
 mod announce;
@@ -72,10 +74,10 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::output::{say, write_out};
 use crate::usage::Parsed;
 
-/// Leases for a fleet: claim a name, extend it, wait for it. At most one holder at a time.
+/// A lease service: claim, extend and wait for named leases, with at most one holder at a time.
 ///
-/// Exit codes: 0 done, 1 refused, 2 usage, 3 unavailable (surely not done), 4 unknown (it may have happened);
-/// 130 ended by Ctrl-C, 143 by SIGTERM.
+/// Exit codes: 0 done, 1 refused, 2 usage error, 3 unavailable (nothing was done), 4 unknown (the
+/// request may have taken effect), 130 interrupted by Ctrl-C, 143 by SIGTERM.
 #[derive(Debug, Parser)]
 #[command(name = "tenure", version, arg_required_else_help = true, subcommand_required = true)]
 pub(crate) struct Cli {
@@ -144,11 +146,12 @@ fn main() -> ExitCode {
     end(cli.verb.run(), json)
 }
 
-/// A node refuses them, since it may run for months with what was not meant; the other verbs go on.
+/// `serve` rejects misspelt variables itself, because it could run misconfigured for months. Other
+/// commands only warn.
 fn warn_of_misspelt_variables(verb: &Verb) {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     if let (Some((name, meant)), false) = (server::misspelt_env(names), matches!(verb, Verb::Serve(_))) {
-        say(format!("there is no variable {}, and it is ignored; did you mean {meant}?", quoted(&name)));
+        say(format!("ignoring unknown variable {}; did you mean {meant}?", quoted(&name)));
     }
 }
 
@@ -192,7 +195,7 @@ impl Verb {
         }
     }
 
-    /// Whether a failure is wanted on stdout as JSON too.
+    /// Whether to also print a failure as JSON on stdout.
     fn json(&self) -> bool {
         match self {
             Verb::DevCluster(args) => args.json.json,
@@ -239,7 +242,7 @@ fn end(result: Result<Exit, Failure>, json: bool) -> ExitCode {
         Err(failure) => {
             say(&failure);
             if json {
-                // What cannot be written has been said on stderr already.
+                // Ignore a write error: the failure is already on stderr.
                 let _ = failure.body().and_then(|line| write_out(line.as_bytes()));
             }
             failure.exit.into()

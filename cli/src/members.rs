@@ -1,4 +1,4 @@
-//! `members`: who belongs to the cluster, and how that changes.
+//! `tenure members`: lists and changes the cluster's membership.
 
 use std::time::Duration;
 
@@ -14,111 +14,116 @@ use crate::output::print;
 use crate::parse;
 use crate::read::say_stale;
 
-/// See the cluster's members, and change them. Any member may be asked.
+/// List and change the cluster's members.
 ///
-/// A new member is an observer first: it serves clients, and has no vote. Invite it, with an id that no member has had; it joins with
-/// tenure join. Promote it once it lacks nothing, two at a time; or have it replace a voter.
+/// Any member accepts these commands. To add a member, invite it with an id that was never used,
+/// and run `tenure join` on its machine. It starts as an observer, which serves clients but has no
+/// vote. Once observers have caught up, promote two at a time, or let one replace a voter.
 #[derive(Debug, Args)]
 pub(crate) struct Members {
     #[command(subcommand)]
     verb: Verb,
 }
 
-/// How long a token is good where nobody says, as it is typed.
+/// The default of `--expires`.
 const LIFE_DEFAULT: &str = "1h";
-const _: () = assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "1h, as it is typed");
+const _: () =
+    assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "must match the default of --expires");
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Show the members, as the leader sees them.
+    /// List the members as the leader sees them.
     ///
-    /// Columns: ID; PART: leader, voter or observer, and whether it is draining; ADDRESS, where the others reach it; LACKS, how many entries
-    /// of the leader's log it does not have yet; HEARD, how long ago the leader heard it. A dash is nothing: of the leader itself, and of
-    /// a member that this leader has not heard at all.
+    /// Columns: ID; PART (leader, voter or observer, and whether it is draining); ADDRESS (for
+    /// peers); LACKS (number of log entries behind the leader); HEARD (time since its last contact
+    /// with the leader). A dash means no value: for the leader itself, or for a member that this
+    /// leader has never heard from.
     List {
-        /// Show the members as the one that is asked knows them: it may be old, and needs no quorum. LACKS and HEARD are then dashes.
+        /// Use the contacted member's local view, which needs no quorum but may be out of date.
+        /// LACKS and HEARD show dashes.
         #[arg(long)]
         stale: bool,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Make a token by which a new member joins, with tenure join: it is good once.
+    /// Create a single-use token for `tenure join`.
     Invite {
-        /// The new member's id, from 1, which no member has or had.
+        /// The new member's id: 1 or higher, and never used before.
         #[arg(value_parser = parse::member())]
         id: u64,
-        /// How long the token is good.
+        /// How long the token is valid.
         #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::token_life())]
         expires: Duration,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Take a new member in, as an observer.
+    /// Add a member as an observer.
     Add {
-        /// Its id, from 1, which no member has or had.
+        /// The new member's id: 1 or higher, and never used before.
         #[arg(value_parser = parse::member())]
         id: u64,
-        /// Where the others reach it: HOST:PORT.
+        /// Its peer address, HOST:PORT.
         address: String,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Make observers voters. The number of voters stays odd, and at most 7.
+    /// Promote observers to voters. The number of voters must stay odd and at most 7.
     Promote {
-        /// Which.
+        /// The observers' ids.
         #[arg(required = true, value_parser = parse::member())]
         ids: Vec<u64>,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Take members out: not the one that leads, and no majority of the voters.
+    /// Remove members. You cannot remove the leader, or a majority of the voters.
     Remove {
-        /// Which.
+        /// The members' ids.
         #[arg(required = true, value_parser = parse::member())]
         ids: Vec<u64>,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Have an observer take a voter's place, who goes.
+    /// Promote an observer and remove a voter in one step.
     Replace {
-        /// The voter.
+        /// The id of the voter to remove.
         #[arg(value_parser = parse::member())]
         old: u64,
-        /// The observer.
+        /// The id of the observer to promote.
         #[arg(value_parser = parse::member())]
         new: u64,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Reach a member at another address from now on.
+    /// Change a member's peer address.
     ///
-    /// Stop the member, move it, and start it there first: the leader calls it at the new address, and changes nothing where anybody
-    /// else, or nobody, answers.
+    /// First stop the member and start it at the new address. The leader connects to that address,
+    /// and makes the change only if the expected member responds.
     SetAddress {
-        /// Which.
+        /// The member's id.
         #[arg(value_parser = parse::member())]
         id: u64,
-        /// Where the others reach it: HOST:PORT.
+        /// Its new peer address, HOST:PORT.
         address: String,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Have a member left alone, before it is stopped or its machine is worked on: its clients go elsewhere, and so does the lead.
+    /// Move clients and leadership away from a member, before a stop or maintenance.
     ///
-    /// It goes on serving whoever stays, and /readyz says why it is not ready. That is kept over a restart, until it is ended.
+    /// The member keeps serving clients that stay, and /readyz reports that it is draining.
+    /// Draining continues across restarts until you use --end.
     Drain {
-        /// Which.
+        /// The member's id.
         #[arg(value_parser = parse::member())]
         id: u64,
-        /// End it: the member is as the others again.
+        /// Stop draining, and return the member to normal service.
         #[arg(long)]
         end: bool,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Have another voter lead.
+    /// Make another voter the leader.
     TransferLeadership {
-        /// Which [default: the one that has most of the log].
+        /// The new leader's id [default: the most up-to-date voter].
         #[arg(value_parser = parse::member())]
         to: Option<u64>,
         #[command(flatten)]
@@ -164,7 +169,7 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
         // A lease is not what was asked about.
         failure.message = failure.message.replace(UNKNOWN_REMEDY, ": look with `tenure members list`");
         if failure.code == "no_leader" && matches!(args.verb, Verb::List { .. }) {
-            failure.message.push_str("; or see what one member knows with --stale");
+            failure.message.push_str("; or use --stale for one member's local view");
         }
         failure
     });

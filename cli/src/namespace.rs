@@ -1,4 +1,4 @@
-//! `namespace`: what each namespace allows, and how that changes.
+//! `tenure namespace`: lists and changes the limits of namespaces.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print};
 use crate::parse;
 
-/// See what namespaces allow, and change it.
+/// List and change the limits of namespaces.
 #[derive(Debug, Args)]
 pub(crate) struct Namespace {
     #[command(subcommand)]
@@ -20,32 +20,33 @@ pub(crate) struct Namespace {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Show the namespaces that do not go by the defaults.
+    /// List the namespaces with non-default limits.
     List {
         #[command(flatten)]
         reached: Reached,
     },
-    /// Change what a namespace allows. What is not named stays; present leases are never taken away.
+    /// Change a namespace's limits. Omitted limits keep their values, and current grants never end
+    /// because of a change.
     Set {
-        /// Which namespace.
+        /// The namespace to change.
         #[arg(value_parser = parse::namespace())]
         namespace: String,
-        /// The shortest ttl.
+        /// The minimum ttl.
         #[arg(long, value_name = "TIME", value_parser = parse::ttl())]
         ttl_min: Option<Duration>,
-        /// The longest ttl.
+        /// The maximum ttl.
         #[arg(long, value_name = "TIME", value_parser = parse::ttl())]
         ttl_max: Option<Duration>,
-        /// How long after an expiry only the same holder may claim: up to 1h.
+        /// How long an expired lease stays reserved for its last holder, up to 1h.
         #[arg(long, value_name = "TIME", value_parser = parse::cooldown())]
         cooldown: Option<Duration>,
-        /// The most leases; free names with pins and cooldowns count.
+        /// The maximum number of leases, including free leases with a pin or cooldown.
         #[arg(long, value_name = "N")]
         leases_max: Option<u64>,
-        /// The most ends kept in history: up to 10000.
+        /// The number of ended grants to keep in the history, up to 10000.
         #[arg(long, value_name = "N")]
         history_max: Option<u32>,
-        /// Begin from the defaults, and not from what it allows now.
+        /// Reset omitted limits to their defaults.
         #[arg(long)]
         defaults: bool,
         #[command(flatten)]

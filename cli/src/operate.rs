@@ -1,4 +1,4 @@
-//! `transfer`, `revoke`, `pin`, `unpin`: what is done to a grant but to hold it.
+//! `tenure transfer`, `revoke`, `pin` and `unpin`.
 
 use std::time::Duration;
 
@@ -14,27 +14,29 @@ use crate::hold::millis;
 use crate::output::{JsonFlag, Of, print_done, say};
 use crate::parse;
 
-const ENTITY_REMEDY: &str = "give who pins it with --entity, or leave it out for this host";
+const ENTITY_REMEDY: &str = "give the pin's owner with --entity, or omit the flag to use the host name";
 
-/// Hand a grant on to one who waits in line for the lease. Its holder may not act on it from the moment this is typed.
+/// Transfer a lease to one of its waiters.
+///
+/// The current holder must stop acting on the lease before you run this command.
 #[derive(Debug, Args)]
 pub(crate) struct Transfer {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token, as claim printed it.
+    /// The grant's token, as printed by `claim`.
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: u64,
-    /// The instance that claimed it, from 1, as --instance was given to claim or acquire.
+    /// The --instance that was given to `claim` or `acquire` (1 or higher).
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: u64,
-    /// To which holder: the first of that name in line.
-    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the holder that is to have it with --to"))]
+    /// The new holder. The first waiter with this name gets the lease.
+    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the new holder with --to"))]
     to: String,
-    /// Hand it on though nobody of that name waits: its first claim takes it.
+    /// Transfer even if the new holder is not waiting. Its first claim takes over the grant.
     #[arg(long)]
     force: bool,
-    /// How long the new grant lasts [default: as the waiter asked, or as this one].
+    /// The ttl of the new grant [default: the waiter's ttl, or else the current one].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::ttl())]
     ttl: Option<Duration>,
     #[command(flatten)]
@@ -43,23 +45,24 @@ pub(crate) struct Transfer {
     pub(crate) json: JsonFlag,
 }
 
-/// Take a grant away: it may not be extended, and is free at its deadline.
+/// Revoke a grant: it can no longer be extended, and ends at its deadline.
 #[derive(Debug, Args)]
 pub(crate) struct Revoke {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// The grant's token [default: that of whoever holds the lease now].
+    /// The grant's token [default: the current grant's].
     #[arg(long, allow_hyphen_values = true, value_parser = parse::token())]
     token: Option<u64>,
-    /// The reason: its holder and history are told.
+    /// The reason, which is shown to the holder and in the history.
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
     why: String,
-    /// At once, though its holder may still believe for as long as its ttl: only the token protects the resource then.
+    /// End the grant at once. The holder may keep acting for up to its ttl, so only the fencing
+    /// token protects the resource.
     #[arg(long)]
     now: bool,
-    /// Who is granted the lease when the grant ends.
-    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the next holder with --heir, or leave it out"))]
+    /// The successor: the holder that gets the lease when the grant ends.
+    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the successor with --heir, or omit the flag"))]
     heir: Option<String>,
     #[command(flatten)]
     reach: Reach,
@@ -67,16 +70,16 @@ pub(crate) struct Revoke {
     pub(crate) json: JsonFlag,
 }
 
-/// Keep whoever holds a lease from expiring, until the pin is taken away.
+/// Pin a lease, so that it does not expire until it is unpinned.
 #[derive(Debug, Args)]
 pub(crate) struct Pin {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// Who pins it [default: this host].
+    /// The pin's owner [default: this machine's host name].
     #[arg(long, value_parser = parse::somebody(ENTITY_REMEDY))]
     entity: Option<String>,
-    /// The reason.
+    /// The reason for the pin.
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
     why: String,
     #[command(flatten)]
@@ -85,13 +88,13 @@ pub(crate) struct Pin {
     pub(crate) json: JsonFlag,
 }
 
-/// Take a pin away.
+/// Remove a pin from a lease.
 #[derive(Debug, Args)]
 pub(crate) struct Unpin {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// Whose pin [default: this host's].
+    /// The pin's owner [default: this machine's host name].
     #[arg(long, value_parser = parse::somebody(ENTITY_REMEDY))]
     entity: Option<String>,
     #[command(flatten)]
@@ -149,17 +152,18 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
     }
 }
 
-/// What became of a grant that was revoked, for `--json`: both answers have a token, and programs are to tell them apart.
+/// The `--json` output of `revoke`. Both possible replies have a token, so `ending` tells them
+/// apart.
 #[derive(Serialize)]
 struct Revoked<'a, T> {
-    /// Whether it goes on until its deadline; else it has ended.
+    /// True if the grant lasts until its deadline, false if it has ended.
     ending: bool,
     #[serde(flatten)]
     reply: &'a T,
 }
 
-/// The token of whoever holds the lease now. It is named before it is revoked: what is revoked is a grant, and never whoever holds
-/// the lease by then.
+/// Reads the current grant's token. Revoking by token ensures that a later grant is not hit by
+/// accident.
 fn present(args: &Revoke) -> Result<u64, Failure> {
     let get = api::Get { namespace: args.reach.namespace.clone(), name: args.name.clone(), stale: false };
     let Reply::Lease(lease) = args.reach.call(Call::Get(get))? else { return Err(misfit()) };
@@ -171,7 +175,7 @@ fn present(args: &Revoke) -> Result<u64, Failure> {
         None => Err(Failure {
             exit: Exit::Refused,
             code: "lost".to_owned(),
-            message: format!("nobody holds {}: there is nothing to revoke", quoted(&args.name)),
+            message: format!("{} is not held, so there is nothing to revoke", quoted(&args.name)),
             problem: None,
         }),
     }
@@ -193,7 +197,7 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
     let entity = args.entity.clone().unwrap_or_else(host);
     let (reply, before) = runtime()?.block_on(async {
         let session = args.reach.connect().await?;
-        // Looked at first: what is answered tells nothing of what was there.
+        // Read the pins first, because the reply to an unpin does not list them.
         let before = session.get(&args.reach.namespace, &args.name).await.into_result()?;
         let unpin = api::Unpin {
             namespace: args.reach.namespace.clone(),
@@ -211,7 +215,7 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
     pinned(reply, (&args.reach.namespace, &args.name), entity, args.json, ("unpinned", more))
 }
 
-/// Whoever takes a pin away wants the lease to expire again: says what stands in the way of that, and what was none.
+/// Reports the pins that still prevent expiry, and warns if `entity` had no pin.
 fn tell_pins(name: &str, entity: &str, was_pinned: bool, others: &[String]) {
     let remaining = others.iter().map(|other| quoted(other)).collect::<Vec<_>>().join(", ");
     let still = if remaining.is_empty() {

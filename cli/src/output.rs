@@ -1,7 +1,7 @@
-//! stdout is data: a table for eyes on a terminal, tab-separated text without decoration in a pipe, JSON where asked.
+//! Prints results on stdout: a table on a terminal, tab-separated text in a pipe, or JSON.
 //!
-//! A reader that has seen enough closes the pipe: for what was only read, that is an ordinary end. What was done must be
-//! told all the same: where stdout does not take it, stderr does, and the end is never "surely not done".
+//! A closed pipe is not an error. If the result of a change cannot be written, it goes to stderr
+//! instead, and the exit code is never 3 ("nothing was done").
 
 use std::io::{self, IsTerminal, Write};
 
@@ -10,14 +10,14 @@ use serde::Serialize;
 
 use crate::exit::{Exit, Failure};
 
-/// How results are written.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
-    /// Columns that line up, with their titles.
+    /// Aligned columns with a header.
     Table,
-    /// A line a row, a tab between columns.
+    /// Tab-separated columns without a header.
     Plain,
-    /// JSON: a document a result.
+    /// One JSON document per result.
     Json,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct JsonFlag {
 }
 
 impl JsonFlag {
-    /// How results are to be written on this stdout.
+    /// Chooses the format from the flag and from whether stdout is a terminal.
     pub(crate) fn format(self) -> Format {
         match (self.json, io::stdout().is_terminal()) {
             (true, _) => Format::Json,
@@ -40,7 +40,7 @@ impl JsonFlag {
     }
 }
 
-/// A reply with the lease that it is of, for `--json`.
+/// A reply together with its lease's namespace and name, for `--json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Of<'a, T> {
     pub(crate) namespace: &'a str,
@@ -49,10 +49,10 @@ pub(crate) struct Of<'a, T> {
     pub(crate) reply: &'a T,
 }
 
-/// Prints rows: as a table, as plain text, or `json` instead.
+/// Prints `rows` or `json`, depending on the format.
 ///
 /// # Errors
-/// Where stdout cannot be written; a closed pipe is no error.
+/// If stdout cannot be written. A closed pipe is not an error.
 pub(crate) fn print(
     format: Format,
     titles: &[&str],
@@ -62,19 +62,20 @@ pub(crate) fn print(
     write_out(text(format, titles, rows, json)?.as_bytes())
 }
 
-/// Whether to go on printing.
+/// The state of stdout after a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Somebody reads.
+    /// The write succeeded.
     More,
-    /// The reader has seen enough.
+    /// The reader has closed the pipe.
     Enough,
 }
 
-/// Prints one row of a stream: as text with tabs, or `json` on a line. Columns cannot line up with what is yet to come.
+/// Prints one row of a stream, tab-separated or as JSON. Columns are not aligned, because later
+/// widths are unknown.
 ///
 /// # Errors
-/// Where stdout cannot be written; a closed pipe is no error.
+/// If stdout cannot be written. A closed pipe is not an error.
 pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) -> io::Result<Next> {
     let line = match format {
         Format::Json => json_line(json)?,
@@ -87,10 +88,11 @@ pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) 
     }
 }
 
-/// Prints rows as [`print()`] does, of something that was done: `deed` says what, such as `lease a was claimed, token 43`.
+/// Like [`print()`], for the result of a change. If stdout fails, stderr gets `deed`, such as
+/// `lease a was claimed, token 43`.
 ///
 /// # Errors
-/// Where stdout cannot be written: unknown, for whoever reads only stdout does not know of it.
+/// [`Exit::Unknown`] if stdout cannot be written, because a script has then missed the result.
 pub(crate) fn print_done(
     format: Format,
     titles: &[&str],
@@ -101,7 +103,7 @@ pub(crate) fn print_done(
     match try_write_out(text(format, titles, rows, json)?.as_bytes()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-            say(format!("{}; nobody read its result", crate::exit::escaped(deed)));
+            say(format!("{}; stdout was closed before the result was written", crate::exit::escaped(deed)));
             Ok(())
         }
         Err(error) => Err(Failure {
@@ -132,7 +134,7 @@ pub(crate) fn json_line(json: &impl Serialize) -> io::Result<String> {
     Ok(serde_json::to_string(json)? + "\n")
 }
 
-/// Writes to stdout; a closed pipe is no error.
+/// Writes to stdout. A closed pipe is not an error.
 pub(crate) fn write_out(bytes: &[u8]) -> io::Result<()> {
     match try_write_out(bytes) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -145,13 +147,13 @@ fn try_write_out(bytes: &[u8]) -> io::Result<()> {
     stdout.write_all(bytes).and_then(|()| stdout.flush())
 }
 
-/// Talk, on stderr, which logs may keep: a secret that a message repeats, as where one was given for a file's name, is taken out. Nobody
-/// may be listening, and that is no failure.
+/// Prints a message on stderr, ignoring write errors. Secrets are redacted, because stderr is often
+/// logged and a message may quote a secret that was passed as a file name.
 pub(crate) fn say(text: impl std::fmt::Display) {
     let _ = writeln!(io::stderr().lock(), "{}", input::secret::hidden(&text.to_string()));
 }
 
-/// A row a line; a tab or line end within a value would break the columns, and is escaped.
+/// Formats one line per row. Tabs and newlines in values are escaped, to keep the columns intact.
 fn plain(rows: &[Vec<String>]) -> String {
     rows.iter()
         .map(|row| row.iter().map(|cell| Shown(cell).to_string()).collect::<Vec<_>>().join("\t") + "\n")
@@ -183,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_lines_up() {
+    fn table_columns_are_aligned() {
         assert_eq!(
             table(&["NAME", "TOKEN"], &rows()),
             "NAME        TOKEN\ndb/primary  41\nq           a\\tb\\nc\n"

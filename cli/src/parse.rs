@@ -1,5 +1,5 @@
-//! What stands on the command line, read once: durations, names, tokens and addresses. What is wrong is said with the
-//! value, the accepted forms and the limits, before anything is sent.
+//! Parsers for command-line values: durations, names, numbers and addresses. Errors state the
+//! accepted forms and limits, before any request is sent.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -18,13 +18,13 @@ use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
 
 use crate::run::TTL_MIN as RUN_TTL_MIN;
 
-/// Members of one cluster: what is asked waits for a majority of them.
+/// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
 
-/// Why a value cannot be used; clap names the flag and the value.
+/// Why a value is invalid. The flag and the value are added from clap's error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BadValue {
-    /// What programs branch on.
+    /// The stable error code for scripts.
     pub(crate) code: &'static str,
     /// What is wrong with it, and what to do.
     pub(crate) message: String,
@@ -42,7 +42,7 @@ fn bad(code: &'static str, message: impl Into<String>) -> BadValue {
     BadValue { code, message: message.into() }
 }
 
-/// A parser of texts: of any bytes, so that what is not UTF-8 is refused with its place and not with a shrug.
+/// Wraps a string parser, so that invalid UTF-8 is reported with its byte offset.
 fn text<T, F>(parse: F) -> impl TypedValueParser<Value = T>
 where
     T: Clone + Send + Sync + 'static,
@@ -53,7 +53,7 @@ where
             Ok(value) => parse(value),
             Err(error) => Err(bad(
                 "bad_name",
-                format!("it is not UTF-8 from byte {} on; write it in UTF-8", error.valid_up_to()),
+                format!("it has invalid UTF-8 at byte {}; encode it as UTF-8", error.valid_up_to()),
             )),
         }
     })
@@ -63,16 +63,15 @@ where
 pub(crate) fn members() -> impl TypedValueParser<Value = u64> {
     RangedU64ValueParser::<u64>::new().range(1..=MEMBERS_MAX).try_map(|count| match count % 2 {
         1 => Ok(count),
-        _ => Err(format!(
-            "an even number survives the loss of no more of them than {} do; give 1, 3, 5 or 7",
-            count - 1
-        )),
+        _ => {
+            Err(format!("this number tolerates no more failures than {} would; use 1, 3, 5 or 7", count - 1))
+        }
     })
 }
 
 /// A lease's name.
 pub(crate) fn name() -> impl TypedValueParser<Value = String> {
-    text(|value| checked(value, Name::parse(value).map(drop), "give the lease's name as 1 to 256 bytes"))
+    text(|value| checked(value, Name::parse(value).map(drop), "give a lease name of 1 to 256 bytes"))
 }
 
 /// A namespace.
@@ -80,24 +79,25 @@ pub(crate) fn namespace() -> impl TypedValueParser<Value = String> {
     text(|value| checked(value, Namespace::parse(value).map(drop), "give a namespace of 1 to 64 bytes"))
 }
 
-/// Who would hold a lease.
+/// The value of `--holder`.
 pub(crate) fn holder() -> impl TypedValueParser<Value = String> {
     somebody(
-        "give a holder of 1 to 256 bytes with --holder or TENURE_HOLDER, or leave both away for a unique one",
+        "give a holder of 1 to 256 bytes with --holder or TENURE_HOLDER, or omit both to generate a \
+         unique name",
     )
 }
 
-/// A holder, or who pins a lease, by a flag of its own: the remedy names it.
+/// A holder or pin owner. `remedy` names the flag.
 pub(crate) fn somebody(remedy: &'static str) -> impl TypedValueParser<Value = String> {
     text(move |value| checked(value, Holder::parse(value).map(drop), remedy))
 }
 
-/// What readers of a lease shall see.
+/// The value attached to a grant.
 pub(crate) fn value() -> impl TypedValueParser<Value = String> {
     text(|value| free_text(value, Value::parse(value).map(drop), "give at most 1024 bytes"))
 }
 
-/// Why an operator does something.
+/// The reason for a revoke or pin.
 pub(crate) fn reason() -> impl TypedValueParser<Value = String> {
     text(|value| free_text(value, Reason::parse(value).map(drop), "give at most 256 bytes"))
 }
@@ -106,13 +106,11 @@ fn free_text(value: &str, result: Result<(), InvalidName>, limit: &str) -> Resul
     match result {
         Ok(()) => Ok(value.to_owned()),
         Err(error @ InvalidName::TooLong { .. }) => Err(bad("too_large", format!("{error}; {limit}"))),
-        Err(error) => {
-            Err(bad("bad_request", format!("{error}; write it on one line, of characters that can be seen")))
-        }
+        Err(error) => Err(bad("bad_request", format!("{error}; use one line of printable characters"))),
     }
 }
 
-/// Any text, such as the start of names.
+/// Any UTF-8 text.
 pub(crate) fn prefix() -> impl TypedValueParser<Value = String> {
     text(|value| Ok(value.to_owned()))
 }
@@ -120,29 +118,28 @@ pub(crate) fn prefix() -> impl TypedValueParser<Value = String> {
 fn checked(value: &str, result: Result<(), InvalidName>, remedy: &str) -> Result<String, BadValue> {
     match result {
         Ok(()) => Ok(value.to_owned()),
-        Err(error @ InvalidName::Forbidden { .. }) => Err(bad(
-            "bad_name",
-            format!("{error}; control and invisible characters are not allowed; leave them out"),
-        )),
+        Err(error @ InvalidName::Forbidden { .. }) => {
+            Err(bad("bad_name", format!("{error}; remove control and invisible characters")))
+        }
         Err(error) => Err(bad("bad_name", format!("{error}; {remedy}"))),
     }
 }
 
-/// A ttl: 200 ms to 24 h. A namespace may allow less; the server then names its limits.
+/// A ttl from 200 ms to 24 h. The server checks the namespace's narrower limits.
 pub(crate) fn ttl() -> impl TypedValueParser<Value = Duration> {
     let (min, max) = (Duration::from_nanos(TTL_MIN.as_nanos()), Duration::from_nanos(TTL_MAX.as_nanos()));
     text(move |value| duration(value, "bad_ttl", min, max, &ttl_note(min)))
 }
 
-/// A namespace's cooldown: none, up to the most that one may set.
+/// A namespace's cooldown, from zero to the maximum.
 pub(crate) fn cooldown() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::ZERO, Duration::from_nanos(api::rules::COOLDOWN_MAX.as_nanos()))
 }
 
-/// What the lower limit of ttls means.
+/// Explains the minimum ttl.
 fn ttl_note(min: Duration) -> String {
     format!(
-        " ({} is the least that any namespace may allow, {} unless the namespace says otherwise)",
+        " ({} is the absolute minimum; a namespace's default minimum is {})",
         GoDuration::from(min),
         GoDuration::from(Duration::from_nanos(TTL_MIN_DEFAULT.as_nanos()))
     )
@@ -152,7 +149,7 @@ fn ttl_note(min: Duration) -> String {
 pub(crate) fn run_ttl() -> impl TypedValueParser<Value = Duration> {
     let max = Duration::from_nanos(TTL_MAX.as_nanos());
     text(move |value| {
-        let why = "a command can be ended in time only under a lease of that or more";
+        let why = "a shorter lease leaves too little time to stop the command";
         duration(value, "bad_ttl", RUN_TTL_MIN, max, &format!(" ({}: {why})", GoDuration::from(RUN_TTL_MIN)))
     })
 }
@@ -160,7 +157,7 @@ pub(crate) fn run_ttl() -> impl TypedValueParser<Value = Duration> {
 /// A shell command.
 pub(crate) fn script() -> impl TypedValueParser<Value = String> {
     text(|value| match value.trim().is_empty() {
-        true => Err(bad("bad_request", "it is empty; give a shell command, or leave the flag away")),
+        true => Err(bad("bad_request", "it is empty; give a shell command, or omit the flag")),
         false => Ok(value.to_owned()),
     })
 }
@@ -175,7 +172,7 @@ pub(crate) fn patience() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_millis(1), Duration::from_nanos(DEADLINE_MAX.as_nanos()))
 }
 
-/// Any time that a run is made of: 0 to 30 days.
+/// A duration in a load test, from 0 to 30 days.
 pub(crate) fn span() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::ZERO, Duration::from_secs(30 * 24 * 60 * 60))
 }
@@ -196,9 +193,10 @@ fn duration(
     let parsed = GoDuration::parse(value).map_err(|error| bad(code, format!("{error}; {forms}")))?;
     match parsed.unsigned() {
         None => Err(bad(code, format!("it is negative; {forms}"))),
-        // Go reads a bare 0 as a duration; where only 0 has no unit, a reader takes it for a mistake.
+        // Go's syntax accepts a bare 0. If 0 is out of range, report it like any other number
+        // without a unit.
         Some(length) if value.trim_start_matches(['+', '-']) == "0" && min > length => {
-            Err(bad(code, format!("its number has no unit; {forms}")))
+            Err(bad(code, format!("it has no unit; {forms}")))
         }
         Some(length) if length < min => Err(bad(code, format!("it is shorter than {least}; {forms}"))),
         Some(length) if length > max => Err(bad(code, format!("it is longer than {most}; {forms}"))),
@@ -213,15 +211,15 @@ pub(crate) fn number(what: &'static str) -> impl TypedValueParser<Value = u64> {
 
 /// A grant's token.
 pub(crate) fn token() -> impl TypedValueParser<Value = u64> {
-    within("a token", 1, u64::MAX, ": give the one that claim printed")
+    within("a token", 1, u64::MAX, "; use the token that `claim` printed")
 }
 
-/// Which life of a holder. Zero is nobody's.
+/// A holder's instance. Zero is reserved.
 pub(crate) fn instance() -> impl TypedValueParser<Value = u64> {
     within("an instance", 1, u64::MAX, "")
 }
 
-/// How many at most.
+/// A limit on the number of results.
 pub(crate) fn limit(most: u64) -> impl TypedValueParser<Value = u64> {
     within("a limit", 1, most, "")
 }
@@ -247,7 +245,7 @@ pub(crate) fn member() -> impl TypedValueParser<Value = u64> {
     within("a member", 1, u64::MAX, "")
 }
 
-/// A cluster's first voters, and where each is reached by the others.
+/// A cluster's initial voters and their peer addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Voters(pub(crate) BTreeMap<u64, String>);
 
@@ -262,37 +260,37 @@ pub(crate) fn voters() -> impl TypedValueParser<Value = Voters> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Token(pub(crate) JoinToken);
 
-/// What `members invite` prints.
+/// A join token, as printed by `members invite`.
 pub(crate) fn join_token() -> impl TypedValueParser<Value = Token> {
     text(|value| {
         value.parse().map(Token).map_err(|error: InvalidToken| bad("bad_join_token", error.to_string()))
     })
 }
 
-/// How long a token for a new member is good: 1 s to 7 days.
+/// The lifetime of a join token, from 1 s to 7 days.
 pub(crate) fn token_life() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_secs(1), Duration::from_nanos(JOIN_TOKEN_LIFE_MAX.as_nanos()))
 }
 
-/// How long a client's token is good: 1 s to 100 years.
+/// The lifetime of a bearer token, from 1 s to 100 years.
 pub(crate) fn credential_life() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_secs(1), Duration::from_secs(100 * 366 * 24 * 60 * 60))
 }
 
-/// A name or address by which a member is known.
+/// A member's host name or IP address.
 pub(crate) fn host() -> impl TypedValueParser<Value = Host> {
     text(|value| value.parse().map_err(|error: InvalidHost| bad("bad_host", error.to_string())))
 }
 
-/// Where to listen.
+/// A listen address.
 pub(crate) fn listen() -> impl TypedValueParser<Value = SocketAddr> {
     text(|value| {
-        let wrong = "give an IP address and a port from 0 to 65535, as 127.0.0.1:7400 or [::1]:7400";
+        let wrong = "give an IP address and a port from 0 to 65535, such as 127.0.0.1:7400 or [::1]:7400";
         value.parse().map_err(|_| bad("bad_address", wrong))
     })
 }
 
-/// Where servers are: one flag, many addresses.
+/// The value of `--endpoints`. The wrapper makes clap treat the list as one value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Endpoints(pub(crate) Vec<Endpoint>);
 
@@ -317,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_read_in_gos_form() {
+    fn durations_use_go_syntax() {
         for (text, millis) in
             [("15s", 15_000), ("1m30s", 90_000), ("200ms", 200), ("24h", 86_400_000), ("1.5s", 1_500)]
         {
@@ -326,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_durations_are_refused_with_the_forms_and_both_limits() {
+    fn duration_errors_state_forms_and_limits() {
         for text in [
             "5",
             "-5s",
@@ -348,7 +346,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_accepted_lies_within_both_limits(
+        fn accepted_durations_are_within_limits(
             text in prop_oneof!["\\PC{0,12}", "[-+0-9.numsh]{0,12}", "[0-9]{1,6}(ms|s|m|h)"],
         ) {
             match ttl(&text) {

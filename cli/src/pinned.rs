@@ -1,11 +1,12 @@
-//! That a pin is in the way: a refusal says who holds a lease, and not who keeps it from expiring.
+//! Error messages for a lease that another holder still has. They name the flag that timed out, and
+//! any pins that prevent expiry.
 
 use client::Session;
 
 use crate::exit::{Failure, quoted};
 
-/// The same failure; where the lease is held past its deadline, with who pins it and how that ends. It costs one more look, and
-/// only then: before its deadline, a pin changes nothing.
+/// Adds the pins to a refusal if the lease is held past its deadline. This costs an extra read,
+/// which is skipped before the deadline because a pin has no effect then.
 pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &str, name: &str) -> Failure {
     let is_overdue = failure.problem.as_ref().is_some_and(|problem| {
         matches!(problem.code, api::Code::Held | api::Code::StillHeld) && problem.remaining_ms == Some(0)
@@ -19,7 +20,8 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
         return failure;
     }
     let message = format!(
-        "{}; its deadline has passed, and it is pinned by {by}: it may expire once `tenure unpin` has taken that away",
+        "{}. The deadline has passed, but the lease is pinned by {by}; use `tenure unpin` to let it \
+         expire",
         failure.message
     );
     failure.saying(message)

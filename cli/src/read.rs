@@ -1,4 +1,4 @@
-//! `get`, `list`, `count`: see leases without touching them.
+//! `tenure get`, `list` and `count`.
 
 use std::time::Duration;
 
@@ -13,16 +13,19 @@ use crate::output::{Format, JsonFlag, print, say};
 use crate::parse;
 use crate::usage::is_given;
 
-/// Leases of one page: the server's limit, so that a long list takes the fewest calls.
+/// The largest page that the server allows, to minimise the number of calls.
 const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 
 const TITLES: &[&str] = &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"];
 
-/// See one lease.
+/// Show one lease.
 ///
-/// Columns: NAME; TOKEN of the grant; HOLDER, or who alone may claim it in a cooldown; REMAINING until the grant or the cooldown
-/// ends; STATE: free, held, unconfirmed (it must be extended before it counts), ending (revoked), cooldown, or pinned by whom;
-/// VALUE, what the holder tells its readers. A dash is nothing. In a pipe they are separated by tabs, without titles.
+/// Columns: NAME; TOKEN; HOLDER (in a cooldown, the only holder that may claim); REMAINING (time
+/// until the grant or cooldown ends); STATE; VALUE (set by the holder). A dash means no value.
+/// Piped output is tab-separated, without a header.
+///
+/// STATE is free, held, unconfirmed (the holder must extend it first), ending (revoked) or
+/// cooldown. For a pinned lease it names the owners of the pins.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
     /// The lease's name.
@@ -36,34 +39,37 @@ pub(crate) struct Get {
     pub(crate) json: JsonFlag,
 }
 
-/// How they are read.
+/// The `--stale` flag.
 #[derive(Debug, Args)]
 struct HowRead {
-    /// Answer from what the member that is asked knows: it may be old, and needs no quorum. Stderr says which member that was, and how
-    /// long ago it heard the leader.
+    /// Read the contacted member's local state, which needs no quorum but may be out of date.
+    /// Prints the member's id and the time since its last contact with the leader on stderr.
     #[arg(long)]
     stale: bool,
 }
 
-/// Which leases.
+/// The flags that select leases.
 #[derive(Debug, Args)]
 struct Which {
-    /// Only names that start so.
+    /// Only leases with this name prefix.
     #[arg(long, value_parser = parse::prefix())]
     prefix: Option<String>,
-    /// Only those that this holder holds.
-    #[arg(long, value_parser = parse::somebody("give a holder with --holder, or leave it out for all"))]
+    /// Only leases with this holder.
+    #[arg(long, value_parser = parse::somebody("give a holder with --holder, or omit the flag to include all holders"))]
     holder: Option<String>,
-    /// In all namespaces.
+    /// Include all namespaces.
     #[arg(long)]
     all_namespaces: bool,
 }
 
-/// See many leases, ordered by namespace and name.
+/// List leases, ordered by namespace and name.
 ///
-/// Columns: NAME; TOKEN of the grant; HOLDER, or who alone may claim it in a cooldown; REMAINING until the grant or the cooldown
-/// ends; STATE: free, held, unconfirmed (it must be extended before it counts), ending (revoked), cooldown, or pinned by whom;
-/// VALUE, what the holder tells its readers. A dash is nothing. With --all-namespaces NAMESPACE comes first. In a pipe they are separated by tabs, without titles.
+/// Columns: NAMESPACE (only with --all-namespaces); NAME; TOKEN; HOLDER (in a cooldown, the only
+/// holder that may claim); REMAINING (time until the grant or cooldown ends); STATE; VALUE (set by
+/// the holder). A dash means no value. Piped output is tab-separated, without a header.
+///
+/// STATE is free, held, unconfirmed (the holder must extend it first), ending (revoked) or
+/// cooldown. For a pinned lease it names the owners of the pins.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]
@@ -149,21 +155,25 @@ pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
     let Reply::Counted(counted) = args.reach.call(Call::Count(call))? else { return Err(misfit()) };
     say_stale(counted.stale);
     let Counted { held, .. } = &counted;
-    // One number needs no title, not even on a terminal.
+    // A single number needs no header, even on a terminal.
     let format = if args.json.json { Format::Json } else { Format::Plain };
     print(format, &["HELD"], &[vec![held.to_string()]], &counted)?;
     Ok(Exit::Done)
 }
 
-/// Says whose state a stale answer is, and how old that may be.
+/// Reports which member served a stale read, and how old its state may be.
 pub(crate) fn say_stale(stale: Option<Stale>) {
     let Some(Stale { member, heard_ago_ms }) = stale else { return };
     say(match heard_ago_ms {
         Some(millis) => {
-            format!("as member {member} knows it, which last heard of a quorum {} ago", remaining(millis))
+            format!(
+                "stale read from member {member}, which last had contact with a quorum {} ago",
+                remaining(millis)
+            )
         }
         None => format!(
-            "as member {member} knows it, which has heard of no quorum since it started: nobody can tell how old this is"
+            "stale read of unknown age: member {member} has had no contact with a quorum since it \
+             started"
         ),
     });
 }
@@ -173,7 +183,8 @@ impl Which {
         (!self.all_namespaces).then(|| reach.namespace.clone())
     }
 
-    /// All, and one of them: which is meant? TENURE_NAMESPACE is only a default, and gives way.
+    /// Rejects `--all-namespaces` together with `--namespace`. TENURE_NAMESPACE is only a default,
+    /// so it does not conflict.
     fn check(&self) -> Result<(), Failure> {
         match self.all_namespaces && is_given("--namespace") {
             true => Err(Failure::usage("--all-namespaces cannot be used with --namespace; give one of them")),
@@ -190,7 +201,7 @@ fn listed(lease: &Lease, with_namespace: bool) -> Vec<String> {
     cells
 }
 
-/// The name first, whether it is held or not; what is not there is a dash, so that columns stay in their places.
+/// Formats a lease. Missing values are dashes, so that every row has the same columns.
 fn row(lease: &Lease) -> Vec<String> {
     let dash = || "-".to_owned();
     let Some(held) = &lease.held else {
@@ -222,7 +233,7 @@ fn row(lease: &Lease) -> Vec<String> {
     ]
 }
 
-/// The state, with who keeps the holder from expiring; what is held as usual is then just pinned.
+/// Appends the pins to a state, or replaces the state if it is plain `held`.
 fn with_pins(state: &str, lease: &Lease) -> String {
     if lease.pins.is_empty() {
         return state.to_owned();
@@ -288,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn with_all_namespaces_each_row_starts_with_its_own() {
+    fn all_namespaces_adds_a_first_column() {
         assert_eq!(listed(&lease(), true)[..2], ["default", "db"]);
     }
 }

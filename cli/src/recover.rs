@@ -1,4 +1,5 @@
-//! `recover`: the last member of a cluster whose majority is lost begins a new one. No server runs meanwhile.
+//! `tenure recover`: creates a new cluster from a surviving member after the quorum is lost. It
+//! works offline.
 
 use std::path::PathBuf;
 
@@ -12,34 +13,39 @@ use crate::output::{JsonFlag, print, say};
 
 const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "LAST ENTRY", "HELD", "NEXT TOKEN"];
 
-/// Begin a new cluster with what the last member of an old one has.
+/// Create a new cluster from a surviving member, after the quorum is lost for good.
 ///
-/// Name the last member's folder, and all is done: beside it a new one is made with its settings, its certificates and its state, and the
-/// line to start it with is printed. Clients keep their CA, certificates and tokens, and holders their leases.
+/// Give the survivor's folder. This command creates a new folder next to it with the same settings,
+/// certificates and state, and prints how to start it. Clients keep their CA, certificates and
+/// bearer tokens, and holders keep their leases.
 ///
-/// Where a majority of the voters is lost for good, nobody can say what it had acknowledged and this member never had: that is lost.
-/// Where any other member can be brought back, bring it back instead; where several are left, take the one with the highest last
-/// entry. Stop every member of the old cluster first, for good. The new one has another id, so that no old member can join it, and
-/// its tokens are higher than any that the old one gave. Every grant that this member knows of stays with its holder, and ends no earlier
-/// than its whole ttl from now; a lease that it does not know of can be claimed at once, also where its holder still believes: the
-/// token protects then.
+/// Changes that the old cluster acknowledged but this member never received are lost. If you can
+/// bring another member back, do that instead. If several members survive, use the one with the
+/// highest last entry. First stop all members of the old cluster permanently.
 ///
-/// Columns: DATA, the new folder; CLUSTER, its new id; MEMBER; LAST ENTRY, TERM/INDEX in the old log; HELD, how many leases; NEXT
-/// TOKEN. In a pipe they are separated by tabs, without titles.
+/// The new cluster has a new id, so old members cannot join it. Its fencing tokens are higher than
+/// all earlier ones. Every grant known to the survivor lasts at least its full ttl from now. A
+/// lease unknown to the survivor can be claimed at once, even if its old holder is still acting;
+/// only the fencing token protects the resource then.
+///
+/// Columns: DATA (the new folder); CLUSTER (the new id); MEMBER; LAST ENTRY (TERM/INDEX in the old
+/// log); HELD (number of leases); NEXT TOKEN. Piped output is tab-separated, without a header.
 #[derive(Debug, Args)]
 pub(crate) struct Recover {
-    /// The member that is left: its folder, with its tenure.toml; or its data folder. It stays as it is.
+    /// The surviving member's folder (with its tenure.toml), or its data folder. It is not
+    /// modified.
     survivor: PathBuf,
     #[command(flatten)]
     target: Target,
-    /// Yes: the others are lost for good, and so may be what they had acknowledged.
+    /// Confirm that the other members are lost for good, and that acknowledged changes may be lost
+    /// with them.
     #[arg(long, required = true)]
     sole_survivor: bool,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
-/// What was made, for `--json`.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct Made {
     data: String,
@@ -85,8 +91,8 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
     ];
     print(args.json.format(), TITLES, &[row], &made)?;
     say(format!(
-        "recovered: member {} of voters {} of cluster {} goes on alone from entry {}/{}; start it with `{}`, and never one of the old \
-         cluster again",
+        "recovered member {} of voters {} of cluster {} as a new cluster, at entry {}/{}. Start it \
+         with `{}`. Never start a member of the old cluster again",
         made.member,
         voters.join(", "),
         made.old_cluster,

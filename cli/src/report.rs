@@ -1,4 +1,4 @@
-//! `report`: how the workers of a member are, as Juju's `juju_engine_report` tells it.
+//! `tenure report`: the state of a member's workers, in the format of `juju_engine_report`.
 
 use std::time::Duration;
 
@@ -11,16 +11,17 @@ use crate::output::write_out;
 use crate::parse::{self, Endpoints};
 use crate::trust::Trust;
 
-/// How long a member may be silent within its answer.
+/// The download fails if the member sends nothing for this long.
 const SILENT_MAX: Duration = Duration::from_secs(10);
-/// Bytes of a report: far more than one of 64 members has.
+/// The size limit, far above the report of a cluster with 64 members.
 const REPORT_BYTES_MAX: usize = 1024 * 1024;
 
-/// Show how the workers of one member are: of the first that answers.
+/// Show the state of a member's workers, as a Juju engine report.
 ///
-/// It is Juju's engine report: a line of title, and YAML with a worker each: raft, raft-leader-flag, raft-clusterer, raft-forwarder,
-/// lease-manager, lease-clock-updater, api-server. On a member that does not lead, those that only a leader runs are stopped, and
-/// say so; that is no fault.
+/// The report comes from the first member that responds. It has a title line, followed by YAML for
+/// each worker: raft, raft-leader-flag, raft-clusterer, raft-forwarder, lease-manager,
+/// lease-clock-updater and api-server. On a follower, it is normal for the leader-only workers to
+/// be stopped.
 #[derive(Debug, Args)]
 pub(crate) struct Report {
     /// Where the members are: HOST:PORT, with commas between, tried in this order; https://HOST:PORT by TLS.
@@ -49,7 +50,8 @@ async fn take(args: &Report) -> Result<Vec<u8>, Failure> {
         text.extend_from_slice(&piece);
         if text.len() > REPORT_BYTES_MAX {
             return Err(Failure::unavailable(format!(
-                "{} sends more than {REPORT_BYTES_MAX} bytes as a report: is it a Tenure member's client port?",
+                "the report from {} exceeds {REPORT_BYTES_MAX} bytes; check that this is the client \
+                 port of a Tenure member",
                 fetched.endpoint()
             )));
         }

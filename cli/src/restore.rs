@@ -1,4 +1,4 @@
-//! `restore`: a backup becomes the data folder of a new cluster's first member. No server runs meanwhile.
+//! `tenure restore`: creates the first member of a new cluster from a backup. It works offline.
 
 use std::path::PathBuf;
 
@@ -13,43 +13,46 @@ use crate::parse;
 
 const TITLES: &[&str] = &["DATA", "CLUSTER", "MEMBER", "ENDED", "UNCLAIMABLE", "NEXT TOKEN"];
 
-/// Begin a new cluster with what a backup holds.
+/// Create a new cluster from a backup.
 ///
-/// Stop every member of the old cluster first, for good. With --from, the new cluster's first member takes the place of one of them:
-/// it has its settings, and clients keep their CA and certificates.
+/// First stop all members of the old cluster permanently. With --from, the new member takes over
+/// the settings of an old one, and clients keep their CA and certificates.
 ///
-/// The new cluster has another id, and its tokens are higher than any that the old one gave. Every grant ends, as restored, and nobody can claim its key until the grant's whole ttl has passed on the new cluster's
-/// clock, since its holder may believe in it so long. Pins, settings and history are kept. Keys that were claimed after the backup
-/// was taken are not known, and not protected.
+/// The new cluster has a new id, and its fencing tokens are higher than all earlier ones. Every
+/// grant in the backup ends with the cause "restored". Its holder may still be acting, so the lease
+/// cannot be claimed until the grant's full ttl has passed on the new cluster. Leases claimed after
+/// the backup have no such protection. Pins, settings and history are kept.
 ///
-/// Tokens that clients come by are forgotten, for one that was revoked since would be good again: `tenure token create` makes new ones.
-/// --keep-tokens keeps them all.
+/// Bearer tokens are deleted, because a token revoked after the backup would become valid again.
+/// Create new ones with `tenure token create`, or use --keep-tokens.
 ///
-/// Columns: DATA, the folder; CLUSTER, its new id; MEMBER; ENDED, how many grants; UNCLAIMABLE, how many keys wait; NEXT TOKEN. In a
-/// pipe they are separated by tabs, without titles.
+/// Columns: DATA (the folder); CLUSTER (the new id); MEMBER; ENDED (number of grants); UNCLAIMABLE
+/// (number of leases that must wait for their ttl); NEXT TOKEN. Piped output is tab-separated,
+/// without a header.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// The backup.
+    /// The backup file.
     file: PathBuf,
-    /// Take the place of this member of the old cluster: its folder, with its tenure.toml and certificates.
+    /// Take over the tenure.toml and certificates in this folder of an old member.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "config"])]
     from: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
-    /// The id of the new cluster's first member [default: 1; with --config, the one that it says].
+    /// The id of the new cluster's first member [default: 1, or the id in --config].
     #[arg(long, value_name = "N", conflicts_with_all = ["config", "from"], value_parser = parse::member())]
     member: Option<u64>,
-    /// Free every key at once: where it is sure that no holder of before believes any more.
+    /// Make all leases claimable at once. Use this only if all earlier holders have stopped.
     #[arg(long)]
     discard_grants: bool,
-    /// Keep the tokens that clients come by. Those that were revoked after the backup was taken are good again: revoke them again.
+    /// Keep the bearer tokens. Any that were revoked after the backup become valid, and must be
+    /// revoked again.
     #[arg(long)]
     keep_tokens: bool,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
-/// What was made, for `--json`.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct Made {
     data: String,
@@ -91,12 +94,12 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
         made.next_token.clone(),
     ];
     print(args.json.format(), TITLES, &[row], &made)?;
-    say(format!("restored: start it with `{}`", args.target.to_start(&new)));
+    say(format!("restored; start the member with `{}`", args.target.to_start(&new)));
     args.target.say_what_others_need(&new, &cluster);
     if restored.forgotten > 0 {
         say(format!(
-            "no client's token of before is good there ({} were): make new ones, with `tenure token create`, or restore anew with \
-             --keep-tokens",
+            "the backup's bearer tokens ({}) were not restored: create new ones with `tenure token \
+             create`, or restore again with --keep-tokens",
             restored.forgotten
         ));
     }

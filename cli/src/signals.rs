@@ -1,5 +1,7 @@
-//! Ctrl-C and SIGTERM, where a verb has something to say before it ends: they are held back, waited for, and in the end let
-//! through, so that the shell sees a program that its signal ended. One that merely exits would let a shell's loop go on.
+//! Handles SIGINT and SIGTERM for commands that print a message before they exit.
+//!
+//! The signal is blocked, received, and finally raised again. The process must die of the signal,
+//! because a shell loop would continue after a normal exit.
 
 use std::future::Future;
 
@@ -9,25 +11,26 @@ use tokio::sync::oneshot;
 use crate::connect::runtime;
 use crate::exit::Failure;
 
-/// Both signals, held back from every thread of this process.
+/// SIGINT and SIGTERM, blocked in all threads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Held(SigSet);
 
-/// Lets through what the process that started us may have held back.
+/// Unblocks both signals, in case the parent process had blocked them.
 pub(crate) fn let_through() {
     let _ = both().thread_unblock();
 }
 
 impl Held {
-    /// Holds both back, from this thread and from those that it starts: call it before any is started.
+    /// Blocks both signals. Call this before any thread is started, so that all threads inherit the
+    /// mask.
     pub(crate) fn hold() -> Held {
         let signals = both();
-        // Where that fails, they end the process as usual.
+        // If this fails, the signals terminate the process as usual.
         let _ = signals.thread_block();
         Held(signals)
     }
 
-    /// Waits for the next one.
+    /// Waits for the next signal.
     pub(crate) fn wait(self) -> Signal {
         loop {
             if let Ok(signal) = self.0.wait() {
@@ -36,7 +39,7 @@ impl Held {
         }
     }
 
-    /// Tells of the next one.
+    /// Delivers the next signal through a channel.
     pub(crate) fn next(self) -> oneshot::Receiver<Signal> {
         let (told, heard) = oneshot::channel();
         std::thread::spawn(move || told.send(self.wait()));
@@ -44,7 +47,8 @@ impl Held {
     }
 }
 
-/// Does the work on a runtime of its own; where one of the two signals comes first, it is dropped, and `ended` says what follows.
+/// Runs `work` on a new runtime. If a signal arrives first, drops `work` and returns the result of
+/// `ended`.
 pub(crate) fn unless_ended<T>(
     work: impl Future<Output = Result<T, Failure>>,
     ended: impl FnOnce(Signal) -> Result<T, Failure>,
@@ -58,13 +62,13 @@ pub(crate) fn unless_ended<T>(
     })
 }
 
-/// Ends the process as `signal` does where nobody holds it back.
+/// Terminates the process with `signal`.
 pub(crate) fn end_of(signal: Signal) -> ! {
     let mut alone = SigSet::empty();
     alone.add(signal);
     let _ = alone.thread_unblock();
     let _ = raise(signal);
-    // It is ignored, as in a script's background: say at least by the code what it was.
+    // The signal is ignored, as in a script's background job. Use the shell's code for it.
     std::process::exit(128 + signal as i32)
 }
 

@@ -1,6 +1,6 @@
-//! `token`: who may come by a token, and how that changes.
+//! `tenure token`: manages bearer tokens.
 //!
-//! A token is drawn here and its hash is sent: no member ever has the secret, and it is printed once.
+//! The secret is generated here and printed once. The cluster stores only its hash.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -18,10 +18,10 @@ use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 use crate::parse;
 
-/// The roles, as they are typed.
+/// The values of `--role`.
 const ROLES: [&str; 6] = ["unit", "app-admin", "reader", "operator", "auditor", "backup"];
 
-/// Make, see and revoke the tokens by which clients come.
+/// Create, list and revoke the bearer tokens of clients.
 #[derive(Debug, Args)]
 pub(crate) struct Token {
     #[command(subcommand)]
@@ -30,53 +30,60 @@ pub(crate) struct Token {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Make a token, and print it: once, for it is kept nowhere else.
+    /// Create a bearer token and print it. It cannot be shown again.
     ///
-    /// A unit claims, keeps and waits for its own leases, under its own name alone: mysql/0 may claim mysql, and mysql/backup. An
-    /// app-admin sees, pins and revokes everything in its namespace, and one named mysql claims mysql and what is under it for mysql/0
-    /// and every other unit of mysql's. A reader sees its namespace, an operator does everything, and an auditor sees everything. The role
-    /// backup takes backups, and nothing else.
+    /// A unit can claim, extend and wait for its own leases, under its own name only. For example,
+    /// mysql/0 can claim mysql and mysql/backup.
+    ///
+    /// An app-admin can read, pin and revoke all leases in its namespace. An app-admin named mysql
+    /// can also claim mysql and the leases below it for any unit of mysql.
+    ///
+    /// A reader can read its namespace, and an auditor can read everything. An operator can do
+    /// everything. The backup role can only take backups.
     Create {
-        /// Who comes with it; a unit's is the holder that it may be, an app-admin's the application whose units it may act for.
+        /// The client's name. For a unit, its holder name; for an app-admin, its application.
         principal: String,
-        /// What they are: unit, app-admin, reader, operator, auditor or backup.
+        /// The client's role.
         #[arg(long, value_parser = ROLES)]
         role: String,
-        /// In which namespace alone; a unit and an app-admin have one.
+        /// Restrict the token to this namespace. Required for unit and app-admin.
         #[arg(long, value_parser = parse::namespace())]
         namespace: Option<String>,
-        /// A unit's lease, and those under it [default: its application's: mysql of mysql/0].
+        /// Restrict a unit to this lease and those below it [default: its application, such as
+        /// mysql for mysql/0].
         #[arg(long)]
         lease: Option<String>,
-        /// How long it is good [default: until it is revoked].
+        /// How long the token is valid [default: until it is revoked].
         #[arg(long, value_name = "TIME", value_parser = parse::credential_life())]
         expires: Option<Duration>,
-        /// Claims a second that one member takes from it, five seconds' worth at once [default: any number].
+        /// Rate limit for claims at each member, with a burst of five seconds' worth [default: no
+        /// limit].
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
         claims_per_second: Option<u32>,
-        /// Write it to this new file, which others cannot read, and print its id alone.
+        /// Write the token to this new file, with mode 0600, and print only its id.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Show the tokens, and nothing of their secrets.
+    /// List the tokens, without their secrets.
     ///
-    /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE, a dash where any; GOOD: for how long yet, or why no more.
+    /// Columns: ID; PRINCIPAL; ROLE; NAMESPACE and LEASE (a dash if not set); GOOD (the remaining
+    /// validity, or always, expired or revoked).
     List {
         #[command(flatten)]
         reached: Reached,
     },
-    /// A token is good no more, from within a second on, and ends the sessions that it opened. It stays in the list.
+    /// Invalidate a token and close its sessions, within a second. It stays in the list.
     Revoke {
-        /// Its id, as list shows it: 16 hexadecimal digits.
+        /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Take a token out of the list: also good no more.
+    /// Invalidate a token and remove it from the list.
     Forget {
-        /// Its id, as list shows it: 16 hexadecimal digits.
+        /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
         #[command(flatten)]
         reached: Reached,
@@ -94,7 +101,7 @@ impl Token {
     }
 }
 
-/// A token that was made, for `--json`.
+/// The `--json` output of `token create`.
 #[derive(serde::Serialize)]
 struct Made<'a> {
     id: String,
@@ -107,17 +114,18 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
         Verb::List { reached } => show(&ask(reached, None)?, reached.json),
         Verb::Revoke { id, reached } => {
             ask(reached, Some(TokenChange::Revoke { id: id.clone() }))?;
-            say(format!("token {id} is good no more"));
+            say(format!("revoked token {id}"));
             Ok(Exit::Done)
         }
         Verb::Forget { id, reached } => {
             ask(reached, Some(TokenChange::Forget { id: id.clone() }))?;
-            say(format!("token {id} is forgotten, and good no more"));
+            say(format!("removed token {id}; it is no longer valid"));
             Ok(Exit::Done)
         }
         Verb::Create { principal, role, namespace, lease, expires, claims_per_second, out, reached } => {
             let secret = Secret::draw();
-            // Before it is good: where it cannot be kept, nobody could come by it.
+            // Save the secret first, so that a write error does not leave a valid but unusable
+            // token.
             out.as_deref().map(|path| keep(path, &secret)).transpose()?;
             let create = CreateToken {
                 id: secret.id().to_string(),
@@ -133,7 +141,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             if let (Err(failure), Some(path)) = (&made, out)
                 && failure.exit != Exit::Unknown
             {
-                // It is ours, made a moment ago, and good for nothing.
+                // We just created this file, and its token was never registered.
                 let _ = std::fs::remove_file(path);
             }
             made?;
@@ -149,14 +157,14 @@ fn tell(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<Exit, Fai
     let made = Made { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
     print(json.format(), &[title], &[vec![shown.clone()]], &made)?;
     match out {
-        Some(path) => {
-            say(format!("written to {}: come with --token-file, or TENURE_TOKEN_FILE", path.display()))
-        }
-        None => say(
-            "keep it in a file that others cannot read, and come with --token-file FILE; it is not shown again",
-        ),
+        Some(path) => say(format!(
+            "wrote the token to {}; use it with --token-file or TENURE_TOKEN_FILE",
+            path.display()
+        )),
+        None => say("this token will not be shown again; save it in a file with mode 0600, and use it with \
+             --token-file FILE"),
     }
-    say(format!("`tenure token revoke {id}` ends it"));
+    say(format!("revoke it with `tenure token revoke {id}`"));
     Ok(Exit::Done)
 }
 
@@ -168,7 +176,7 @@ fn keep(path: &Path, secret: &Secret) -> Result<(), Failure> {
         });
     written.map_err(|error| {
         Failure::usage(format!(
-            "{} cannot be written: {error}; name a new file, in a folder that is there",
+            "cannot write {}: {error}; choose a new file in an existing folder",
             path.display()
         ))
     })

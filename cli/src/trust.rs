@@ -1,5 +1,4 @@
-//! What members are known by, and what this program is known by: files with certificates, for endpoints that are reached by TLS, and
-//! one with a token.
+//! The flags and variables for TLS files and the bearer token.
 
 use std::path::{Path, PathBuf};
 
@@ -9,40 +8,40 @@ use client::{BEARER_START, Bearer, Endpoint, OwnFiles, Tls, TlsFiles};
 use crate::exit::Failure;
 use crate::usage::is_given;
 
-/// The certificates of a verb that reaches a cluster. Help does not show what the variables hold: some set the secret itself there.
+/// The credential flags. Help hides the values of their variables, because users sometimes put the
+/// secret there instead of a path.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Trust {
-    /// The CA that issued the members' certificates, in PEM; for endpoints that begin with https://.
+    /// The CA certificate (PEM) that verifies the members at https:// endpoints.
     #[arg(long, env = "TENURE_CA", hide_env_values = true, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// The certificate that this program is known by, in PEM, where the members ask for one.
+    /// The client certificate (PEM), if the members ask for one.
     #[arg(long, env = "TENURE_CERT", hide_env_values = true, value_name = "FILE")]
     cert: Option<PathBuf>,
-    /// The key of --cert, in PEM; a file that others cannot read.
+    /// The private key (PEM) of --cert. Other users must not have access to the file.
     #[arg(long, env = "TENURE_KEY", hide_env_values = true, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// A file with the token that this program is known by, which others cannot read. The token
-    /// itself may stand in TENURE_CREDENTIAL, which is read before TENURE_TOKEN_FILE, or in
-    /// TENURE_TOKEN. A token decides, also where there is a certificate.
+    /// A private file with the bearer token. The order of precedence is this flag,
+    /// TENURE_CREDENTIAL (the token itself), TENURE_TOKEN_FILE, TENURE_TOKEN (the token itself). A
+    /// token overrides the identity in a client certificate.
     #[arg(long, env = "TENURE_TOKEN_FILE", hide_env_values = true, value_name = "FILE")]
     token_file: Option<PathBuf>,
 }
 
-/// The variable that holds a credential and nothing else. `tenure run` passes on in it what it was
-/// given in a variable.
+/// The variable for a bearer token. `tenure run` uses it to pass on a token from the environment.
 pub(crate) const CREDENTIAL: &str = "TENURE_CREDENTIAL";
-/// This one may hold a credential too. Under `tenure run` it is the grant's token, a number, which
-/// scripts print.
+/// This variable may also hold a bearer token. Under `tenure run` it holds the fencing token, which
+/// is not secret.
 const TOKEN: &str = "TENURE_TOKEN";
 
-/// Where the credential stands.
+/// The source of the bearer token.
 enum Source {
     File(PathBuf),
     Variable { name: &'static str, text: String },
 }
 
 impl Trust {
-    /// The files, where one of the endpoints needs them.
+    /// The TLS files, if any endpoint uses TLS.
     pub(crate) fn files(&self, endpoints: &[Endpoint]) -> Result<Option<TlsFiles>, Failure> {
         for (flag, path) in [("--ca", &self.ca), ("--cert", &self.cert), ("--key", &self.key)] {
             check_path(flag, path.as_ref())?;
@@ -57,41 +56,42 @@ impl Trust {
         match (secured, &self.ca) {
             (Some(_), Some(ca)) => Ok(Some(TlsFiles { ca: ca.clone(), own })),
             (Some(endpoint), None) => Err(Failure::usage(format!(
-                "{endpoint} is reached by TLS, and no CA is given to know it by: give the cluster's own with --ca or TENURE_CA"
+                "{endpoint} uses TLS, but no CA is given to verify it; give the cluster's CA with \
+                 --ca or TENURE_CA"
             ))),
             (None, None) if own.is_none() => Ok(None),
-            // Else somebody would believe that what he says is said in private.
+            // The user would otherwise assume that the connection is encrypted.
             (None, _) => Err(Failure::usage(format!(
-                "certificates are given (--ca, --cert, --key, or TENURE_CA, TENURE_CERT, TENURE_KEY), and no endpoint is \
-                 reached by TLS: write https://{}, or leave them away",
+                "certificates are given (--ca, --cert, --key, or TENURE_CA, TENURE_CERT, TENURE_KEY), \
+                 but no endpoint uses TLS; use https://{}, or omit the certificates",
                 endpoints.first().map_or_else(|| api::ADDRESS_DEFAULT.to_owned(), ToString::to_string)
             ))),
         }
     }
 
-    /// What the files hold, where one of the endpoints needs them.
+    /// Loads the TLS files, if any endpoint uses TLS.
     pub(crate) fn load(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, Failure> {
         let tls = self.files(endpoints)?.map(Tls::load).transpose();
-        tls.map_err(|error| Failure::usage(format!("{error}; --ca, --cert and --key name such files")))
+        tls.map_err(|error| Failure::usage(format!("{error}; check --ca, --cert and --key")))
     }
 
-    /// The CA's file, where one is given.
+    /// The CA file, if given.
     pub(crate) fn ca(&self) -> Option<&Path> {
         self.ca.as_deref()
     }
 
-    /// The token to come by, where there is one.
+    /// The bearer token, if given.
     pub(crate) fn token(&self, endpoints: &[Endpoint]) -> Result<Option<Bearer>, Failure> {
         let Some((text, from)) = self.checked(endpoints)? else { return Ok(None) };
         Bearer::parse(&text).map(Some).map_err(|why| wrong(&from, &why))
     }
 
-    /// The same as a text, for a door where it is a password.
+    /// The bearer token as text, for use as a password.
     pub(crate) fn secret(&self, endpoints: &[Endpoint]) -> Result<Option<String>, Failure> {
         Ok(self.checked(endpoints)?.map(|(text, _)| text.trim().to_owned()))
     }
 
-    /// What is typed comes first, then the variable for credentials alone.
+    /// Selects the source with the highest precedence.
     fn source(&self) -> Option<Source> {
         let file = self.token_file.clone().map(Source::File);
         if file.is_some() && is_given("--token-file") {
@@ -102,7 +102,7 @@ impl Trust {
             .or_else(|| variable(TOKEN, |text| text.starts_with(BEARER_START)))
     }
 
-    /// The token's text, and where it stands.
+    /// Reads and validates the token. Returns its text and the name of its source.
     fn checked(&self, endpoints: &[Endpoint]) -> Result<Option<(String, String)>, Failure> {
         check_path("--token-file", self.token_file.as_ref())?;
         let (text, from) = match self.source() {
@@ -110,19 +110,19 @@ impl Trust {
             Some(Source::Variable { name, text }) => (text, name.to_owned()),
             None => return Ok(None),
         };
-        // The checksum tells a mistyped one here, without asking anybody.
+        // The checksum detects a typo without a request.
         text.parse::<server::Secret>().map_err(|why| wrong(&from, &why))?;
         if let Some(clear) = endpoints.iter().find(|endpoint| !endpoint.is_tls() && !is_here(endpoint)) {
             return Err(Failure::usage(format!(
-                "a token is given, and {clear} is reached without TLS: it would cross the network for all to read; write https://, or leave the \
-                 token away"
+                "refusing to send the bearer token to {clear} without TLS; use https://, or omit the \
+                 token"
             )));
         }
         Ok(Some((text, from)))
     }
 
-    /// What a command finds in TENURE_CREDENTIAL, so that it is known as this program is. None if
-    /// that is by a file: the secret stays there, and the command must find no other one first.
+    /// The value of TENURE_CREDENTIAL for a child command. `None` if the token is in a file: the
+    /// variable must then be unset, or it would override the file.
     pub(crate) fn credential(&self) -> Option<String> {
         match self.source()? {
             Source::File(_) => None,
@@ -130,8 +130,8 @@ impl Trust {
         }
     }
 
-    /// The files, as a command's environment names them, so that it reaches the same cluster from
-    /// wherever it goes.
+    /// The variables that pass the files to a child command. Paths are absolute, because the
+    /// command may change directory.
     pub(crate) fn environment(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
         let named = [
             ("TENURE_CA", &self.ca),
@@ -146,49 +146,51 @@ impl Trust {
     }
 }
 
-/// A variable, if its text may be a credential.
+/// Reads a variable, if `may_be` accepts its value as a credential.
 fn variable(name: &'static str, may_be: impl Fn(&str) -> bool) -> Option<Source> {
     let text = std::env::var_os(name)?.to_string_lossy().trim().to_owned();
     may_be(&text).then_some(Source::Variable { name, text })
 }
 
 fn wrong(from: &str, why: &dyn std::fmt::Display) -> Failure {
-    Failure::usage(format!("the token in {from}: {why}"))
+    Failure::usage(format!("invalid token in {from}: {why}"))
 }
 
-/// What a file holds that others must not read.
+/// Reads a token file, and rejects it if other users have access.
 fn secret_in(path: &Path) -> Result<String, Failure> {
     let shown = path.display();
     if let Some(mode) = input::file::loose_mode(path) {
         return Err(Failure::usage(format!(
-            "others may read or change the token in {shown}, by its mode {mode:04o}: chmod 600 {shown}"
+            "other users can read or change the token file {shown} (mode {mode:04o}); run chmod 600 \
+             {shown}"
         )));
     }
     let bytes = input::file::read(path).map_err(|error| {
         Failure::usage(format!(
-            "the token in {shown} cannot be read: {error}; --token-file and TENURE_TOKEN_FILE name such a file"
+            "cannot read the token file {shown}: {error}; check --token-file and TENURE_TOKEN_FILE"
         ))
     })?;
     let text = input::text::read(&bytes).map_err(|error| wrong(&shown.to_string(), &error))?;
     Ok(text.to_owned())
 }
 
-/// Refuses a secret that stands where the name of its file should. It is not repeated.
+/// Rejects a secret that was given instead of a path, without quoting it.
 fn check_path(flag: &str, path: Option<&PathBuf>) -> Result<(), Failure> {
     match path {
         Some(path) if input::secret::is_in(&path.to_string_lossy()) => Err(Failure::usage(format!(
-            "{flag}, or its variable, holds the secret itself: write that to a file with mode 0600, and give the file's path"
+            "{flag} or its variable contains a secret instead of a path; write the secret to a file \
+             with mode 0600, and give that file's path"
         ))),
         _ => Ok(()),
     }
 }
 
-/// Whether what is sent there stays on this machine.
+/// Whether traffic to this endpoint stays on this machine.
 fn is_here(endpoint: &Endpoint) -> bool {
     let address = endpoint.host().parse::<std::net::IpAddr>();
     endpoint.host() == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }
 
 fn half(given: &str, missing: &str, variable: &str) -> Failure {
-    Failure::usage(format!("{given} is given, and {missing} is not: give both, {missing} also as {variable}"))
+    Failure::usage(format!("{given} requires {missing} or {variable}"))
 }

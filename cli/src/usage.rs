@@ -1,7 +1,8 @@
-//! The command line's own errors: clap finds them, and this file words them as every other error of ours.
+//! Parses the command line, and converts clap's errors to our format.
 //!
-//! `error[CODE]: what is wrong, with the value; why; what to do`, on stderr, with exit code 2. A flag that is given
-//! twice with the same value is taken once; with different values it is refused, and both are named.
+//! A usage error is printed on stderr as `error[CODE]: what is wrong; what to do`, with exit
+//! code 2. A repeated flag is accepted if its values are equal. Otherwise the error names both
+//! values.
 
 use std::error::Error as _;
 use std::ffi::OsString;
@@ -13,15 +14,15 @@ use clap::{Error, Parser};
 use crate::exit::{Failure, escaped, quoted};
 use crate::parse::BadValue;
 
-/// What came of reading the command line.
+/// The result of parsing the command line.
 pub(crate) enum Parsed<T> {
-    /// It can be run.
+    /// A valid command.
     Run(T),
-    /// Help or the version was asked for: print it on stdout and end well.
+    /// The requested help or version text, for stdout.
     Show(String),
-    /// There is nothing to do: print the help on stderr and end with a usage error.
+    /// No command was given: print this help on stderr, and exit with a usage error.
     Help(String),
-    /// It is wrong.
+    /// An invalid command line.
     Wrong(Failure),
 }
 
@@ -46,18 +47,19 @@ pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> Parsed<T> {
     }
 }
 
-/// Whether a flag with a value stands on this process's command line, and not only in its environment.
+/// Whether a flag with a value is on the command line, as opposed to set by a variable.
 pub(crate) fn is_given(flag: &str) -> bool {
     !occurrences(flag, true, &std::env::args_os().collect::<Vec<_>>()).is_empty()
 }
 
-/// Whether a command line that may be wrong asks for JSON. Of the load tools, `--json` names a file.
+/// Whether a possibly invalid command line asks for JSON. For the load tools, `--json` names a file
+/// instead.
 pub(crate) fn wants_json(args: &[OsString]) -> bool {
     let of_load_tool = args.get(1).is_some_and(|verb| verb == "claimer" || verb == "bench");
     !of_load_tool && !occurrences("--json", false, args).is_empty()
 }
 
-/// clap lists the nearest of several suggestions last.
+/// Puts the closest suggestion first; clap lists it last.
 fn nearest_first(error: &mut Error) {
     if let Some(ContextValue::Strings(near)) = error.get(ContextKind::SuggestedSubcommand) {
         let near = near.iter().rev().cloned().collect();
@@ -65,13 +67,13 @@ fn nearest_first(error: &mut Error) {
     }
 }
 
-/// A clap error in our form.
+/// Converts a clap error.
 fn worded(error: &Error, args: &[OsString]) -> Failure {
     let invalid_arg = context(error, ContextKind::InvalidArg);
     let invalid_value = context(error, ContextKind::InvalidValue);
     match error.source().and_then(|source| source.downcast_ref::<BadValue>()) {
         Some(bad) => {
-            // What another flag can stand for is in brackets of its own.
+            // clap writes optional positional arguments in square brackets.
             let arg = invalid_arg.unwrap_or_default().replace('[', "<").replace(']', ">");
             let value = shown(plain(&arg), &invalid_value.unwrap_or_default());
             let message = format!("{} is {value}: {}", origin(plain(&arg), args), bad.message);
@@ -86,7 +88,7 @@ fn worded(error: &Error, args: &[OsString]) -> Failure {
     }
 }
 
-/// What is wrong with an argument of which clap would only say that it is unknown, or name a flag that is spelt like it.
+/// Explains common mistakes for which clap has no useful suggestion.
 fn meant(arg: &str, args: &[OsString]) -> Option<String> {
     let verb = args.get(1)?.to_str()?;
     match (verb, plain(arg)) {
@@ -94,37 +96,38 @@ fn meant(arg: &str, args: &[OsString]) -> Option<String> {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }
         ("run", word) if !word.starts_with('-') => Some(format!(
-            "{} stands where no more is expected; give the command after --, as in `tenure run NAME -- COMMAND`",
+            "unexpected argument {}; put the command after --, as in `tenure run NAME -- COMMAND`",
             quoted(arg)
         )),
         _ => None,
     }
 }
 
-/// What other services call our verbs. clap would name a verb that is spelt like it, and may do the opposite.
+/// Maps the command names of other services to ours. clap suggests by spelling, and would offer
+/// `revoke` for `renew`.
 fn synonym(verb: &str) -> Option<String> {
     let remedy = match verb {
         "renew" | "refresh" | "keepalive" | "keep-alive" => {
-            "`tenure extend` renews a lease, and `tenure init --renew` a member's certificates"
+            "`tenure extend` renews a lease, and `tenure init --renew` renews a member's certificates"
         }
         "lock" | "take" | "grab" => {
-            "`tenure claim` takes a free lease, and `tenure acquire` waits in line for it"
+            "`tenure claim` takes a free lease, and `tenure acquire` waits for a held one"
         }
         "unlock" | "free" | "drop" => "`tenure release` ends a grant",
         _ => return None,
     };
-    Some(format!("there is no verb {verb}: {remedy}"))
+    Some(format!("unknown command {verb}: {remedy}"))
 }
 
-/// Flags whose values prove who one is: no message repeats them.
+/// Flags with secret values, which messages must not quote.
 const SECRETS: [&str; 2] = ["--instance", "--password"];
 
-/// A flag's value as a message has it.
+/// Quotes an invalid value, unless it is secret.
 fn shown(flag: &str, value: &str) -> String {
-    if SECRETS.contains(&flag) { "not shown here".to_owned() } else { quoted(value) }
+    if SECRETS.contains(&flag) { "invalid (value hidden)".to_owned() } else { quoted(value) }
 }
 
-/// Flags that the environment may set, and by which variable.
+/// Flags and their environment variables.
 const VARIABLES: [(&str, &str); 6] = [
     ("--endpoints", "TENURE_ENDPOINTS"),
     ("--namespace", "TENURE_NAMESPACE"),
@@ -134,7 +137,7 @@ const VARIABLES: [(&str, &str); 6] = [
     ("--key", "TENURE_KEY"),
 ];
 
-/// Where a flag's value came from: the flag itself, or the variable where the flag is not on the command line.
+/// The name of the flag or variable that supplied a value.
 fn origin<'a>(flag: &'a str, args: &[OsString]) -> &'a str {
     let variable = VARIABLES.iter().find(|(of, _)| *of == flag);
     match variable {
@@ -143,10 +146,10 @@ fn origin<'a>(flag: &'a str, args: &[OsString]) -> &'a str {
     }
 }
 
-/// The words of clap, without its `error: ` and with every value of the user's escaped and cut.
+/// clap's message without the `error: ` prefix, and with user input escaped and truncated.
 fn claps_words(error: &Error, args: &[OsString]) -> String {
     let mut text = error.to_string();
-    // What the environment sets stands there as if it were required.
+    // clap's usage line shows flags set by variables as if they were required.
     for (flag, _) in VARIABLES.iter().filter(|(flag, _)| occurrences(flag, true, args).is_empty()) {
         let value = flag.trim_start_matches('-').to_uppercase();
         text = text.replace(&format!(" {flag} <{value}>"), "");
@@ -162,7 +165,7 @@ fn claps_words(error: &Error, args: &[OsString]) -> String {
         }
     }
     if error.kind() == ErrorKind::UnknownArgument {
-        // An argument may be a value too; what begins so was meant as a flag.
+        // An argument that starts with a dash was meant as a flag.
         text = text.replacen("unexpected argument '-", "unknown flag '-", 1).replacen("' found\n", "'\n", 1);
     }
     let text = text.strip_prefix("error: ").unwrap_or(&text);
@@ -176,15 +179,15 @@ fn context(error: &Error, kind: ContextKind) -> Option<String> {
     }
 }
 
-/// `--ttl <TTL>` as a sentence names it: `--ttl`.
+/// Reduces `--ttl <TTL>` to `--ttl`.
 fn plain(arg: &str) -> &str {
     arg.split([' ', '=']).next().unwrap_or(arg)
 }
 
 enum Repeated {
-    /// The same value each time: the command line with all but the first left out.
+    /// All values are equal. Contains the command line without the repeats.
     Same(Vec<OsString>),
-    /// Different values: which one is meant, nobody can tell.
+    /// The values conflict.
     Different(Failure),
 }
 
@@ -214,7 +217,7 @@ fn repeated(error: &Error, args: &[OsString]) -> Option<Repeated> {
     Some(Repeated::Same(kept.map(|(_, arg)| arg.clone()).collect()))
 }
 
-/// Where `flag` stands, and its value there.
+/// The position and value of each occurrence of `flag`.
 fn occurrences(flag: &str, takes_value: bool, args: &[OsString]) -> Vec<(std::ops::Range<usize>, OsString)> {
     let mut found = Vec::new();
     let mut place = 1;

@@ -1,4 +1,4 @@
-//! `wait`: be told once a lease is free.
+//! `tenure wait`: waits until a lease is free.
 
 use std::time::Duration;
 
@@ -14,17 +14,19 @@ use crate::parse;
 use crate::pinned::with_pins;
 use crate::signals::unless_ended;
 
-/// Wait until a lease is free. Claims nothing: another may be faster.
+/// Wait until a lease is free, without claiming it.
+///
+/// Another client may claim the lease before you do. To queue for it, use `tenure acquire`.
 #[derive(Debug, Args)]
 pub(crate) struct Wait {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// How long to wait [default: for ever], outages included. Then it is refused as still held, or unavailable where the
-    /// cluster could not say who has the lease.
+    /// How long to wait, outages included [default: no limit]. On timeout the exit code is 1 if the
+    /// lease is still held, or 3 if the cluster could not determine its state.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
     timeout: Option<Duration>,
-    /// Answer from no state older than this revision: the one that a refused claim carried.
+    /// Ignore state older than this revision. Pass the revision from a refused claim.
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]
     after: Option<u64>,
     #[command(flatten)]
@@ -59,7 +61,8 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
 fn interrupted(name: &str, signal: Signal) -> Failure {
     let name = quoted(name);
     let message = format!(
-        "the wait for {name} was ended by a signal; nothing is left behind: a wait holds no lease and keeps no place"
+        "a signal interrupted the wait for {name}; no cleanup is needed, because `wait` neither holds \
+         a lease nor joins its queue"
     );
     Failure::interrupted(signal, message)
 }

@@ -1,4 +1,4 @@
-//! What a claim and an acquire want alike: which lease, for whom, for how long.
+//! The flags that `claim` and `acquire` share.
 
 use std::time::Duration;
 
@@ -15,26 +15,28 @@ pub(crate) struct Wanted {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     pub(crate) name: String,
-    /// How long the grant lasts, from now and from each extend: 15s, 1m30s, 1500ms. At least 1s unless the namespace says
-    /// otherwise; 200ms is the least that any namespace may allow.
+    /// How long the grant lasts, initially and after each extend, such as 15s, 1m30s or 1500ms. The
+    /// default minimum is 1s; a namespace can lower it to 200ms.
     #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::ttl())]
     pub(crate) ttl: Duration,
-    /// What readers of the lease shall see, such as where to reach its holder.
+    /// A value that readers of the lease can see, such as the holder's address.
     #[arg(long, value_parser = parse::value())]
     pub(crate) value: Option<String>,
-    /// Who holds it [default: unique, host:process:chance].
+    /// The holder's name [default: a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     holder: Option<String>,
-    /// Which life of the holder, from 1: the same for a repetition, and for transfer [default: a random number].
+    /// A number (1 or higher) that identifies this incarnation of the holder. Reuse it for retries
+    /// and for `transfer` [default: random].
     #[arg(long, requires = "seq", allow_negative_numbers = true, value_parser = parse::instance())]
     pub(crate) instance: Option<u64>,
-    /// This call's number within its instance: the same for a repetition, higher for a new one.
+    /// The request's sequence number within --instance. Reuse it for a retry, and increase it for a
+    /// new request.
     #[arg(long, requires = "instance", allow_negative_numbers = true, value_parser = parse::number("a seq"))]
     pub(crate) seq: Option<u64>,
 }
 
 impl Wanted {
-    /// For whom; a holder made up here is told.
+    /// The holder's name. A generated name is printed on stderr.
     pub(crate) fn holder(&self) -> String {
         self.holder.clone().unwrap_or_else(|| {
             let holder = holder_default();
@@ -43,7 +45,7 @@ impl Wanted {
         })
     }
 
-    /// By what the call is known when it is repeated: what was given, or what the session gives its first.
+    /// The identity of this request: from the flags, or else that of the session's first claim.
     pub(crate) fn signature(&self, session: &Session, holder: String) -> Signature {
         let instance = self.instance.unwrap_or(session.instance());
         Signature { holder, instance, seq: self.seq.unwrap_or(1) }

@@ -1,4 +1,4 @@
-//! The benches that can measure another service beside ours, in turn: `extend`, `claim` and `storm`.
+//! The benchmarks that can compare Tenure with another service: `extend`, `claim` and `storm`.
 
 use clap::{Args, ValueEnum};
 use loadtest::bench::{At, Contender, Door, claim, extend, storm};
@@ -7,28 +7,28 @@ use super::{Common, Target, Where};
 use crate::exit::{Exit, Failure};
 use crate::parse;
 
-/// Rounds, where nobody says how many: of one service alone, and of two that take turns.
+/// The default number of rounds, without and with `--vs`.
 const RUNS: u32 = 1;
 const RUNS_BESIDE: u32 = 3;
 
-/// What to measure beside ours.
+/// The flags of a comparison.
 #[derive(Debug, Args)]
 struct Beside {
-    /// Measure another service too, in turn with this one, on three members of its own with their real syncs; it must be installed, and
-    /// is reached without TLS.
+    /// Also measure this service, in alternating rounds. It must be installed. It runs with three
+    /// members, real disk syncs and no TLS.
     #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
     vs: Option<Vs>,
-    /// How many rounds, each on servers of its own; the medians are told [default: 1; with --vs 3].
+    /// Number of rounds, each on fresh servers; medians are reported [default: 1, or 3 with --vs].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: Option<u32>,
-    /// How many members its own cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Vs {
-    /// etcd, from Debian's etcd-server or whichever is in the PATH.
+    /// The etcd in PATH, such as the one from Debian's etcd-server.
     Etcd,
 }
 
@@ -42,17 +42,18 @@ impl Beside {
     }
 }
 
-/// How many extends a second, and what one costs the servers: holders that extend their leases in turn, each its next one once the last
-/// is answered.
+/// Measure extends per second and the server cost of one extend.
+///
+/// Each holder extends its leases in turn, with one request in flight.
 #[derive(Debug, Args)]
 pub(super) struct Extend {
-    /// How many leases are held [default: one for each holder].
+    /// Number of leases [default: one per holder].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     leases: Option<u32>,
-    /// How many hold them, each on a connection of its own.
+    /// Number of holders, each with its own connection.
     #[arg(long, value_name = "N", default_value = "512", value_parser = clap::value_parser!(u32).range(1..=15_000))]
     holders: u32,
-    /// How long each round is measured, behind a second of warm-up.
+    /// Length of each round in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "5", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     #[command(flatten)]
@@ -68,7 +69,7 @@ impl Extend {
         let at = self.at.at()?;
         let extend = extend::Extend {
             leases: self.leases.unwrap_or(self.holders) as usize,
-            // Fewer leases than the usual number of holders: one holder each.
+            // Every holder needs at least one lease.
             holders: self.leases.map_or(self.holders, |leases| leases.min(self.holders)) as usize,
             seconds: self.seconds,
             runs: self.beside.runs(),
@@ -79,17 +80,18 @@ impl Extend {
     }
 }
 
-/// How many new leases a second, and what one costs the servers: holders that claim leases which nobody has had, each its next one once
-/// the last is granted.
+/// Measure claims per second and the server cost of one claim.
+///
+/// Each holder claims new leases, with one request in flight.
 #[derive(Debug, Args)]
 pub(super) struct Claim {
-    /// How many leases are claimed in a round at most.
+    /// Maximum number of leases claimed in a round.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     leases: u32,
-    /// How many claim, each on a connection of its own.
+    /// Number of holders, each with its own connection.
     #[arg(long, value_name = "N", default_value = "512", value_parser = clap::value_parser!(u32).range(1..=15_000))]
     holders: u32,
-    /// How long each round is measured, behind a second of warm-up.
+    /// Length of each round in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "5", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     #[command(flatten)]
@@ -115,23 +117,25 @@ impl Claim {
     }
 }
 
-/// A fleet that starts at once: how long until every lease is held, what its claims and extends take meanwhile and after, and what the
-/// servers have then.
+/// Measure a fleet that starts all at once.
+///
+/// Reports the time until every lease is held, the latency of claims and extends during and after
+/// the start, and the servers' resource use.
 #[derive(Debug, Args)]
 pub(super) struct Storm {
-    /// How many leases are wanted.
+    /// Number of leases.
     #[arg(long, value_name = "N", default_value = "16000", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     leases: u32,
-    /// How many want each, every one on a connection of its own.
+    /// Number of competitors for each lease, each with its own connection.
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..=10))]
     holders: u32,
-    /// The leases' ttl in seconds; they are extended at half of it.
+    /// The ttl in seconds. Leases are extended after half of it.
     #[arg(long, value_name = "N", default_value = "60", value_parser = clap::value_parser!(u64).range(2..=3_600))]
     ttl: u64,
-    /// How long the steady state behind the storm is measured: half of the ttl at least.
+    /// Seconds of steady state to measure after the storm; at least half of the ttl.
     #[arg(long, value_name = "N", default_value = "60", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// How many observers its own cluster has beside the voters: members that serve clients, and have no vote.
+    /// Number of observers (non-voting members) to add to the temporary cluster.
     #[arg(long, value_name = "N", default_value = "0", value_parser = clap::value_parser!(u64).range(..=9), conflicts_with = "endpoints")]
     observers: u64,
     #[command(flatten)]
@@ -147,10 +151,11 @@ pub(super) struct Storm {
 impl Storm {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
         let at = At { door: self.target.door(), ..self.at.at()? };
-        // Others' servers may have no such door, or may throttle it.
+        // External servers may have the Juju protocol disabled or rate-limited.
         if at.door == Door::Juju && !at.endpoints.is_empty() {
             return Err(Failure::usage(
-                "--target juju is measured at servers of its own: leave --endpoints out, or use tenure claimer --target juju",
+                "--target juju needs a temporary cluster: omit --endpoints, or use `tenure claimer \
+                 --target juju`",
             ));
         }
         let storm = storm::Storm {

@@ -1,4 +1,4 @@
-//! The benches of very many: leases in `bulk` and `million`, connections and leases in `memory`, and claims in `overload`.
+//! The large-scale benchmarks: `bulk`, `memory`, `overload` and `million`.
 
 use clap::Args;
 use loadtest::bench::{At, bulk, memory, million, overload};
@@ -7,25 +7,25 @@ use super::{Common, Target, Where};
 use crate::exit::{Exit, Failure};
 use crate::parse;
 
-/// How many extends a second of very many leases that come in frames of many: an outcome for each.
+/// Measure extends per second when each frame extends many leases, with a result for each.
 #[derive(Debug, Args)]
 pub(super) struct Bulk {
-    /// How many leases are held.
+    /// Number of leases.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     leases: u32,
-    /// How many hold them, each with a session of its own and one frame on its way.
+    /// Number of holders, each with its own session and one frame in flight.
     #[arg(long, value_name = "N", default_value = "10", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     holders: u32,
-    /// How many leases a frame extends.
+    /// Number of leases that one frame extends.
     #[arg(long, value_name = "N", default_value = "1000", value_parser = clap::value_parser!(u32).range(1..=5_000))]
     frame: u32,
-    /// How long each round is measured, behind a second of warm-up.
+    /// Length of each round in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "10", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// How many rounds, each on servers of its own; the medians are told.
+    /// Number of rounds, each on fresh servers; medians are reported.
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
-    /// How many members its own cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
@@ -49,20 +49,21 @@ impl Bulk {
     }
 }
 
-/// How much memory a connection takes at a server, by the session's or by Juju's door, and how much a lease: on members of its own.
+/// Measure server memory per connection and per lease, on a temporary cluster.
 #[derive(Debug, Args)]
 pub(super) struct Memory {
-    /// How many leases are held, with names and holders of 32 bytes; with 0, what one takes is not told.
+    /// Number of leases, with 32-byte names and holders; 0 skips the figure per lease.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = clap::value_parser!(u32).range(..=2_000_000))]
     leases: u32,
-    /// How many connections there are, each with a wait on its way; or, with --target juju, an agent's, which is logged in and idle.
+    /// Number of connections, each with a pending wait. With --target juju, each is an idle,
+    /// logged-in agent.
     #[arg(long, visible_alias = "connections", value_name = "N", default_value = "15000",
           value_parser = clap::value_parser!(u32).range(1..=17_000))]
     holders: u32,
-    /// How many members there are: each has a part of the connections, and all leases.
+    /// Number of members. Each has all leases and a share of the connections.
     #[arg(long, value_name = "N", default_value = "1", value_parser = parse::members())]
     members: u64,
-    /// Give its members certificates, and come to them by TLS.
+    /// Use TLS for the temporary cluster.
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
@@ -83,31 +84,33 @@ impl Memory {
     }
 }
 
-/// What those who hold leases notice while three times as much is claimed as can be done, and whether the excess is answered in time.
+/// Measure extends while claims arrive at three times the cluster's capacity.
+///
+/// Also checks that the excess claims get a response in time.
 #[derive(Debug, Args)]
 pub(super) struct Overload {
-    /// How many leases are held.
+    /// Number of held leases.
     #[arg(long, value_name = "N", default_value = "4000", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     leases: u32,
-    /// How many hold them, each on a connection of its own.
+    /// Number of holders, each with its own connection.
     #[arg(long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(1..=15_000))]
     holders: u32,
-    /// Their leases' ttl in seconds; each is extended at about a third of it.
+    /// The ttl in seconds. Leases are extended after about a third of it.
     #[arg(long, value_name = "N", default_value = "15", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     ttl: u64,
-    /// Over how many connections claims are offered.
+    /// Number of connections that send claims.
     #[arg(long, value_name = "N", default_value = "128", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     claimers: u32,
-    /// How many claims share a frame.
+    /// Number of claims per frame.
     #[arg(long, value_name = "N", default_value = "50", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     frame: u32,
-    /// How long too much is offered.
+    /// Length of the overload in seconds.
     #[arg(long, value_name = "N", default_value = "120", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// How long behind that extends are measured again.
+    /// Seconds after the overload at which extends are measured again.
     #[arg(long, value_name = "N", default_value = "30", value_parser = clap::value_parser!(u64).range(..=3_600))]
     settle: u64,
-    /// How many members its own cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
@@ -133,17 +136,19 @@ impl Overload {
     }
 }
 
-/// What very many leases do to those who extend theirs: while snapshots of them are made, and while all of them expire at once; and how
-/// long a member takes to come back with them. On a cluster of its own; it takes some minutes.
+/// Measure snapshots, mass expiry and restart with a million leases.
+///
+/// Reports the latency of extends during snapshots and while all leases expire at once, and the
+/// restart time of a member. Runs on a temporary cluster and takes several minutes.
 #[derive(Debug, Args)]
 pub(super) struct Million {
-    /// How many leases are held, with names and holders of 32 bytes.
+    /// Number of leases, with 32-byte names and holders.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = clap::value_parser!(u32).range(1_000..=2_000_000))]
     leases: u32,
-    /// How many members its cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members())]
     members: u64,
-    /// Give its members certificates, and come to them by TLS.
+    /// Use TLS for the temporary cluster.
     #[arg(long)]
     tls: bool,
     #[command(flatten)]

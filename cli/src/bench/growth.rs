@@ -1,4 +1,4 @@
-//! `bench growth`: how cost grows, as figures and as charts.
+//! `tenure bench growth`: cost as a function of size, as figures and charts.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,26 +11,28 @@ use loadtest::bench::growth::{self, Growth as Wanted};
 use super::Common;
 use crate::exit::{Exit, Failure};
 
-/// How cost grows: what an extend takes and costs at 1,000 leases, ten times as many, and so on; what a lease takes in memory, and a
-/// connection, plain and by TLS. On members of its own.
+/// Measure how cost grows with the number of leases and connections.
+///
+/// Reports the latency and CPU cost of an extend at 1,000 leases, 10,000 leases and so on. Also
+/// reports memory per lease, and per connection with and without TLS. Runs on temporary clusters.
 #[derive(Debug, Args)]
 pub(super) struct Growth {
-    /// How many leases there are in the end.
+    /// Number of leases in the largest step.
     #[arg(long, value_name = "N", default_value = "1000000", value_parser = clap::value_parser!(u32).range(1..=2_000_000))]
     leases: u32,
-    /// How many hold them where they are extended, each on a connection of its own.
+    /// Number of holders that extend the leases, each with its own connection.
     #[arg(long, value_name = "N", default_value = "512", value_parser = clap::value_parser!(u32).range(1..=15_000))]
     holders: u32,
-    /// How many connections there are in the end, each with a wait on its way.
+    /// Number of connections in the largest step, each with a pending wait.
     #[arg(long, value_name = "N", default_value = "15000", value_parser = clap::value_parser!(u32).range(1..=17_000))]
     connections: u32,
-    /// How long each round of extends is measured, behind a second of warm-up.
+    /// Length of each round of extends in seconds, after one second of warm-up.
     #[arg(long, value_name = "N", default_value = "10", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// How many rounds of extends at each size, each on servers of its own; the medians are told.
+    /// Number of rounds at each size, each on fresh servers; medians are reported.
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
-    /// Draw a chart of each figure as SVG into the folder DIR, over what has its name there.
+    /// Write an SVG chart of each figure to DIR, replacing existing charts.
     #[arg(long, value_name = "DIR")]
     charts: Option<PathBuf>,
     #[command(flatten)]
@@ -39,10 +41,10 @@ pub(super) struct Growth {
 
 impl Growth {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        // Before the run, which takes minutes.
+        // Check this first, because the run takes minutes.
         if let Some(folder) = self.charts.as_deref().filter(|folder| !folder.is_dir()) {
             let folder = folder.display();
-            return Err(Failure::usage(format!("--charts {folder} is no folder; make it first")));
+            return Err(Failure::usage(format!("--charts {folder} is not a folder; create it first")));
         }
         let growth = Wanted {
             leases: self.leases as usize,
@@ -63,8 +65,7 @@ fn draw(report: &Report<Wanted>, folder: &Path) -> Result<(), RunError> {
     for (file, chart) in growth::charts(report) {
         let path = folder.join(file);
         let written = fs::write(&path, chart.to_string());
-        written
-            .map_err(|error| RunError::Broken(format!("{} could not be written: {error}", path.display())))?;
+        written.map_err(|error| RunError::Broken(format!("cannot write {}: {error}", path.display())))?;
     }
     Ok(())
 }

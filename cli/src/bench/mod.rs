@@ -1,4 +1,4 @@
-//! `bench`: measurements of one property each. What they do is in the crate `claimer`.
+//! `tenure bench`: the flags of the benchmarks, which are implemented in the crate `loadtest`.
 
 mod compare;
 mod crowds;
@@ -25,13 +25,13 @@ use crate::output::{json_line, say, write_out};
 use crate::parse::{self, Endpoints};
 use crate::trust::Trust;
 
-/// Handovers where nobody says how many: fewer where forming the line is most of the work.
+/// The default number of handovers. It is lower for long queues, which take long to fill.
 const RUNS: u32 = 1_000;
 const RUNS_OF_MANY: u32 = 200;
-/// From so many waiters on, they are many.
+/// A queue with at least this many waiters counts as long.
 const MANY: usize = 1_000;
 
-/// Measure one property of the service; every result is checked before it is printed.
+/// Benchmark one property of the service; results are checked for correctness.
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     #[command(subcommand)]
@@ -53,16 +53,16 @@ enum What {
     Million(crowds::Million),
 }
 
-/// Where to measure.
+/// The servers to measure.
 #[derive(Debug, Args)]
 struct Where {
-    /// Where the servers are: HOST:PORT, with commas between; https://HOST:PORT by TLS [default: a node or cluster of its own, in a
-    /// temporary folder].
+    /// Comma-separated server addresses: HOST:PORT, or https://HOST:PORT for TLS [default: start a
+    /// temporary cluster].
     #[arg(long, value_parser = parse::endpoints())]
     endpoints: Option<Endpoints>,
     #[command(flatten)]
     trust: Trust,
-    /// Give its own servers certificates, and come to them by TLS.
+    /// Use TLS for the temporary cluster.
     #[arg(long, conflicts_with = "endpoints")]
     tls: bool,
 }
@@ -70,7 +70,7 @@ struct Where {
 impl Where {
     fn at(&self) -> Result<At, Failure> {
         let Some(Endpoints(endpoints)) = &self.endpoints else {
-            // What this shell has set for other servers is not for its own.
+            // Credentials in the environment are meant for other servers.
             return Ok(At { tls: self.tls, ..At::default() });
         };
         let trust = self.trust.load(endpoints)?.and(self.trust.files(endpoints)?);
@@ -81,10 +81,10 @@ impl Where {
     }
 }
 
-/// By which door its own servers are measured.
+/// The `--target` flag.
 #[derive(Debug, Args)]
 struct Target {
-    /// What to speak to servers of its own: tenure, the session; or juju, the wire of Juju's agents, at their Juju door.
+    /// The protocol to use with the temporary cluster.
     #[arg(long, value_name = "WIRE", default_value = "tenure")]
     target: Wire,
 }
@@ -98,24 +98,24 @@ impl Target {
     }
 }
 
-/// Where to put the figures.
+/// The `--json FILE` flag.
 #[derive(Debug, Args)]
 struct Common {
-    /// Write the figures as JSON to FILE; "-" is stdout, and the text then goes to stderr.
+    /// Write the results as JSON to FILE. With "-", JSON goes to stdout and the text to stderr.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
 }
 
-/// From a release to the grant of the next one in line, and until that one may believe.
+/// Measure the time from a release until the next waiter's grant, and until its confirmation.
 #[derive(Debug, Args)]
 struct HandoverArgs {
-    /// How many wait in line at each release.
+    /// Number of waiters in the queue at each release.
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     waiters: u32,
-    /// How many handovers to measure [default: 1000; 200 from 1000 waiters on].
+    /// Number of handovers [default: 1000, or 200 with 1000 or more waiters].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     runs: Option<u32>,
-    /// How many members its own cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "1", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
@@ -124,25 +124,25 @@ struct HandoverArgs {
     common: Common,
 }
 
-/// What a leader's death, or a wave of reconnects, costs those who hold leases: a cluster of its own, which suffers it again and again.
+/// Measure how leader crashes or waves of reconnects affect holders, on a temporary cluster.
 #[derive(Debug, Args)]
 struct FailoverArgs {
-    /// How many leases are held.
+    /// Number of leases.
     #[arg(long, value_name = "N", default_value = "4000", value_parser = clap::value_parser!(u32).range(200..=100_000))]
     leases: u32,
-    /// How many there are for each lease: one who holds it, and others who wait in line, each on a connection of its own.
+    /// Clients per lease, each with its own connection: one holds it and the rest wait.
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..=10))]
     holders: u32,
-    /// What is done to the cluster.
+    /// The fault to inject.
     #[arg(long, default_value = "kill")]
     fault: FaultArg,
-    /// How often it is done; about six seconds each, or of a wave of reconnects.
+    /// Number of faults to inject. Each takes about six seconds, or as long as the reconnects need.
     #[arg(long, value_name = "N", default_value = "10", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     runs: u32,
-    /// How many members its cluster has: 3, 5 or 7.
+    /// Number of members in the temporary cluster: 3, 5 or 7.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members())]
     members: u64,
-    /// Give its members certificates, and come to them by TLS.
+    /// Use TLS for the temporary cluster.
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
@@ -151,22 +151,22 @@ struct FailoverArgs {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum FaultArg {
-    /// Its leader is killed, and started again.
+    /// Kill the leader and restart it.
     Kill,
-    /// One in three of those who wait in line loses its connection, and comes again.
+    /// Disconnect a third of the waiters, which then reconnect.
     Reconnect,
 }
 
-/// How late leases end that nobody extends: one by one, and very many at once.
+/// Measure how late leases expire, one at a time and many at once.
 #[derive(Debug, Args)]
 struct ExpiryArgs {
-    /// How many leases end at once.
+    /// Number of leases that expire at once.
     #[arg(long, value_name = "N", default_value = "16000", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     leases: u32,
-    /// How many times.
+    /// Number of rounds.
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
-    /// How many members its own cluster has.
+    /// Number of members in the temporary cluster.
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
@@ -259,6 +259,6 @@ fn failed(error: RunError) -> Failure {
     match error {
         RunError::Wrong(why) => Failure::usage(why),
         RunError::Broken(why) => Failure::unavailable(why),
-        RunError::Unread => Failure::unavailable("nobody reads the figures"),
+        RunError::Unread => Failure::unavailable("cannot print the results: the pipe is closed"),
     }
 }

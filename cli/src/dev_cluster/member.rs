@@ -1,4 +1,4 @@
-//! One member's process: `tenure serve`, tied to this one by its stdin.
+//! A member of a development cluster: a `tenure serve` process that exits when its stdin closes.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader};
@@ -15,9 +15,9 @@ use serde::Serialize;
 use super::plan::{Member, Plan};
 use crate::exit::Failure;
 
-/// How long a member may take until it listens: its log is read first.
+/// The startup timeout. A member replays its log before it listens.
 const LISTENS_WITHIN: Duration = Duration::from_secs(60);
-/// Lines of its log that are shown where it does not.
+/// The number of log lines shown when a member fails to start.
 const LOG_LINES_SHOWN: usize = 10;
 
 /// This program's own file.
@@ -26,17 +26,17 @@ pub(super) fn program() -> Result<PathBuf, Failure> {
         .map_err(|error| Failure::unavailable(format!("this program's own file cannot be found: {error}")))
 }
 
-/// A member that was started.
+/// A member's process.
 pub(super) struct Running {
     member: Member,
     child: Child,
     log: PathBuf,
-    /// Its first line, or that there is none.
+    /// Delivers the first line of its stdout, or `None` if there is none.
     first_line: Receiver<Option<String>>,
     has_served: bool,
 }
 
-/// What is printed of it, as JSON.
+/// A member in the output of `--json`.
 #[derive(Serialize)]
 pub(super) struct Shown {
     #[serde(flatten)]
@@ -46,24 +46,23 @@ pub(super) struct Shown {
 }
 
 impl Running {
-    /// Starts a member; it may not listen yet.
+    /// Starts a member without waiting for it to listen.
     pub(super) fn start(program: &Path, plan: &Plan, member: Member) -> Result<Running, Failure> {
         let log = plan.log(member);
         let started = OpenOptions::new().create(true).append(true).open(&log);
         let started = started.and_then(|log| spawn(program, &plan.settings(member), log));
-        let (child, stdout) = started.map_err(|error| {
-            Failure::unavailable(format!("member {} cannot be started: {error}", member.id))
-        })?;
+        let (child, stdout) = started
+            .map_err(|error| Failure::unavailable(format!("cannot start member {}: {error}", member.id)))?;
         let (tell, first_line) = channel();
         std::thread::spawn(move || {
             let line = BufReader::new(stdout).lines().next();
-            // Nobody waits for it where a member was started again.
+            // The receiver may be gone, because a restart does not wait for this line.
             drop(tell.send(line.and_then(Result::ok)));
         });
         Ok(Running { member, child, log, first_line, has_served: false })
     }
 
-    /// Waits until it serves.
+    /// Waits until the member listens.
     pub(super) fn until_it_listens(&mut self) -> Result<(), Failure> {
         self.has_served = self.first_line.recv_timeout(LISTENS_WITHIN).is_ok_and(listens);
         match self.has_served {
@@ -73,7 +72,9 @@ impl Running {
                 let lines: Vec<&str> = log.lines().collect();
                 let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
                 let (id, log) = (self.member.id, self.log.display());
-                Err(Failure::unavailable(format!("member {id} does not serve; the end of {log}:\n{tail}")))
+                Err(Failure::unavailable(format!(
+                    "member {id} failed to start; last lines of {log}:\n{tail}"
+                )))
             }
         }
     }
@@ -94,13 +95,13 @@ impl Running {
         &self.log
     }
 
-    /// Whether it has come so far.
+    /// Whether the member completed its startup.
     pub(super) fn has_served(&mut self) -> bool {
         self.has_served = self.has_served || self.first_line.try_recv().is_ok_and(listens);
         self.has_served
     }
 
-    /// How to start it without this program's help.
+    /// The arguments that start this member manually.
     pub(super) fn by_hand(&self, plan: &Plan) -> String {
         format!("serve --dev --config {}", plan.settings_shown(self.member).display())
     }
@@ -115,19 +116,19 @@ impl Running {
         Shown { member: self.member, pid: self.pid(), data: plan.data(self.member) }
     }
 
-    /// How it ended, where it has.
+    /// The exit status, if the process has exited.
     pub(super) fn has_ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Asks it to end in order. Until its end was seen, its pid is its own.
+    /// Requests a graceful stop. The pid cannot be reused until we reap the process.
     pub(super) fn ask_to_stop(&mut self) {
         if self.has_ended().is_none() {
             let _ = kill(Pid::from_raw(self.pid().cast_signed()), Signal::SIGTERM);
         }
     }
 
-    /// Ends it as it is.
+    /// Kills the process and reaps it.
     pub(super) fn kill(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -140,7 +141,7 @@ fn listens(first_line: Option<String>) -> bool {
 
 fn spawn(program: &Path, settings: &Path, log: File) -> io::Result<(Child, ChildStdout)> {
     let mut command = Command::new(program);
-    // What this shell sets for another node is not for these.
+    // Settings in the environment are meant for another server.
     for setting in server::KEYS {
         command.env_remove(setting.env());
     }
@@ -151,7 +152,7 @@ fn spawn(program: &Path, settings: &Path, log: File) -> io::Result<(Child, Child
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(log)
-        // Ctrl-C is for us: we end the members.
+        // Only this process should get Ctrl-C. It then stops the members.
         .process_group(0)
         .spawn()?;
     let stdout = child.stdout.take().ok_or_else(|| io::Error::other("it has no stdout"))?;

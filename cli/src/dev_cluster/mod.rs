@@ -1,16 +1,16 @@
-//! `dev-cluster`: a whole cluster on this machine, for trying things: each member a process of its own, with a data folder of
-//! its own.
+//! `tenure dev-cluster`: a local cluster for development, with a process and a data folder per
+//! member.
 //!
 //! ```text
-//!   DIR/cluster.json   which members there are, and which ports are theirs: made at the first start, and kept
-//!   DIR/1.toml         a member's settings, for `tenure serve --dev --config`
-//!   DIR/1.log          what it logs
+//!   DIR/cluster.json   the members and their ports, chosen at the first start
+//!   DIR/1.toml         member 1's configuration, for `tenure serve --dev --config`
+//!   DIR/1.log          its log output
 //!   DIR/1/             its data
-//!   DIR/tls/1/         with --tls, its certificates and all that vouches for them
+//!   DIR/tls/1/         its certificates and CAs, with --tls
 //! ```
 //!
-//! A member that dies is missed and said so, and the others go on; it is started again by hand, or with `--restart` by this.
-//! All of them end with this process, however it ends: their stdin is a pipe from it.
+//! If a member dies, this process reports it, and restarts it if `--restart` is set. Each member's
+//! stdin is a pipe from this process, so the members exit even if this process is killed.
 
 mod member;
 mod observers;
@@ -30,43 +30,44 @@ use crate::output::{JsonFlag, Next, print, print_line, say};
 use member::Running;
 use plan::{Plan, Wanted};
 
-/// The folder, where none is named.
+/// The default of `--data`.
 const FOLDER: &str = "tenure-cluster";
-/// How long the members may take to stop in order.
+/// The timeout for a graceful stop.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
 
-/// Run a cluster on this machine, for trying things: each member in a process of its own.
+/// Run a local cluster for development, with one process per member.
 ///
-/// Prints for each member its id, where clients and where other members reach it, its pid and its data folder. Ctrl-C ends
-/// them all; the next start goes on with what they hold.
+/// Prints each member's id, client address, peer address, pid and data folder. Ctrl-C stops all
+/// members. The next start resumes with the same data.
 #[derive(Debug, Args)]
 pub(crate) struct DevCluster {
-    /// How many voters: 1, 3, 5 or 7 [default: as many as the folder has, and 3 in a new one]
+    /// Number of voters: 1, 3, 5 or 7 [default: unchanged, or 3 for a new cluster]
     #[arg(long, value_name = "N", value_parser = crate::parse::members())]
     members: Option<u64>,
-    /// How many observers beside them: members that serve clients and have no vote, at most 9 [default: as many as the folder
-    /// has, and none in a new one]
+    /// Number of additional observers (non-voting members that serve clients), at most 9 [default:
+    /// unchanged, or 0 for a new cluster]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=plan::OBSERVERS_MAX))]
     observers: Option<u64>,
-    /// The folder with all their data; it is made where it is missing.
+    /// The folder for the data of all members; created if missing.
     #[arg(long, value_name = "DIR", default_value = FOLDER)]
     data: PathBuf,
-    /// The first port of a new cluster; the others follow it [default: free ones]
+    /// Give a new cluster consecutive ports, starting with PORT [default: any free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     listen_from: Option<u16>,
-    /// Give the members of a new cluster certificates, as tenure init makes them: clients and members then come by TLS.
+    /// Create certificates for a new cluster as `tenure init` does, and use TLS for clients and
+    /// peers.
     #[arg(long)]
     tls: bool,
-    /// Have the members serve Juju's agents too, whose logins are not throttled then.
+    /// Also serve Juju agents, without a rate limit on logins.
     #[arg(long)]
     juju: bool,
-    /// With --juju: let any agent claim for any holder, for load tools.
+    /// With --juju: let any agent claim for any holder, for load tests.
     #[arg(long, requires = "juju")]
     load_test_any_holder: bool,
-    /// Start a member again that has died.
+    /// Restart members that die.
     #[arg(long)]
     restart: bool,
-    /// Stop in order when stdin ends: for a cluster that must not outlive the program that started it.
+    /// Stop gracefully when stdin closes, so that the cluster does not outlive its parent process.
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
     #[command(flatten)]
@@ -74,8 +75,8 @@ pub(crate) struct DevCluster {
 }
 
 pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
-    // Held back before the first member can end; Ctrl-C and SIGTERM only once all have started, so that a start can be broken off:
-    // the members end by themselves then.
+    // Block SIGCHLD before any member can exit. SIGINT and SIGTERM are blocked only after startup,
+    // so that they can abort it; the members then exit by themselves.
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGCHLD);
     hold_back(&signals)?;
@@ -98,14 +99,14 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
     }
     cluster.introduce()?;
     loop {
-        // Also at first: one may have ended before all had started.
+        // Check before the first wait too: a member may have exited during startup.
         cluster.look()?;
         match signals.wait() {
             Ok(Signal::SIGCHLD) | Err(_) => {}
             Ok(_) => break,
         }
     }
-    // A second one ends this process at once, and with it the members.
+    // A second signal terminates this process at once, and the members with it.
     let _ = signals.thread_unblock();
     cluster.stop();
     Ok(Exit::Done)
@@ -113,7 +114,7 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
 
 fn hold_back(signals: &SigSet) -> Result<(), Failure> {
     let held = signals.thread_block();
-    held.map_err(|errno| Failure::unavailable(format!("signals cannot be held back: {errno}")))
+    held.map_err(|errno| Failure::unavailable(format!("cannot block signals: {errno}")))
 }
 
 fn stop_when_stdin_ends() {
@@ -133,7 +134,7 @@ struct Cluster<'a> {
 const TITLES: [&str; 5] = ["MEMBER", "CLIENTS", "PEERS", "PID", "DATA"];
 
 impl Cluster<'_> {
-    /// Starts all, and returns once each listens.
+    /// Starts all members and waits until they listen.
     fn start(&mut self) -> Result<(), Failure> {
         for member in self.plan.members() {
             self.running.push(Running::start(&self.program, &self.plan, member)?);
@@ -148,13 +149,13 @@ impl Cluster<'_> {
         print(self.args.json.format(), &TITLES, &rows, &json)?;
         let observers: Vec<String> = self.plan.observers().map(|member| member.id.to_string()).collect();
         if !observers.is_empty() {
-            say(format!("Observers, which serve and have no vote: {}.", observers.join(", ")));
+            say(format!("Observers (non-voting members): {}.", observers.join(", ")));
         }
         let tenure = std::env::args().next().unwrap_or_else(|| "tenure".to_owned());
         let endpoints: Vec<String> = self.plan.members().map(|member| self.plan.endpoint(member)).collect();
         say(match endpoints.len() {
-            1 => "In another terminal, claim a lease, and look:",
-            _ => "In another terminal, claim through each of them, and look:",
+            1 => "In another terminal, claim a lease and list it:",
+            _ => "In another terminal, claim a lease through each member and list the leases:",
         });
         if let Some(environment) = self.plan.environment_shown() {
             say(format!("  . {}", sourced(&environment)));
@@ -165,31 +166,31 @@ impl Cluster<'_> {
         let all = endpoints.join(",");
         say(format!("  {tenure} list --endpoints {all}"));
         if let Some(first) = self.running.first().filter(|_| self.running.len() > 1) {
-            say("Kill one, claim from those that are left, and start it again:");
+            say("Kill a member, claim through the others, and restart it:");
             say(format!("  kill -9 {}", first.pid()));
             say(format!("  {tenure} claim try/more --holder me --ttl 10m --endpoints {all}"));
             say(format!("  {tenure} {}", first.by_hand(&self.plan)));
         }
         say(match self.running.len() {
-            1 => "Ctrl-C ends it.",
-            _ => "Ctrl-C ends them all.",
+            1 => "Press Ctrl-C to stop the member.",
+            _ => "Press Ctrl-C to stop all members.",
         });
         Ok(())
     }
 
-    /// Says who has ended, and starts it again where that is wanted.
+    /// Reports members that have exited, and restarts them if `--restart` is set.
     fn look(&mut self) -> Result<(), Failure> {
         for at in (0..self.running.len()).rev() {
             let Some(status) = self.running[at].has_ended() else { continue };
             let mut ended = self.running.remove(at);
             let (id, pid) = (ended.id(), ended.pid());
-            say(format!("member {id} (pid {pid}) has ended: {status}; its log is {}", ended.log().display()));
-            // One that never served would only end again.
+            say(format!("member {id} (pid {pid}) exited: {status}; its log is {}", ended.log().display()));
+            // A member that failed during startup would fail again.
             if self.args.restart && ended.has_served() {
                 self.start_again(&ended)?;
             } else {
                 let tenure = std::env::args().next().unwrap_or_else(|| "tenure".to_owned());
-                say(format!("start it again: {tenure} {}", ended.by_hand(&self.plan)));
+                say(format!("restart it with: {tenure} {}", ended.by_hand(&self.plan)));
             }
         }
         Ok(())
@@ -206,12 +207,12 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Stops all, in order where they do.
+    /// Stops all members, and kills any that exceed the timeout.
     fn stop(mut self) {
         match self.running.as_slice() {
-            [] => say("no member is left to end"),
-            [last] => say(format!("ending member {}", last.id())),
-            all => say(format!("ending {} members", all.len())),
+            [] => say("no member is running"),
+            [last] => say(format!("stopping member {}", last.id())),
+            all => say(format!("stopping {} members", all.len())),
         }
         self.running.iter_mut().for_each(Running::ask_to_stop);
         let began = Instant::now();
@@ -223,7 +224,7 @@ impl Cluster<'_> {
             std::thread::sleep(Duration::from_millis(10));
         }
         for running in &mut self.running {
-            say(format!("member {} did not end within {STOP_WITHIN:?}: killed", running.id()));
+            say(format!("member {} did not stop within {STOP_WITHIN:?}; killing it", running.id()));
             running.kill();
         }
     }

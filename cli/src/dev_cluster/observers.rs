@@ -1,4 +1,5 @@
-//! The members that a cluster does not begin with: they wait until they are added, as any new member does.
+//! Adds the observers of a development cluster. Like any new member, they wait until they are
+//! added.
 
 use std::time::Duration;
 
@@ -10,10 +11,10 @@ use crate::connect::{misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::say;
 
-/// How long the voters may take to have a leader, and that one to add a member.
+/// The timeout for electing a leader and adding one member.
 const ADDED_WITHIN: Duration = Duration::from_secs(30);
 
-/// Adds the observers of `plan` that its cluster does not have. One that an operator has removed stays removed.
+/// Adds the missing observers of `plan`. An observer that an operator has removed stays removed.
 pub(super) fn add(plan: &Plan) -> Result<(), Failure> {
     if plan.observers().next().is_none() {
         return Ok(());
@@ -22,7 +23,7 @@ pub(super) fn add(plan: &Plan) -> Result<(), Failure> {
         let voters = plan.members().filter(|member| !member.observer);
         let endpoints: Vec<String> = voters.map(|member| plan.endpoint(member)).collect();
         let endpoints = Endpoint::parse_list(&endpoints.join(","))
-            .map_err(|error| Failure::unavailable(format!("the voters have no address: {error}")))?;
+            .map_err(|error| Failure::unavailable(format!("invalid voter addresses: {error}")))?;
         let options = Options { deadline: ADDED_WITHIN, tls: plan.trust()?, ..Options::new(endpoints) };
         let session = Session::connect(options).await?;
         for Member { id, peers, .. } in plan.observers() {

@@ -1,5 +1,5 @@
-//! What a cluster for trying things is made of: it is planned once, and kept in its folder, so that the next start comes up as
-//! the same cluster. Its members know each other by the ports of the first start.
+//! The members and ports of a development cluster. They are chosen at the first start and saved in
+//! `cluster.json`, because the members remember each other's addresses.
 
 use std::fs;
 use std::io;
@@ -15,35 +15,36 @@ use crate::exit::{Failure, quoted};
 
 const FILE: &str = "cluster.json";
 const MEMBERS: u64 = 3;
-/// Observers of a cluster for trying things, at most: each is a process of its own on this machine.
+/// The limit on observers, each of which is a local process.
 pub(super) const OBSERVERS_MAX: u64 = 9;
 
-/// What the command line asks for; what it leaves out is as the folder has it, or as is usual.
+/// The options from the command line. `None` means the saved value, or the default for a new
+/// cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wanted {
-    /// Voters.
+    /// The number of voters.
     pub(super) members: Option<u64>,
     pub(super) observers: Option<u64>,
     pub(super) listen_from: Option<u16>,
-    /// Of a new one: it is reached by TLS.
+    /// Whether a new cluster uses TLS.
     pub(super) tls: bool,
-    /// Its members serve Juju's agents, as long as this start lasts.
+    /// Whether the members serve Juju agents. This is not saved.
     pub(super) juju: bool,
     pub(super) load_test_any_holder: bool,
 }
 
-/// A cluster.
+/// The layout of a cluster, with its ports reserved.
 #[derive(Debug)]
 pub(super) struct Plan {
-    /// Absolute, so that what is written into it holds from anywhere.
+    /// An absolute path, so that the generated files work from any directory.
     folder: PathBuf,
-    /// As it was typed, for lines to be typed.
+    /// The folder as the user typed it, for suggested commands.
     shown: PathBuf,
     kept: Kept,
-    /// What is not kept of what was asked for: settings as they stand in each member's file.
+    /// Extra TOML for each member, from the options that are not saved.
     more: String,
-    /// Sockets that have the ports and do not listen: with SO_REUSEADDR a member can listen there, and while it is gone nobody
-    /// else is given its port.
+    /// Bound sockets that do not listen. SO_REUSEADDR lets a member listen on the same port, and
+    /// the kernel does not give the port away while the member is down.
     _ports: Vec<TcpSocket>,
 }
 
@@ -51,12 +52,12 @@ pub(super) struct Plan {
 struct Kept {
     cluster: String,
     members: Vec<Member>,
-    /// It is reached by TLS, and its members reach each other by it.
+    /// Whether clients and peers use TLS.
     #[serde(default)]
     tls: bool,
 }
 
-/// One of its members.
+/// A member's entry in `cluster.json`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Member {
     pub(super) id: u64,
@@ -64,13 +65,14 @@ pub(super) struct Member {
     pub(super) clients: SocketAddr,
     /// Where the other members connect.
     pub(super) peers: SocketAddr,
-    /// It is added once the voters serve, and has no vote until an operator promotes it.
+    /// An observer is added once the voters are running. It has no vote until an operator promotes
+    /// it.
     #[serde(default)]
     pub(super) observer: bool,
 }
 
 impl Wanted {
-    /// The settings of a Juju door, where one is wanted.
+    /// The TOML settings for `--juju`.
     fn juju(self) -> String {
         match self.juju {
             true => format!(
@@ -83,7 +85,7 @@ impl Wanted {
 }
 
 impl Plan {
-    /// The cluster in `folder`, or a new one where there is none.
+    /// Loads the cluster in `folder`, or creates one.
     pub(super) fn open(folder: &Path, wanted: Wanted) -> Result<Plan, Failure> {
         let failed = |error: io::Error| Failure::unavailable(format!("{}: {error}", folder.display()));
         fs::create_dir_all(folder).map_err(failed)?;
@@ -110,7 +112,7 @@ impl Plan {
         self.kept.members.clone().into_iter()
     }
 
-    /// Those that the cluster does not begin with.
+    /// The members that are added after bootstrap.
     pub(super) fn observers(&self) -> impl Iterator<Item = Member> + use<> {
         self.members().filter(|member| member.observer)
     }
@@ -120,38 +122,38 @@ impl Plan {
         self.folder.join(member.id.to_string())
     }
 
-    /// What a member logs.
+    /// A member's log file.
     pub(super) fn log(&self, member: Member) -> PathBuf {
         self.folder.join(format!("{}.log", member.id))
     }
 
-    /// A member's settings.
+    /// A member's configuration file.
     pub(super) fn settings(&self, member: Member) -> PathBuf {
         self.folder.join(format!("{}.toml", member.id))
     }
 
-    /// The same, as short as it can be typed.
+    /// The same file, under the folder as the user typed it.
     pub(super) fn settings_shown(&self, member: Member) -> PathBuf {
         self.shown.join(format!("{}.toml", member.id))
     }
 
-    /// Where clients come to a member, as they write it.
+    /// A member's address in the syntax of `--endpoints`.
     pub(super) fn endpoint(&self, member: Member) -> String {
         let scheme = if self.kept.tls { "https://" } else { "" };
         format!("{scheme}{}", member.clients)
     }
 
-    /// What this program knows the members by, where they are reached by TLS.
+    /// The operator's TLS configuration, if the cluster uses TLS.
     pub(super) fn trust(&self) -> Result<Option<Tls>, Failure> {
         self.kept.tls.then(|| secured::operator(&self.folder)).transpose()
     }
 
-    /// What a shell is to source before it comes to them, where they are reached by TLS.
+    /// The operator's environment file, if the cluster uses TLS.
     pub(super) fn environment_shown(&self) -> Option<PathBuf> {
         self.kept.tls.then(|| secured::environment(&self.shown))
     }
 
-    /// Writes what is kept, and from it each member's settings.
+    /// Writes `cluster.json` and each member's configuration.
     fn write(&self) -> io::Result<()> {
         let aside = self.folder.join(format!("{FILE}.tmp"));
         fs::write(&aside, serde_json::to_string_pretty(&self.kept)? + "\n")?;
@@ -162,7 +164,7 @@ impl Plan {
     fn toml(&self, member: Member) -> io::Result<String> {
         let data = self.data(member);
         let data =
-            data.to_str().ok_or_else(|| io::Error::other("its path is not UTF-8: name another folder"))?;
+            data.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8; use another folder"))?;
         let certificates =
             if self.kept.tls { secured::settings(&self.folder, member) } else { String::new() };
         let begins = match member.observer {
@@ -170,10 +172,10 @@ impl Plan {
             false => format!("peer.voters = \"{}\"", self.voters()),
         };
         Ok(format!(
-            "# Member {} of a cluster that `tenure dev-cluster` made, and writes anew at each start.\n\
+            "# Member {} of a cluster run by `tenure dev-cluster`, which rewrites this file at each start.\n\
              data = {}\nlisten = \"{}\"\ncluster = \"{}\"\nmember = {}\npeer.listen = \"{}\"\n{begins}\n{certificates}{}",
             member.id,
-            // A string of JSON is one of TOML too.
+            // A JSON string is also a valid TOML string.
             serde_json::to_string(data)?,
             member.clients,
             self.kept.cluster,
@@ -197,7 +199,8 @@ impl Kept {
         let last = u64::from(first) + 2 * count - 1;
         if first > 0 && last > u64::from(u16::MAX) {
             return Err(Failure::usage(format!(
-                "--listen-from {first} leaves no room for {count} members with two ports each: give at most {}",
+                "--listen-from {first} is too high for {count} members with two ports each; use at \
+                 most {}",
                 u64::from(u16::MAX) + 1 - 2 * count
             )));
         }
@@ -219,7 +222,7 @@ impl Kept {
     fn found(folder: &Path, text: &str, wanted: Wanted) -> Result<(Kept, Vec<TcpSocket>), Failure> {
         let unreadable = |cause: String| {
             let file = folder.join(FILE);
-            Failure::usage(format!("{} cannot be read: {cause}; name another folder", file.display()))
+            Failure::usage(format!("cannot read {}: {cause}; use another folder", file.display()))
         };
         let kept: Kept = serde_json::from_str(text).map_err(|error| unreadable(error.to_string()))?;
         let Some(first) = kept.members.first() else {
@@ -239,20 +242,20 @@ impl Kept {
                     _ => format!("{count} voters"),
                 };
                 return Err(Failure::usage(format!(
-                    "{} has a cluster of {counted}: leave --{what} out, or name another folder",
+                    "{} contains a cluster with {counted}; omit --{what}, or use another folder",
                     folder.display()
                 )));
             }
         }
         if wanted.tls && !kept.tls {
             return Err(Failure::usage(format!(
-                "{} has a cluster without certificates: leave --tls out, or name another folder",
+                "{} contains a cluster without certificates; omit --tls, or use another folder",
                 folder.display()
             )));
         }
         if wanted.listen_from.is_some_and(|from| from != first.clients.port()) {
             return Err(Failure::usage(format!(
-                "{} has a cluster whose members know each other by their ports, from {} on: leave --listen-from out, or name \
+                "{} contains a cluster with fixed ports starting at {}; omit --listen-from, or use \
                  another folder",
                 folder.display(),
                 first.clients.port()
@@ -264,7 +267,7 @@ impl Kept {
     }
 }
 
-/// Takes a port of this machine, or a free one for 0.
+/// Reserves a local port, or any free port if `port` is 0.
 fn reserve(port: u16) -> Result<(SocketAddr, TcpSocket), Failure> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let take = || {
@@ -275,18 +278,19 @@ fn reserve(port: u16) -> Result<(SocketAddr, TcpSocket), Failure> {
     };
     take().map_err(|error: io::Error| {
         Failure::unavailable(format!(
-            "{address} cannot be had: {error}; end what has it, or name another folder for a cluster with other ports"
+            "cannot bind {address}: {error}; stop the process that uses it, or use another folder for \
+             a cluster with other ports"
         ))
     })
 }
 
-/// Refuses a folder that has something else in it: it is most likely a mistake.
+/// Rejects a folder with unrelated content, which was probably given by mistake.
 fn check_empty(folder: &Path) -> Result<(), Failure> {
     let unreadable = |error: io::Error| Failure::unavailable(format!("{}: {error}", folder.display()));
     match fs::read_dir(folder).map_err(unreadable)?.next() {
         None => Ok(()),
         Some(found) => Err(Failure::usage(format!(
-            "{} has no {FILE}, and {} in it: name an empty folder, or one that is yet to be made",
+            "{} has no {FILE} but contains {}; use a new or empty folder",
             folder.display(),
             quoted(&found.map_err(unreadable)?.file_name().to_string_lossy())
         ))),

@@ -1,9 +1,9 @@
-//! The certificates of a cluster that is reached by TLS: for each member a folder as `tenure init` makes it, of which the certificates are
-//! used, and the first one's has an operator's.
+//! Certificates for `dev-cluster --tls`. Each member gets a folder with the layout of
+//! `tenure init`. The first folder also has the operator's credentials.
 //!
 //! ```text
-//!   DIR/tls/1/   ca/client.crt   node/server.crt   node/peer.crt   operator/admin.crt   operator.env   …
-//!   DIR/tls/2/   ca/client.crt   node/server.crt   node/peer.crt   …
+//!   DIR/tls/1/   ca/client.crt  node/server.crt  node/peer.crt  operator/admin.crt  operator.env
+//!   DIR/tls/2/   ca/client.crt  node/server.crt  node/peer.crt
 //! ```
 
 use std::collections::BTreeMap;
@@ -15,14 +15,14 @@ use server::{Further, Host, Init};
 use super::plan::Member;
 use crate::exit::Failure;
 
-/// The folder, below the cluster's.
+/// The subfolder for certificates.
 const FOLDER: &str = "tls";
-/// Who operates it.
+/// The operator's name.
 const OPERATOR: &str = "admin";
-/// How clients of this machine know each member.
+/// The host names in each server certificate.
 const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
 
-/// Makes all members' certificates, and gives the id of the cluster that they are for.
+/// Creates the certificates of all members, and returns the cluster id in them.
 pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure> {
     let tls = folder.join(FOLDER);
     std::fs::create_dir_all(&tls)
@@ -35,7 +35,7 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     let voters = members.iter().filter(|member| !member.observer);
     let voters: BTreeMap<u64, String> = voters.map(|member| (member.id, member.peers.to_string())).collect();
     let Some((first, others)) = members.split_first() else {
-        return Err(Failure::usage("a cluster has a member at least"));
+        return Err(Failure::usage("a cluster needs at least one member"));
     };
     let made = making(first).cluster(OPERATOR, voters)?;
     for member in others {
@@ -45,11 +45,11 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     Ok(format!("{:032x}", made.cluster))
 }
 
-/// What a member's settings say of its certificates; paths begin at the cluster's folder.
+/// A member's TLS settings as TOML. Paths are relative to the cluster's folder.
 pub(super) fn settings(folder: &Path, member: Member) -> String {
     let first = of(folder, 1).join("tenure.toml");
     let first = std::fs::read_to_string(first).unwrap_or_default();
-    // The operator's token is good in this cluster too. A folder of an older version has none.
+    // Accept the operator's token too. Folders from older versions have none.
     let token = first.lines().find_map(|line| line.strip_prefix("first_token = "));
     let token = token.map_or(String::new(), |token| format!("auth.first_token = {token}\n"));
     let of = of(Path::new(""), member.id);
@@ -60,7 +60,7 @@ pub(super) fn settings(folder: &Path, member: Member) -> String {
     )
 }
 
-/// What this program knows the members by, and is known by.
+/// The operator's TLS configuration.
 pub(super) fn operator(folder: &Path) -> Result<Tls, Failure> {
     let of = of(folder, 1);
     let own = |end: &str| of.join("operator").join(format!("{OPERATOR}.{end}"));
@@ -69,7 +69,7 @@ pub(super) fn operator(folder: &Path) -> Result<Tls, Failure> {
         .map_err(|error| Failure::usage(error.to_string()))
 }
 
-/// What a shell is to source, to be that operator.
+/// The file that a shell sources to act as the operator.
 pub(super) fn environment(folder: &Path) -> PathBuf {
     of(folder, 1).join("operator.env")
 }

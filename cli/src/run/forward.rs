@@ -1,13 +1,14 @@
-//! Which signals the guardian passes on to the command. Pure: time is an argument.
+//! Decides which signals the guardian forwards to the command. Pure: time is an argument.
 //!
-//! `tenure` passes on what it gets. But `systemctl stop` signals every process of the unit, and
-//! `timeout` and some supervisors every process of the group: then the command has had the signal,
-//! and many programs take a second SIGTERM for "at once". The guardian is the witness: it is in the
-//! command's unit and group, and nobody who means `tenure` alone signals it.
+//! `tenure` forwards the signals that it receives. But `systemctl stop` signals every process in
+//! the unit, and `timeout` and some supervisors signal the whole process group. Forwarding would
+//! then deliver a duplicate, and many programs treat a second SIGTERM as "exit immediately". The
+//! guardian is in the command's unit and group, so a signal that also reaches the guardian is taken
+//! to be such a broadcast.
 //!
 //! ```text
-//!     tenure ──signal──▶ held ──100 ms──▶ the guardian got it too? ── no ──▶ passed on
-//!                                                   └── yes ──▶ dropped: the command had it
+//!   tenure ──signal──▶ pending ──100 ms──▶ did the guardian get it too? ── no ──▶ forward
+//!                                                      └── yes ──▶ drop
 //! ```
 
 use std::collections::BTreeSet;
@@ -15,51 +16,51 @@ use std::time::Duration;
 
 use client::Instant;
 
-/// How long to wait for the same signal to reach the guardian: a service manager signals processes
-/// one after another.
+/// How long to wait for the same signal to reach the guardian. A service manager signals processes
+/// one at a time.
 const LATER: Duration = Duration::from_millis(100);
 
-/// How long before it may have reached the guardian: on a busy machine `tenure` may tell late.
+/// How much earlier the guardian may have received it. On a busy machine, `tenure` reports late.
 const EARLIER: Duration = Duration::from_secs(1);
 
-/// The signals of the last moments.
+/// The recent signals.
 #[derive(Debug, Default)]
 pub(crate) struct Forwarder {
-    /// What `tenure` got, and when the guardian heard of it; in the order of time.
+    /// The signals that `tenure` reported, with the time of each report, oldest first.
     held: Vec<(i32, Instant)>,
-    /// What the guardian got itself, and when.
+    /// The signals that the guardian received itself, with their times.
     witnessed: Vec<(i32, Instant)>,
-    /// What was dropped once. Sent again, it is passed on: whoever signalled `tenure` and its
-    /// guardian, but not the command, is heard the second time at the latest.
+    /// The signals that were dropped once. A repeat is always forwarded, in case the sender signals
+    /// `tenure` and the guardian but not the command.
     dropped: BTreeSet<i32>,
 }
 
 impl Forwarder {
-    /// The guardian got this signal.
+    /// Records a signal that the guardian received.
     pub(crate) fn witness(&mut self, signal: i32, now: Instant) {
         self.witnessed.retain(|(_, at)| now < at.after(EARLIER + LATER));
         self.witnessed.push((signal, now));
     }
 
-    /// Whether the guardian got this signal just now.
+    /// Whether the guardian received this signal recently.
     pub(crate) fn has_witnessed(&self, signal: i32, now: Instant) -> bool {
         self.witnessed.iter().any(|(seen, at)| *seen == signal && now < at.after(EARLIER))
     }
 
-    /// `tenure` got this signal. Twice at once is once, as the kernel has it.
+    /// Records a signal that `tenure` received. Pending duplicates are merged, as in the kernel.
     pub(crate) fn hold(&mut self, signal: i32, now: Instant) {
         if !self.held.iter().any(|(held, _)| *held == signal) {
             self.held.push((signal, now));
         }
     }
 
-    /// When to ask [`Forwarder::due`] again.
+    /// When to call [`Forwarder::due`] next.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.held.first().map(|(_, at)| at.after(LATER))
     }
 
-    /// What to pass on now. A command that left the group of `tenure` may have missed what the
-    /// guardian got: it gets everything.
+    /// Returns the signals to forward now. A command that has left the process group may have
+    /// missed a broadcast, so it gets all of them.
     pub(crate) fn due(&mut self, now: Instant, is_in_group: bool) -> Vec<i32> {
         let is_due = |(_, at): &(i32, Instant)| now >= at.after(LATER);
         let due: Vec<_> = self.held.extract_if(.., |held| is_due(held)).collect();
@@ -86,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn signal_to_tenure_alone_is_passed_on() {
+    fn signal_to_tenure_alone_is_forwarded() {
         let mut forwarder = Forwarder::default();
         forwarder.witness(TERM, at(1_000));
         forwarder.witness(HUP, at(2_000));
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn signal_to_everybody_is_dropped_whoever_got_it_first() {
+    fn broadcast_is_dropped_in_either_order() {
         for witnessed in [100, 1_050] {
             let mut forwarder = Forwarder::default();
             forwarder.hold(TERM, at(1_000));
@@ -109,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn second_signal_to_everybody_is_passed_on() {
+    fn second_broadcast_is_forwarded() {
         let mut forwarder = Forwarder::default();
         for (ms, expected) in [(1_000, vec![]), (2_000, vec![TERM])] {
             forwarder.hold(TERM, at(ms));

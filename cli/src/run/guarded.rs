@@ -1,4 +1,5 @@
-//! The guardian, as `tenure` sees it; and what is done in its place where it fails.
+//! The handle through which `tenure` starts and controls the guardian. It can also kill the process
+//! tree if the guardian fails.
 
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
@@ -15,10 +16,10 @@ use tokio::io::AsyncReadExt;
 use super::tree::Tree;
 use super::wire::{Lines, News, Order, line, send_file};
 
-/// How long to wait between two looks at what was killed.
+/// The delay between rounds of SIGKILL.
 const KILL_AGAIN: Duration = Duration::from_millis(2);
 
-/// A guardian that waits for orders.
+/// The connection to a running guardian.
 pub(crate) struct Guarded {
     tree: Tree,
     orders: UnixStream,
@@ -26,15 +27,15 @@ pub(crate) struct Guarded {
     lines: Lines,
 }
 
-/// A guardian that nobody listens to yet.
+/// A guardian that is not yet registered with a runtime.
 pub(crate) struct Started {
     tree: Tree,
     socket: UnixStream,
 }
 
 impl Guarded {
-    /// Starts a guardian, on request as the first process of a PID namespace. What it leaves, if it
-    /// dies, comes to this process.
+    /// Starts a guardian, optionally as init of a new PID namespace. This process becomes a
+    /// subreaper, to adopt the guardian's children if it dies.
     pub(crate) fn start(is_isolated: bool) -> io::Result<Started> {
         prctl::set_child_subreaper(true)?;
         let tree = Tree::of_this_process()?;
@@ -46,25 +47,26 @@ impl Guarded {
         Ok(Started { tree, socket: ours })
     }
 
-    /// Listens to it on this runtime.
+    /// Registers the guardian's socket with the current runtime.
     pub(crate) fn read(Started { tree, socket }: Started) -> io::Result<Guarded> {
         let news = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
         Ok(Guarded { tree, orders: socket, news, lines: Lines::default() })
     }
 
-    /// Waits until it is ready; false if it could not start, which it has explained on stderr.
+    /// Waits for the guardian to start. Returns false if it failed; the cause is then on stderr.
     pub(crate) async fn is_ready(&mut self) -> bool {
         self.next().await == Some(News::Ready)
     }
 
-    /// Tells it. Where it is gone, [`Guarded::next`] says so; where it is stopped, its silence does.
+    /// Sends an order and ignores errors. [`Guarded::next`] detects a dead guardian, and a missing
+    /// acknowledgement reveals a stopped one.
     pub(crate) fn tell(&mut self, order: &Order) {
         if let Ok(line) = line(order) {
             let _ = self.orders.write_all(&line);
         }
     }
 
-    /// What it says next; none once it is gone. A call that is dropped has taken nothing.
+    /// Receives the next event, or `None` if the guardian has exited. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<News> {
         loop {
             if let Some(news) = self.lines.next() {
@@ -78,10 +80,11 @@ impl Guarded {
         }
     }
 
-    /// Kills everything that came from this run, the guardian too, and tells what is left at `until`. What was there before the run is left alone.
+    /// Kills all processes of this run, including the guardian, and returns the survivors at
+    /// `until`. Children that predate the run are spared.
     ///
     /// # Errors
-    /// `/proc` cannot be read, so that nothing is known to be gone.
+    /// If `/proc` cannot be read. Any process may then still be running.
     pub(crate) fn kill_all(&self, now: impl Fn() -> Instant, until: Instant) -> io::Result<Vec<i32>> {
         loop {
             let left = self.tree.kill()?;
@@ -99,15 +102,15 @@ fn guardian() -> Command {
     command
 }
 
-/// The same in a PID namespace, which `unshare` makes: our own crates have no safe words for a
-/// `/proc` of its own without root.
+/// Starts the guardian in a PID namespace through `unshare`. Our dependencies have no safe API to
+/// mount a private `/proc` without root.
 fn isolated_guardian() -> io::Result<Command> {
     let mut command = Command::new("unshare");
     command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "--propagation=slave"]);
     if !getuid().is_root() {
         command.args(["--user", "--map-current-user"]);
     }
-    // `/proc/self/exe` would be unshare itself. A parent outside of the namespace has the number 0.
+    // `/proc/self/exe` would refer to `unshare`. A parent outside the namespace has pid 0.
     command.arg("--").arg(std::env::current_exe()?).args([super::GUARDIAN, "0"]);
     Ok(command)
 }

@@ -1,20 +1,22 @@
-//! `tenure __guardian`: the process that ends a command in time, whatever becomes of `tenure`.
+//! `tenure __guardian`: the watchdog that stops the command before its lease ends, even if `tenure`
+//! is killed or stopped.
 //!
 //! ```text
-//!     tenure ──socket──▶ guardian (subreaper) ──▶ reaper (subreaper) ──▶ __child, the command ──▶ what it starts
-//!        held for so long, start, signals, end         └── orphans come to the reaper, then to the guardian ──┘
+//!   tenure ──socket──▶ guardian ──▶ reaper ──▶ command ──▶ descendants
 //!
-//!     waiting ──start──▶ running ──too late, end, command over, tenure gone──▶ ending ──time over──▶ killing ──▶ gone
-//!                                                                                └──── all ended ────────────────┘
+//!   Waiting ──start──▶ Running ──(1)──▶ Ending ──timeout──▶ Killing ──▶ exit
+//!                                          └───── no process left ──────┘
+//!
+//!   (1) the lease runs out, the command exits, or `tenure` sends `End` or dies
 //! ```
 //!
-//! It has one thread and no runtime, sleeps on CLOCK_BOOTTIME, and looks at its clock before anything else when it wakes:
-//! what is too late is killed before an order is read that came meanwhile. Every signal but SIGKILL and SIGSTOP is blocked:
-//! Ctrl-C and Ctrl-Z in a terminal are for `tenure` and the command.
+//! The guardian has one thread and no async runtime, and sleeps on CLOCK_BOOTTIME. On waking it
+//! checks the clock before it reads any order, so an overdue command is killed first. It blocks all
+//! signals that can be blocked: Ctrl-C and Ctrl-Z are meant for `tenure` and the command.
 //!
-//! It ends the command when its `tenure` ends: that closes the socket. If the guardian itself is
-//! killed, the [reaper](super::reaper) ends the command and what the command started; so does
-//! `tenure`.
+//! The socket closes when `tenure` dies, and the guardian then stops the command. If the guardian
+//! dies, both the [reaper](super::reaper) and `tenure` kill the process tree. If the reaper dies,
+//! the guardian adopts its children.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -43,21 +45,21 @@ use super::wire::{Lines, News, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
 
-/// How often a tree that was killed is looked at, and killed again.
+/// The delay between rounds of SIGKILL.
 const KILL_AGAIN: Duration = Duration::from_millis(5);
-/// How often a tree that was asked to end is looked at. Its last process is our child, so that its end wakes us anyway.
+/// The poll interval after SIGTERM. It can be long, because the exit of our last child wakes us.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// The pid of a parent that is outside of this process's PID namespace.
 const OUTSIDE: Pid = Pid::from_raw(0);
 
 struct Guardian {
-    /// 0 if it is outside of this process's PID namespace.
+    /// The pid of `tenure`, or [`OUTSIDE`].
     tenure: Pid,
     tree: Tree,
     clock: HolderClock,
     socket: UnixStream,
-    /// Whether `tenure` lives, at the other end of the socket.
+    /// Whether `tenure` is still alive and connected.
     is_connected: bool,
     lines: Lines,
     signals: SignalFd,
@@ -66,7 +68,7 @@ struct Guardian {
     environment: Vec<(String, Option<String>)>,
     stdin: Option<OwnedFd>,
     belief: Option<Belief>,
-    /// None once it has ended. The same of the probe.
+    /// `None` unless the command is running; likewise `probe` for the health check.
     command: Option<Ward>,
     probe: Option<Ward>,
     phase: Phase,
@@ -74,25 +76,25 @@ struct Guardian {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// Nothing runs yet.
+    /// The command has not started.
     Waiting,
     Running,
-    /// Everything was asked to end, and is killed then.
+    /// The tree got SIGTERM, and gets SIGKILL at `kill_at`.
     Ending {
         kill_at: Instant,
     },
     Killing,
 }
 
-/// Guards until nothing is left; the argument is the pid of `tenure`.
+/// Runs the guardian until the process tree is empty. The argument is the pid of `tenure`.
 pub(crate) fn run(args: &[OsString]) -> u8 {
     let tenure = args.first().and_then(|pid| pid.to_str()?.parse().ok());
     let Some(tenure) = tenure else { return super::misused() };
     match Guardian::start(Pid::from_raw(tenure)).and_then(Guardian::guard) {
         Ok(()) => 0,
         Err(error) => {
-            // The reaper ends the command and what it started.
-            say(format!("the guardian of the command cannot go on: {error}"));
+            // The reaper kills the process tree when we exit.
+            say(format!("the command's guardian process failed: {error}"));
             1
         }
     }
@@ -102,8 +104,8 @@ impl Guardian {
     fn start(tenure: Pid) -> io::Result<Guardian> {
         SigSet::all().thread_block()?;
         if tenure != OUTSIDE {
-            // The death of `tenure` wakes this process, even if it is stopped. In a PID namespace,
-            // that of `unshare` kills it.
+            // Wake up when `tenure` dies, even if stopped. In a PID namespace, the death of
+            // `unshare` kills this process instead.
             prctl::set_pdeathsig(Signal::SIGCONT)?;
         }
         prctl::set_child_subreaper(true)?;
@@ -139,7 +141,7 @@ impl Guardian {
         Ok(())
     }
 
-    /// Does what is due; false once nothing is left to guard.
+    /// Does all work that is due. Returns false when no process is left.
     fn step(&mut self) -> io::Result<bool> {
         self.keep_time()?;
         self.is_connected = self.is_connected && getppid() == self.tenure && self.take_orders()?;
@@ -147,7 +149,7 @@ impl Guardian {
             self.end()?;
         }
         self.forward();
-        // In this order: a reaper that has ended has told what its program came to.
+        // Reap first: a reaper that has exited has already sent its program's exit code.
         let alone = is_alone()?;
         self.hear_wards()?;
         self.keep_time()?;
@@ -175,7 +177,7 @@ impl Guardian {
         Ok(())
     }
 
-    /// Reads what `tenure` says; false once it is gone.
+    /// Executes pending orders. Returns false if `tenure` has closed the socket.
     fn take_orders(&mut self) -> io::Result<bool> {
         let mut bytes = [0; 4096];
         let lives = loop {
@@ -184,7 +186,7 @@ impl Guardian {
                 Ok(read) => self.lines.push(&bytes[..read]),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break true,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                // A connection that its peer left with our words unread says so once.
+                // ECONNRESET: the peer closed the socket with unread data.
                 Err(_) => break false,
             }
         };
@@ -210,7 +212,7 @@ impl Guardian {
     }
 
     fn start_command(&mut self, Program { words, environment }: Program) {
-        // What is too late already is not started: the next look at the clock ends it.
+        // Do not start a command that would have to be stopped at once.
         let in_time = self.belief.is_some_and(|belief| self.clock.now() < belief.term_at());
         if self.phase != Phase::Waiting || !in_time {
             self.tell(&News::Ending);
@@ -218,10 +220,10 @@ impl Guardian {
             return;
         }
         self.environment = environment;
-        // Taken, so that no copy stays here: a writer must notice when the command has closed it.
+        // Keep no copy of stdin: a writer must notice when the command closes it.
         let started = match self.stdin.take() {
             Some(stdin) => Ward::start(&words, &self.environment, stdin),
-            None => Err(io::Error::other("its stdin is gone")),
+            None => Err(io::Error::other("stdin was already handed over")),
         };
         match started {
             Ok(command) => {
@@ -229,7 +231,7 @@ impl Guardian {
                 self.phase = Phase::Running;
             }
             Err(error) => {
-                say(format!("error[unavailable]: no process can be started: {error}"));
+                say(format!("error[unavailable]: cannot start a process: {error}"));
                 self.tell(&News::Exited(child::CANNOT_RUN));
                 self.phase = Phase::Killing;
             }
@@ -256,7 +258,7 @@ impl Guardian {
         }
     }
 
-    /// Passes on what has been held for long enough.
+    /// Forwards the pending signals that are due.
     fn forward(&mut self) {
         let now = self.clock.now();
         if self.forwarder.next().is_some_and(|due| now >= due) {
@@ -271,24 +273,23 @@ impl Guardian {
         let (Some(command), Ok(signal)) = (&self.command, Signal::try_from(number)) else { return };
         match self.tree.first_child(command.reaper) {
             Some(command) => self.tree.signal_one(command, signal),
-            // The reaper has only just begun.
+            // The reaper has not started the command yet.
             None => self.forwarder.hold(number, self.clock.now()),
         }
     }
 
-    /// Whether a signal to the process group of `tenure`, which is also this process's, reaches the
-    /// command.
+    /// Whether the command is still in the process group of `tenure` and the guardian.
     fn is_command_in_group(&self) -> bool {
         let command = self.command.as_ref().and_then(|ward| self.tree.first_child(ward.reaper));
         command.is_some_and(|command| getpgid(Some(Pid::from_raw(command))) == getpgid(None))
     }
 
-    /// Asks everything to end. Only the first time counts: asked again, nobody gets more time.
+    /// Sends SIGTERM to the tree. Repeated calls do not postpone SIGKILL.
     fn end(&mut self) -> io::Result<()> {
         match (self.phase, self.belief) {
             (Phase::Running, Some(belief)) => {
                 self.tree.signal(Signal::SIGTERM)?;
-                // Whoever is stopped must go on to hear it.
+                // A stopped process must resume to handle SIGTERM.
                 self.tree.signal(Signal::SIGCONT)?;
                 self.phase = Phase::Ending { kill_at: belief.kill_after_term(self.clock.now()) };
             }
@@ -298,25 +299,25 @@ impl Guardian {
         Ok(())
     }
 
-    /// Tells what the command and the probe came to, where they have ended.
+    /// Reports the exit of the command or the health check.
     fn hear_wards(&mut self) -> io::Result<()> {
         if let Some(code) = self.probe.as_ref().and_then(Ward::ended) {
             self.probe = None;
-            // Ctrl-C and a service manager's stop end the probe too, which says nothing about the
-            // command's health.
+            // Ctrl-C or a service stop also kills the health check. That does not make the command
+            // unhealthy.
             let is_stopped = self.forwarder.has_witnessed(i32::from(code) - SIGNALLED, self.clock.now());
             self.tell(&News::Probed(code == 0 || is_stopped));
         }
         if let Some(code) = self.command.as_ref().and_then(Ward::ended) {
             self.command = None;
             self.tell(&News::Exited(code));
-            // What it left behind ran under the lease too.
+            // Its descendants must not outlive the lease either.
             self.end()?;
         }
         Ok(())
     }
 
-    /// Tells `tenure`. Where it is stopped or gone, the work goes on without.
+    /// Sends an event to `tenure`. Errors are ignored, because the guardian must work without it.
     fn tell(&self, news: &News) {
         if let Ok(line) = line(news) {
             let _ = (&self.socket).write_all(&line);
@@ -333,14 +334,14 @@ impl Guardian {
         };
         let forward = self.forwarder.next().map(|at| now.until(at));
         match wake.into_iter().chain(forward).min() {
-            // A timer of zero would be none.
+            // A zero timeout would disarm the timer.
             Some(wake) => {
                 let wake = TimeSpec::from_duration(wake.max(Duration::from_micros(1)));
                 self.timer.set(Expiration::OneShot(wake), TimerSetTimeFlags::empty())?;
             }
             None => self.timer.unset()?,
         }
-        // Once `tenure` is gone, its socket would not let us sleep.
+        // A closed socket is always readable, and would make the loop spin.
         let socket = self.is_connected.then(|| self.socket.as_fd());
         let wards = [&self.command, &self.probe].into_iter().flatten().map(Ward::news);
         let all = [self.signals.as_fd(), self.timer.as_fd()].into_iter().chain(socket).chain(wards);
@@ -353,8 +354,8 @@ impl Guardian {
     }
 }
 
-/// Takes in the reapers that have ended, and the orphans that came to us. True where nothing is
-/// left: whatever lives below a subreaper is its child, or a child of its is above that.
+/// Reaps exited children, and returns true if no child remains. A subreaper without children has no
+/// descendants.
 fn is_alone() -> io::Result<bool> {
     loop {
         match wait(WaitOptions::NOHANG) {

@@ -1,5 +1,5 @@
-//! The holder's side of a run: it tells the guardian how long the lease is held, passes signals on, asks for health, and
-//! says how it all ended.
+//! The main loop of `tenure run` while it holds the lease. It sends deadlines and signals to the
+//! guardian, schedules health checks, and determines the exit code.
 
 use std::time::Duration;
 
@@ -15,26 +15,26 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::trust;
 
-/// How often to look for a new `safe_until`: a part of the holding time, within these.
+/// The bounds of the poll interval for `safe_until`, which is a fraction of the hold time.
 const LOOK_MIN: Duration = Duration::from_millis(10);
 const LOOK_MAX: Duration = Duration::from_millis(250);
 
-/// How long to wait for what was killed to be gone, before it is said that it cannot be ended.
+/// How long killed processes may take to exit before they are reported as stuck.
 const KILL_TAKES: Duration = Duration::from_secs(1);
 
-/// How long to wait for the answer to a release.
+/// The timeout of a release.
 const RELEASE_MAX: Duration = Duration::from_secs(5);
 
-/// Why the command is ended, where it did not end by itself.
+/// Why `tenure` stops the command.
 #[derive(Clone, Debug)]
 enum Why {
-    /// No extend was answered in time.
+    /// No extend succeeded in time.
     NotExtended,
     /// The lease is lost.
     Lost(LostWhy),
-    /// The health command says no.
+    /// The health check failed.
     Unwell(String),
-    /// The guardian is gone, or does not answer.
+    /// The guardian has died or does not respond.
     Unguarded,
 }
 
@@ -46,12 +46,12 @@ pub(crate) struct Keep<'a> {
     guarded: Guarded,
     signals: Signals,
     hold: Duration,
-    /// What the guardian was told last, and what of it it has noted.
+    /// The last belief sent to the guardian, and the last one that it acknowledged.
     told: Option<Belief>,
     noted: Option<Belief>,
     health: Health,
     why: Option<Why>,
-    /// The command's own exit code, where it ended by itself.
+    /// The command's exit code, if it exited by itself.
     own: Option<u8>,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Keep<'a> {
         Keep { args, holder, session, guard, guarded, signals, hold, told, noted, health, why, own }
     }
 
-    /// Runs the command to its end, or to that of the lease.
+    /// Runs the command until it exits or the lease ends.
     pub(crate) async fn run(mut self) -> Result<Exit, Failure> {
         self.tell_belief();
         let program = Program { words: self.args.command.clone(), environment: self.environment() };
@@ -116,26 +116,26 @@ impl<'a> Keep<'a> {
             ("TENURE_LEASE", grant.name().to_owned()),
             ("TENURE_NAMESPACE", grant.namespace().to_owned()),
             ("TENURE_HOLDER", self.holder.clone()),
-            // What `tenure` was told by a flag, the command's own `tenure` would not find.
+            // A `tenure` started by the command cannot see our flags.
             ("TENURE_ENDPOINTS", self.args.reach.endpoints()),
         ];
-        // A path that is not UTF-8 is left to what the command inherits.
+        // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
         let paths = self.args.reach.trust.environment();
         let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
         let set = told.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
-        // TENURE_TOKEN is the grant's now. Scripts print that one, so the credential has a variable
-        // of its own.
+        // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
+        // in a separate variable.
         set.chain([(trust::CREDENTIAL.to_owned(), self.args.reach.trust.credential())]).collect()
     }
 
-    /// Tells the guardian until when the lease is held, where that is news and the command shall go on.
+    /// Sends a changed `safe_until` to the guardian, unless the command is being stopped.
     fn tell_belief(&mut self) {
         let Some(safe_until) = self.guard.safe_until() else { return };
         let belief = Belief { safe_until, hold: self.hold };
         if self.is_ending() || self.told == Some(belief) {
             return;
         }
-        // Without the clock there is no holder's time either: the session's belief is over, and says so.
+        // If the clock fails, the session's clock fails too and it reports the lease as lost.
         if let Ok(remaining) = Remaining::of(belief, || self.session.now()) {
             self.guarded.tell(&Order::Held(remaining));
             self.told = Some(belief);
@@ -168,9 +168,9 @@ impl<'a> Keep<'a> {
         }
     }
 
-    /// Another may hold it already, so that there is no time to ask.
+    /// Kills the command without SIGTERM, because another holder may already have the lease.
     fn lost(&mut self, why: LostWhy) {
-        // A session that was closed on purpose has lost nothing.
+        // We closed the session ourselves after a failed health check.
         if matches!(self.why, Some(Why::Unwell(_))) {
             return;
         }
@@ -188,26 +188,28 @@ impl<'a> Keep<'a> {
         match self.health.due(now) {
             Due::Nothing => {}
             Due::Ask(script) => self.guarded.tell(&Order::Probe(script)),
-            Due::TooLong => self.unwell("took longer than its period").await,
+            Due::TooLong => self.unwell("took longer than --health-every").await,
         }
     }
 
-    /// The extends stop at once; the lease stays until the command is gone.
+    /// Handles a failed health check. Extends stop at once, but the release waits until the command
+    /// has exited.
     async fn unwell(&mut self, how: &str) {
         if self.is_ending() {
             return;
         }
         let script = self.args.health.as_deref().unwrap_or_default();
-        self.because(Why::Unwell(format!("the health command {} {how}", quoted(script))));
+        self.because(Why::Unwell(format!("the health check {} {how}", quoted(script))));
         self.guarded.tell(&Order::End);
         self.session.clone().close().await;
     }
 
-    /// Does the guardian's work in its place.
+    /// Kills the process tree in place of a failed guardian.
     async fn take_over(mut self) -> Result<Exit, Failure> {
         let now = || self.session.now();
         let safe_until = self.noted.map_or(Instant::ZERO, |noted| noted.safe_until);
-        // Too late already where everything was stopped, this process too: that is no fault of the guardian's.
+        // If the deadline has already passed, this process was stopped too, so the guardian is not
+        // at fault.
         let why = if now() >= safe_until { Why::NotExtended } else { Why::Unguarded };
         let until = safe_until.max(now().after(KILL_TAKES));
         let left = self.guarded.kill_all(now, until);
@@ -216,22 +218,24 @@ impl<'a> Keep<'a> {
                 self.because(why);
                 self.end().await
             }
-            Ok(left) => self.leave(&format!("these processes cannot be ended: {left:?}")).await,
-            Err(error) => self.leave(&format!("/proc cannot be read: {error}")).await,
+            Ok(left) => self.leave(&format!("cannot kill processes {left:?}")).await,
+            Err(error) => self.leave(&format!("cannot read /proc: {error}")).await,
         }
     }
 
-    /// Something may go on: the lease is not released, and ends at its ttl.
+    /// Exits without a release, because processes may still be running. The lease expires after its
+    /// ttl.
     async fn leave(self, what: &str) -> Result<Exit, Failure> {
         self.session.clone().close().await;
         Err(stuck(what))
     }
 
-    /// Nothing is left of the command: releases the lease, where it is there to be released.
+    /// Releases the lease if it is still ours, and returns the result. The process tree must be
+    /// empty.
     async fn end(self) -> Result<Exit, Failure> {
         let name = quoted(&self.args.name);
         let why = match (self.why, self.guard.ending()) {
-            // What the cluster has said of it by now is the truer reason.
+            // Prefer the cluster's reason if it has arrived by now.
             (Some(Why::NotExtended), Some(ending)) => Some(Why::Lost(ending)),
             (why, _) => why,
         };
@@ -240,14 +244,14 @@ impl<'a> Keep<'a> {
             Some(Why::Unwell(_)) => release_anew(self.args, &self.session, &self.guard).await,
             Some(Why::Lost(LostWhy::Ended(_))) => Ok(()),
             _ if grant.is_over() => Ok(()),
-            // Later than that there is nothing to release.
+            // A release is pointless once the grant has expired.
             _ => {
                 let session = self.session.with_deadline(grant.remaining().min(RELEASE_MAX));
                 session.release(grant).await.into_result().map_err(Failure::from)
             }
         };
         if let Err(failure) = released {
-            say(format!("{name} was not released, and is free at the end of its ttl: {}", failure.message));
+            say(format!("could not release {name}, so it will expire after its ttl: {}", failure.message));
         }
         match (why, self.own) {
             (Some(why), _) => Err(ended(&name, &why)),
@@ -257,7 +261,7 @@ impl<'a> Keep<'a> {
     }
 }
 
-/// The session was closed to stop the extends, so the release goes through another.
+/// Releases through a new session, because the original one was closed to stop its extends.
 async fn release_anew(args: &Run, session: &Session, guard: &Guard) -> Result<(), Failure> {
     let release = api::Release {
         namespace: guard.grant().namespace().to_owned(),
@@ -273,37 +277,43 @@ async fn release_anew(args: &Run, session: &Session, guard: &Guard) -> Result<()
 
 fn ended(name: &str, why: &Why) -> Failure {
     let (exit, code, why) = match why {
-        Why::Lost(why) => (exit_of(why), "lost", format!("{name} is lost: {}", how(why))),
+        Why::Lost(why) => (exit_of(why), "lost", format!("lease {name} was lost: {}", how(why))),
         Why::NotExtended => {
-            let why = "no extend was answered in time, or this process was stopped";
-            (Exit::Unavailable, "lost", format!("{name} could not be kept: {why}"))
+            let why = "no extend succeeded in time, or this process was suspended";
+            (Exit::Unavailable, "lost", format!("lease {name} ran out: {why}"))
         }
-        Why::Unwell(why) => (Exit::Unavailable, "unwell", format!("{name} is given up: {why}")),
+        Why::Unwell(why) => (Exit::Unavailable, "unwell", format!("gave up lease {name}: {why}")),
         Why::Unguarded => (
             Exit::Unavailable,
             "unguarded",
-            format!("{name} is given up: its guardian process ended or was stopped"),
+            format!("gave up lease {name}: the guardian process died or was suspended"),
         ),
     };
-    Failure { exit, code: code.to_owned(), message: format!("{why}; the command was ended"), problem: None }
+    Failure {
+        exit,
+        code: code.to_owned(),
+        message: format!("{why}; the command was terminated"),
+        problem: None,
+    }
 }
 
-/// How it was lost. A release that is not our own is another's, who needs no instance: an operator's or an app-admin's.
+/// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
 fn how(why: &LostWhy) -> String {
     match why.end().map(|end| end.why.as_str()) {
-        Some("released") => "released by another's hand".to_owned(),
+        Some("released") => "released by another client".to_owned(),
         _ => why.to_string(),
     }
 }
 
 fn stuck(what: &str) -> Failure {
     let message = format!(
-        "{what}; only the token protects the resource from them now, and the lease is free at the end of its ttl"
+        "{what}. The lease will expire after its ttl; after that, only the fencing token protects the \
+         resource from surviving processes"
     );
     Failure { code: "stuck".to_owned(), ..Failure::unavailable(message) }
 }
 
-/// Whether somebody took it away, or time did.
+/// Expiry counts as unavailable, and any other loss as refused.
 fn exit_of(why: &LostWhy) -> Exit {
     match why {
         LostWhy::Expired => Exit::Unavailable,
@@ -316,7 +326,7 @@ fn ttl(length: Duration) -> api::rules::Ttl {
     api::rules::Ttl::from_millis(u64::try_from(length.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// When to ask for the command's health.
+/// The schedule of health checks.
 struct Health {
     script: Option<String>,
     every: Duration,
@@ -354,7 +364,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn health_is_asked_for_once_a_period_and_must_answer_within_it() {
+    fn health_check_runs_and_times_out_once_per_period() {
         let at = Instant::from_millis;
         let every = Duration::from_millis(100);
         let mut health = Health { script: Some("true".into()), every, next: at(100), asked: None };
@@ -368,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_taken_away_is_refused_and_what_ran_out_was_unavailable() {
+    fn revocation_is_refused_and_expiry_is_unavailable() {
         let end = |why: &str| {
             let end = api::End {
                 token: 1,

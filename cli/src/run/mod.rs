@@ -1,38 +1,36 @@
-//! `run`: a command that runs while a lease is held, and is gone before the lease is lost.
+//! `tenure run`: runs a command under a lease, and stops it before the lease ends.
+//!
+//! The *process tree* is the command with all its descendants. A *subreaper* is a process that
+//! adopts its orphaned descendants (see
+//! [prctl(2)](https://man7.org/linux/man-pages/man2/prctl.2.html)). Three subreapers watch the
+//! tree:
 //!
 //! ```text
-//!     tenure run ──── session: waits in line, extends
-//!        │ socket: held for so long; start; signals; end
-//!        ▼
-//!     guardian ────── ends everything in time, also when `tenure` is killed, or stopped
-//!        ▼
-//!     reaper ──────── ends everything when `tenure` and the guardian are killed together
-//!        ▼
-//!     the command ──▶ what it starts, wherever that goes
-//!
-//!     keep       the holder's side: belief to the guardian, signals, health, how it ends      (in `tenure`)
-//!     told       that the lease has ended, at once                                         (in `tenure`)
-//!     guarded    the guardian as `tenure` sees it, and its work where it fails                (in `tenure`)
-//!     guardian   orders, time, the end of the tree                                            (a process of its own)
-//!     reaper     ends everything once the guardian is killed                                  (a process of its own)
-//!     child      ties the command to the reaper and becomes it                                (a process of its own)
-//!     schedule   when to ask and when to kill; tree: who there is; wire: what the two say; program
-//!     signals    those that `tenure` gets; forward: which of them the command has not had
+//!   tenure run ── acquires and extends the lease          supervisor, guardian_handle,
+//!      │                                                  revocation, signals, program
+//!      │ socket: deadlines, start, signals, stop          wire
+//!      ▼
+//!   guardian ──── stops the tree before the deadline      guardian, schedule, forward
+//!      ▼
+//!   reaper ────── kills the tree if the guardian dies     reaper
+//!      ▼
+//!   command ────▶ descendants                             child, tree
 //! ```
 //!
-//! Promises:
-//! * The command and all that came from it are gone before `safe_until`: SIGTERM a fifth of the holding time before it where
-//!   no extend was answered, SIGKILL a twentieth or 100 ms before it, and looked for until nothing is left.
-//! * So it is when `tenure` is killed or stopped, for the guardian does it; and when the guardian is, for `tenure` does it.
-//! * If `tenure` and the guardian are both killed, the command ends at once, and so does what it
-//!   started.
-//! * The lease is released once nothing is left, and not before.
+//! Guarantees:
+//! * The tree is gone before `safe_until`. Without a successful extend, it gets SIGTERM a fifth of
+//!   the hold time earlier. It gets SIGKILL a twentieth (at least 100 ms) earlier, repeatedly until
+//!   it is empty.
+//! * This also holds if either `tenure` or the guardian is killed or stopped: the other one acts.
+//! * If both are killed, the reaper kills the tree at once.
+//! * The lease is released only after the tree is empty.
 //!
-//! What it cannot end in time, only the token keeps from the resource: a process in an
-//! uninterruptible wait, one that became another user's, one that starts its next self and ends
-//! faster than it can be killed; everything, while `tenure` and its guardian are both stopped; and
-//! what the command started, if `tenure`, guardian and reaper are killed together and the command
-//! has no PID namespace. docs/contract.md says so.
+//! In these cases only the fencing token protects the resource (see docs/contract.md):
+//! * A process is in uninterruptible sleep, has switched to another user, or forks and exits faster
+//!   than it can be killed.
+//! * `tenure` and the guardian are both stopped.
+//! * All three subreapers are killed together, without `--pid-namespace`. The command dies, but its
+//!   descendants survive.
 
 mod child;
 mod forward;
@@ -69,57 +67,62 @@ use guarded::Guarded;
 use keep::Keep;
 use signals::{Came, Signals};
 
-/// How this program starts itself as a reaper, a guardian, and as what a command is before it is
-/// itself. Not verbs: nobody types them.
+/// The first argument with which this binary starts its helper processes.
 const REAPER: &str = "__reaper";
 const GUARDIAN: &str = "__guardian";
 const CHILD: &str = "__child";
 
-/// What `ps` calls the reaper and the guardian. `pkill -f tenure` is meant for `tenure` alone, and
-/// must not find them.
+/// The name of the reaper and the guardian in `ps`. It must not match `pkill -f tenure`.
 const GUARD_NAME: &str = "lease-guard";
 
-/// Run a command while holding a lease; wait in line for it first.
+/// Acquire a lease and run a command while holding it.
 ///
-/// The command and all that it started are ended before the lease can be another's: SIGTERM when it
-/// could not be extended in time, then SIGKILL; also when tenure is killed or stopped. The command
-/// finds TENURE_TOKEN, TENURE_LEASE, TENURE_NAMESPACE, TENURE_HOLDER and TENURE_ENDPOINTS in its
-/// environment: show the token to whatever the lease protects before the first read, and
-/// `tenure check $TENURE_LEASE $TENURE_TOKEN` asks the same cluster as the same client. For that it
-/// also finds TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and TENURE_CREDENTIAL, where
-/// they are used; the last is secret. INT, TERM, HUP, QUIT, USR1 and USR2 are passed on to it, once.
-/// When it exits, what it left running is ended and the lease is released.
+/// Waits in the queue if the lease is held. When the command exits, its remaining child processes
+/// are terminated and the lease is released.
 ///
-/// Exit code: the command's own, 128 + N where signal N ended it. Where the lease ended first: 1 where it was taken away, as
-/// by an operator, 3 where it could not be extended in time or the health command failed; 2 where there is no such command, or no interpreter of its script; 126
-/// where the system cannot run it after all.
+/// If the lease cannot be extended in time, the command and all its descendants get SIGTERM and
+/// then SIGKILL, before another holder can get the lease. This also works if tenure is killed or
+/// suspended. The signals INT, TERM, HUP, QUIT, USR1 and USR2 are forwarded to the command without
+/// duplicates.
+///
+/// The command's environment has TENURE_TOKEN (the fencing token), TENURE_LEASE, TENURE_NAMESPACE,
+/// TENURE_HOLDER and TENURE_ENDPOINTS. Present the token to the protected resource before the first
+/// read. If in use, TENURE_CA, TENURE_CERT, TENURE_KEY, TENURE_TOKEN_FILE and the secret
+/// TENURE_CREDENTIAL are set too, so `tenure check $TENURE_LEASE $TENURE_TOKEN` uses the same
+/// cluster and identity.
+///
+/// The exit code is the command's, or 128 + N if signal N killed it. Otherwise it is 1 if the lease
+/// was taken away, for example by an operator; 2 if the command or its interpreter was not found; 3
+/// if the lease could not be extended in time or the health check failed; 126 if the command could
+/// not be executed.
 #[derive(Debug, Args)]
 pub(crate) struct Run {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     name: String,
-    /// Who holds it [default: unique, host:process:chance].
+    /// The holder's name [default: a unique host:pid:random].
     #[arg(long, env = "TENURE_HOLDER", value_parser = parse::holder())]
     holder: Option<String>,
-    /// How long the grant lasts from each extend, from 1s on: a command whose tenure is gone is ended within it.
+    /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
+    /// terminated within this time.
     #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl())]
     ttl: Duration,
-    /// What readers of the lease shall see, such as where to reach its holder.
+    /// A value that readers of the lease can see, such as the holder's address.
     #[arg(long, value_parser = parse::value())]
     value: Option<String>,
-    /// How long to wait in line [default: for ever]; then it is refused as still held.
+    /// How long to wait in the queue before failing with still_held [default: no limit].
     #[arg(long, visible_alias = "wait", value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
     timeout: Option<Duration>,
-    /// A shell command that says whether the command is well: where it fails, or takes longer than its period, the extends
-    /// stop and the command is ended.
+    /// A shell command to run as a health check. If it fails or takes longer than --health-every,
+    /// extends stop and the command is terminated.
     #[arg(long, value_name = "SCRIPT", value_parser = parse::script())]
     health: Option<String>,
-    /// How often to ask for its health, the first time after one period [default: a third of --ttl, and never longer than it].
+    /// The interval before each health check, at most --ttl [default: a third of --ttl].
     #[arg(long, value_name = "TIME", requires = "health", allow_hyphen_values = true, value_parser = parse::timeout())]
     health_every: Option<Duration>,
-    /// Run the command in a PID namespace of its own: then the kernel ends all of it, whichever
-    /// processes of tenure are killed. The command sees and signals only the processes that it
-    /// started. Needs root, or user namespaces, in which sudo does not work.
+    /// Run the command in its own PID namespace, so that the kernel kills its descendants even if
+    /// all of tenure's processes are killed. The command can see and signal only processes that it
+    /// started. Requires root or user namespaces; sudo does not work in a user namespace.
     #[arg(long)]
     pid_namespace: bool,
     #[command(flatten)]
@@ -129,7 +132,7 @@ pub(crate) struct Run {
     command: Vec<OsString>,
 }
 
-/// Does the part of another process of this program, where it was started as one.
+/// Runs the guardian, reaper or child if this process was started as one of them.
 pub(crate) fn part(args: &[OsString]) -> Option<ExitCode> {
     let (part, rest) = args.get(1..)?.split_first()?;
     match part.to_str()? {
@@ -140,11 +143,11 @@ pub(crate) fn part(args: &[OsString]) -> Option<ExitCode> {
     }
 }
 
-/// What a shell adds to the number of the signal that ended a program.
+/// A shell reports death by signal N as this number plus N.
 const SIGNALLED: i32 = 128;
 
-/// A program's exit code, as a shell has it; none if it has not ended. Of the raw status, since a
-/// signal may have no name.
+/// The exit code as a shell reports it, or `None` if the process has not exited. Uses the raw
+/// status, because real-time signals have no name.
 fn exit_code(status: WaitStatus) -> Option<u8> {
     let signalled = status.terminating_signal().map(|signal| SIGNALLED + signal);
     let code = status.exit_status().or(signalled)?;
@@ -156,13 +159,15 @@ fn pid_of(child: &std::process::Child) -> Pid {
 }
 
 fn misused() -> u8 {
-    say("error[usage]: this is a part of `tenure run`, and nothing that one starts by hand");
+    say("error[usage]: this is an internal part of `tenure run`; do not start it directly");
     Exit::Usage.code()
 }
 
 pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     check(args)?;
-    let cannot = |error: std::io::Error| Failure::unavailable(format!("this machine cannot run it: {error}"));
+    let cannot = |error: std::io::Error| {
+        Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
+    };
     let mut signals = Signals::block().map_err(cannot)?;
     let guardian = Guarded::start(args.pid_namespace).map_err(cannot)?;
     runtime()?.block_on(async {
@@ -177,7 +182,7 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
         let held = tokio::select! {
             held = hold(args, &session) => held?,
             came = stop(&mut signals) => {
-                // The place is given up now, and not when the cluster misses this process.
+                // Leave the queue now, instead of when the cluster notices the disconnect.
                 session.close().await;
                 return Err(left_line(args, came));
             }
@@ -186,35 +191,35 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     })
 }
 
-/// The guardian, or `unshare`, has said on stderr why.
+/// The failure for a guardian that did not start. It or `unshare` has printed the cause.
 fn unguarded(args: &Run) -> Failure {
     let remedy = match args.pid_namespace {
-        true => "; this machine may not allow a PID namespace: run as root, or leave --pid-namespace away",
+        true => ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace",
         false => "",
     };
-    Failure::unavailable(format!("the command's guardian did not start, and nothing was claimed{remedy}"))
+    Failure::unavailable(format!("the command's guardian process did not start; nothing was claimed{remedy}"))
 }
 
 fn check(args: &Run) -> Result<(), Failure> {
     if let Some(every) = args.health_every.filter(|every| *every > args.ttl) {
         let (every, ttl) = (GoDuration::from(every), GoDuration::from(args.ttl));
         let message = format!(
-            "--health-every is {every}, and --ttl is {ttl}: the lease would be extended meanwhile for a command of which nobody \
-             knows; give it {ttl} or less"
+            "--health-every is {every}, but --ttl is {ttl}, so the lease would be extended without a \
+             health check; use {ttl} or less"
         );
         return Err(Failure { code: "bad_duration".to_owned(), ..Failure::usage(message) });
     }
     program::check(&args.command[0])
 }
 
-/// The lease in hand.
+/// An acquired lease, and the session that extends it.
 struct Held {
     holder: String,
     session: Session,
     guard: Guard,
 }
 
-/// Gets the lease, in line where it is another's.
+/// Acquires the lease, waiting in its queue if necessary.
 async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
     let holder = args.holder.clone().unwrap_or_else(holder_default);
     let acquire = Acquire {
@@ -226,7 +231,7 @@ async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
         timeout: args.timeout,
     };
     let in_line = |lease: &api::Lease| {
-        format!("waiting in line for {}: {}", quoted(&args.name), announce::present_holder(lease))
+        format!("waiting in the queue for {}: {}", quoted(&args.name), announce::present_holder(lease))
     };
     let lease = (session, args.reach.namespace.as_str(), args.name.as_str());
     let (guard, told) = announce::waiting(session.hold(acquire), lease, Some(&holder), in_line).await;
@@ -251,7 +256,8 @@ async fn stop(signals: &mut Signals) -> Came {
 
 fn left_line(args: &Run, came: Came) -> Failure {
     let message = format!(
-        "{} came before {} was held: the place in line is given up, nothing was run, and nothing is left behind",
+        "{} interrupted the wait for {}. tenure has left the queue; the command was not run, and no \
+         cleanup is needed",
         came.signal,
         quoted(&args.name)
     );

@@ -1,5 +1,5 @@
-//! The command, looked for before anything is claimed: whoever mistypes it is to be told at once, and not at the end of a
-//! line.
+//! Checks that the command exists before the lease is acquired, so that a typo is reported at once
+//! instead of after a long wait.
 
 use std::env;
 use std::ffi::{OsStr, OsString};
@@ -11,16 +11,16 @@ use std::path::Path;
 
 use crate::exit::{Failure, quoted};
 
-/// Where `execvp` looks where nothing says.
+/// The search path of `execvp` if PATH is unset.
 const PATH_DEFAULT: &str = "/bin:/usr/bin";
 
-/// So much of a file the system reads to find the interpreter of a script.
+/// The number of bytes that the kernel reads to find a script's interpreter.
 const SCRIPT_HEAD_BYTES: u64 = 256;
 
-/// Refuses a program that is not there, or that is no program, and a script whose interpreter is such.
+/// Fails if the program or its interpreter is missing or not executable.
 pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
     if program.is_empty() {
-        return Err(Failure::usage("the command is empty; nothing was claimed: give one after --"));
+        return Err(Failure::usage("the command is empty; nothing was claimed. Give a command after --"));
     }
     let shown = quoted(&program.to_string_lossy());
     if program.as_bytes().contains(&b'/') {
@@ -30,7 +30,7 @@ pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
     let mut found = env::split_paths(&path).map(|folder| folder.join(program)).filter(|file| file.exists());
     let Some(first) = found.next() else {
         let path = quoted(&path.to_string_lossy());
-        return Err(wrong(&format!("{shown} is in no folder of PATH, which is {path}")));
+        return Err(wrong(&format!("{shown} was not found in PATH ({path})")));
     };
     if std::iter::once(first.clone()).chain(found).any(|file| runnable(&file).is_ok()) {
         return Ok(());
@@ -41,14 +41,15 @@ pub(crate) fn check(program: &OsStr) -> Result<(), Failure> {
 fn runnable(file: &Path) -> Result<(), String> {
     executable(file)?;
     let Some(interpreter) = interpreter(file) else { return Ok(()) };
-    // Of a script without one, the system would say that the script itself is not there.
+    // The kernel would report a missing interpreter as if the script itself were missing.
     executable(Path::new(&interpreter))
         .map_err(|why| format!("is a script for {}, which {why}", quoted(&interpreter.to_string_lossy())))
 }
 
-/// What a script's first line names to run it. A file that cannot be read may still be run.
+/// The interpreter in a `#!` line. Returns `None` for an unreadable file, which may still be
+/// executable.
 fn interpreter(file: &Path) -> Option<OsString> {
-    // Whoever opens a pipe waits for who writes into it.
+    // Opening a FIFO would block.
     file.metadata().ok()?.is_file().then_some(())?;
     let mut head = Vec::new();
     File::open(file).ok()?.take(SCRIPT_HEAD_BYTES).read_to_end(&mut head).ok()?;
@@ -59,7 +60,7 @@ fn interpreter(file: &Path) -> Option<OsString> {
 
 fn executable(file: &Path) -> Result<(), String> {
     match file.metadata() {
-        Err(error) => Err(format!("is not there: {error}")),
+        Err(error) => Err(format!("was not found: {error}")),
         Ok(found) if found.is_dir() => Err("is a folder".to_owned()),
         Ok(found) if found.permissions().mode() & 0o111 == 0 => Err("is not executable".to_owned()),
         Ok(_) => Ok(()),
@@ -71,7 +72,7 @@ fn shown_path(file: &Path) -> String {
 }
 
 fn wrong(what: &str) -> Failure {
-    Failure::usage(format!("the command {what}; nothing was claimed: correct it, or PATH"))
+    Failure::usage(format!("the command {what}; nothing was claimed. Check the command and PATH"))
 }
 
 #[cfg(test)]
@@ -81,12 +82,12 @@ mod tests {
     use super::check;
 
     #[test]
-    fn what_is_there_passes_and_what_is_not_is_named() {
+    fn program_must_exist_and_be_executable() {
         assert_eq!(check("sh".as_ref()), Ok(()));
         assert_eq!(check("/bin/sh".as_ref()), Ok(()));
         for (program, why) in [
-            ("/no/such/program", "\"/no/such/program\" is not there"),
-            ("no-such-program", "is in no folder of PATH"),
+            ("/no/such/program", "\"/no/such/program\" was not found"),
+            ("no-such-program", "not found in PATH"),
             ("/", "is a folder"),
             ("/etc/passwd", "is not executable"),
         ] {
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_script_passes_where_its_interpreter_is_there() {
+    fn interpreter_must_exist_and_be_executable() {
         let folder = tempfile::tempdir().unwrap();
         let check_script = |text: &str| {
             let file = folder.path().join("script");
@@ -109,9 +110,9 @@ mod tests {
             assert_eq!(check_script(text), Ok(()), "{text:?}");
         }
         for (text, why) in [
-            ("#!/no/such/sh -e\n", "is a script for \"/no/such/sh\", which is not there"),
-            ("#!/bin/sh\r\n", "is a script for \"/bin/sh\\r\", which is not there"),
-            ("#!/etc/passwd\n", "is a script for \"/etc/passwd\", which is not executable"),
+            ("#!/no/such/sh -e\n", "\"/no/such/sh\", which was not found"),
+            ("#!/bin/sh\r\n", "\"/bin/sh\\r\", which was not found"),
+            ("#!/etc/passwd\n", "\"/etc/passwd\", which is not executable"),
         ] {
             let failure = check_script(text).unwrap_err();
             assert_eq!(failure.exit, crate::exit::Exit::Usage);

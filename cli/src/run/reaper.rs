@@ -1,12 +1,12 @@
-//! `tenure __reaper`: the command's parent. It ends what the command started, even if `tenure` and
-//! the guardian are killed together.
+//! `tenure __reaper`: the command's parent. It kills the process tree if `tenure` and the guardian
+//! are killed together.
 //!
-//! PR_SET_PDEATHSIG ends the command when its parent dies, but not what the command started: those
-//! processes go to the nearest subreaper, which is this process. It tells the guardian how the
-//! command ended, and stays until nothing is left. If the guardian dies, it kills what is left.
+//! PR_SET_PDEATHSIG kills the command when its parent dies, but not the command's descendants. The
+//! reaper is their nearest subreaper, so it adopts them. It sends the command's exit code to the
+//! guardian, and stays until the tree is empty. If the guardian dies, it kills the tree.
 //!
-//! It has a process group of its own, so a signal to the whole group of `tenure` does not reach it:
-//! `timeout -s KILL` and many supervisors send one.
+//! The reaper has its own process group, because `timeout -s KILL` and many supervisors signal the
+//! whole group of `tenure`.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Read, Write};
@@ -27,15 +27,15 @@ use super::wire::{receive_file, send_file};
 use super::{child, exit_code, pid_of};
 use crate::output::say;
 
-/// The exit code of a program that SIGKILL ended.
+/// The exit code of a program that died of SIGKILL.
 const KILLED: u8 = 128 + 9;
 
-/// How long to wait before leftovers are killed again: doubled each time, since a process in an
-/// uninterruptible wait may stay.
+/// The bounds of the delay between rounds of SIGKILL. The delay doubles, because a process in
+/// uninterruptible sleep may linger.
 const KILL_AGAIN_MIN: Duration = Duration::from_millis(2);
 const KILL_AGAIN_MAX: Duration = Duration::from_secs(1);
 
-/// A command or probe, as the guardian sees it.
+/// The guardian's handle to a reaper, which runs the command or a health check.
 pub(crate) struct Ward {
     /// The reaper's process.
     pub(crate) reaper: Pid,
@@ -65,7 +65,7 @@ impl Ward {
         Ok(Ward { reaper: pid_of(&reaper.spawn()?), socket })
     }
 
-    /// The program's exit code, once it has ended.
+    /// The program's exit code, if it has exited.
     pub(crate) fn ended(&self) -> Option<u8> {
         let mut code = [0];
         match (&self.socket).read(&mut code) {
@@ -76,13 +76,13 @@ impl Ward {
         }
     }
 
-    /// Readable once the program has ended.
+    /// A descriptor that becomes readable when the program exits.
     pub(crate) fn news(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
     }
 }
 
-/// Runs a program until nothing is left of it.
+/// Runs a program, and waits until its process tree is empty.
 pub(crate) fn run(args: &[OsString]) -> u8 {
     let guardian = args.first().and_then(|pid| pid.to_str()?.parse().ok());
     let Some(guardian) = guardian.filter(|_| args.len() > 1) else { return super::misused() };
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
         return super::misused();
     };
     if let Err(error) = reap(Pid::from_raw(guardian), &args[1..], &socket) {
-        say(format!("error[unavailable]: the command cannot be guarded: {error}"));
+        say(format!("error[unavailable]: cannot supervise the command: {error}"));
         tell(&socket, child::CANNOT_RUN);
     }
     0
@@ -122,8 +122,8 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
     }
 }
 
-/// Starts the program in the process group of `tenure`, without this process: a signal to the group
-/// must never end the reaper and leave others.
+/// Starts the program in the process group of `tenure`. The reaper leaves that group first, so that
+/// it survives a signal to the group.
 fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
     let mut command = child::command(program);
     command.stdin(Stdio::from(receive_file(socket)?));
@@ -133,14 +133,16 @@ fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
     Ok(pid_of(&command.spawn()?))
 }
 
-/// Tells the guardian how the program ended. If it is gone, nobody needs to know.
+/// Sends the exit code to the guardian, if it is still alive.
 fn tell(mut socket: &UnixStream, code: u8) {
     let _ = socket.write_all(&[code]);
 }
 
-/// Leaves the process group of `tenure`, and returns it for the command: the terminal knows it.
-/// None if it is outside of this PID namespace: it could not be joined again, and here the kernel
-/// ends what is left.
+/// Leaves the process group of `tenure` and returns its id. The command joins it, to stay under the
+/// terminal's job control.
+///
+/// Returns `None` and stays if the group is outside this PID namespace. The command could not
+/// rejoin it, and the kernel cleans up the namespace anyway.
 fn leave_group() -> io::Result<Option<i32>> {
     let group = getpgid(None)?.as_raw();
     if group == 0 {

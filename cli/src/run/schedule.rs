@@ -1,22 +1,23 @@
-//! When a command that runs under a lease is asked to end, and when it is killed. Pure: time is an argument.
+//! Computes when the command gets SIGTERM and SIGKILL. Pure: time is an argument.
 //!
 //! ```text
-//!     sent_at                                              term_at    kill_at    safe_until
-//!        ├──────────────── hold ──────────────────────────────┼──────────┼──────────┤
-//!        │   extended meanwhile: everything moves right       │ SIGTERM  │ SIGKILL  │ gone before this
+//!   sent_at                                   term_at    kill_at    safe_until
+//!      ├──────────────── hold ───────────────────┼──────────┼──────────┤
+//!      │  each extend moves all of this right    │ SIGTERM  │ SIGKILL  │ tree is gone
 //! ```
 
 use std::time::Duration;
 
 use client::Instant;
 
-/// The least time before `safe_until` at which SIGKILL is sent: so long a loaded machine may take to end processes.
+/// The minimum time from SIGKILL to `safe_until`. A loaded machine may need this long to kill
+/// processes.
 const KILL_MARGIN_MIN: Duration = Duration::from_millis(100);
 
-/// The shortest ttl under which a command can be run: of a shorter one SIGKILL's margin would be most.
+/// The minimum ttl of `tenure run`. The SIGKILL margin would take up too much of a shorter one.
 pub(crate) const TTL_MIN: Duration = Duration::from_secs(1);
 
-/// Until when the holder may believe, and how long an extend lets it.
+/// The time until which the holder may act, and the hold time that each extend gives it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Belief {
     pub(crate) safe_until: Instant,
@@ -24,7 +25,7 @@ pub(crate) struct Belief {
 }
 
 impl Belief {
-    /// From when on it is too late to hope for an extend: the tree is asked to end.
+    /// When to stop waiting for an extend and send SIGTERM.
     pub(crate) fn term_at(self) -> Instant {
         before(self.safe_until, (self.hold / 5).max(self.kill_margin()))
     }
@@ -34,13 +35,14 @@ impl Belief {
         before(self.safe_until, self.kill_margin())
     }
 
-    /// When a tree that is asked to end at `now` is killed: as long after as for a lease that runs out, and never too late.
+    /// When to send SIGKILL after a SIGTERM at `now`: after the usual interval, but no later than
+    /// `kill_at`.
     pub(crate) fn kill_after_term(self, now: Instant) -> Instant {
         let grace = self.term_at().until(self.kill_at());
         now.after(grace).min(self.kill_at())
     }
 
-    /// Where the guardian has not shown by then that it is awake, `tenure` does its work: after it would have.
+    /// When `tenure` takes over from an unresponsive guardian: shortly after `kill_at`.
     pub(crate) fn backup_at(self) -> Instant {
         before(self.safe_until, self.kill_margin() * 3 / 4)
     }
@@ -64,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fifth_before_the_end_it_is_asked_and_a_twentieth_before_it_is_killed() {
+    fn sigterm_is_a_fifth_and_sigkill_a_twentieth_before_the_end() {
         let belief = belief(20_000, 10_000);
         assert_eq!(belief.term_at(), Instant::from_millis(18_000));
         assert_eq!(belief.kill_at(), Instant::from_millis(19_500));
@@ -72,16 +74,16 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_ttl_leaves_time_for_both() {
+    fn minimum_ttl_leaves_time_for_both_signals() {
         let belief = belief(980, 980);
         assert_eq!(belief.term_at(), Instant::from_millis(784));
         assert_eq!(belief.kill_at(), Instant::from_millis(880));
-        // The second extend has left by then.
+        // The second extend has been sent by then.
         assert!(belief.term_at() > Instant::from_millis(2 * 980 / 3));
     }
 
     #[test]
-    fn whoever_is_asked_early_has_as_long_and_whoever_is_asked_late_has_less() {
+    fn late_sigterm_does_not_postpone_sigkill() {
         let belief = belief(20_000, 10_000);
         let at = |ms| belief.kill_after_term(Instant::from_millis(ms));
         assert_eq!(at(1_000), Instant::from_millis(2_500));

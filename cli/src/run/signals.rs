@@ -1,4 +1,5 @@
-//! The signals that `tenure run` passes on, read from a file instead of handled: so that it knows who sent them.
+//! Receives the signals that `tenure run` forwards. It uses a signalfd, which reveals each signal's
+//! origin.
 
 use std::io;
 
@@ -9,34 +10,34 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::wire::Recipients;
 
-/// The signals that are passed on to the command.
+/// The signals that are forwarded to the command.
 pub(crate) const PASSED_ON: [Signal; 6] =
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2, Signal::SIGQUIT];
 
-/// Of a signal that the kernel made, for a terminal's keys or its end.
+/// The `si_code` of signals from the kernel, such as those for Ctrl-C or a terminal hangup.
 const SI_KERNEL: i32 = 0x80;
 
-/// A signal that came.
+/// A received signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Came {
     pub(crate) signal: Signal,
-    /// Who else got it.
+    /// The processes that received it.
     pub(crate) recipients: Recipients,
 }
 
 impl Came {
-    /// Whether it asks a program to end.
+    /// Whether the signal requests termination.
     pub(crate) fn ends(self) -> bool {
         !matches!(self.signal, Signal::SIGUSR1 | Signal::SIGUSR2)
     }
 }
 
-/// What of [`PASSED_ON`] came since this was made.
+/// A stream of the signals in [`PASSED_ON`].
 pub(crate) struct Signals(UnboundedReceiver<Came>);
 
 impl Signals {
-    /// Blocks them for this thread and those that it will start: from here on they are only read, by a thread that waits
-    /// for them.
+    /// Blocks the signals in this thread and its future threads, and starts a thread that reads
+    /// them.
     pub(crate) fn block() -> io::Result<Signals> {
         let mut set = SigSet::empty();
         PASSED_ON.iter().for_each(|signal| set.add(*signal));
@@ -53,7 +54,7 @@ impl Signals {
         Ok(Signals(came))
     }
 
-    /// The next one. A call that is dropped has taken none.
+    /// Receives the next signal. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Came {
         match self.0.recv().await {
             Some(came) => came,
@@ -65,8 +66,8 @@ impl Signals {
 fn to_came(info: &siginfo) -> Option<Came> {
     let signal = Signal::try_from(i32::try_from(info.ssi_signo).ok()?).ok()?;
     let recipients = match info.ssi_code {
-        // A terminal that closes tells the leader of its session alone. With `ssh -t host 'tenure
-        // run …'` that is this process.
+        // A terminal hangup signals only the session leader. Under `ssh -t host 'tenure run …'`,
+        // that is this process.
         SI_KERNEL if signal == Signal::SIGHUP && getsid(None) == Ok(getpid()) => Recipients::Tenure,
         SI_KERNEL => Recipients::Group,
         _ => Recipients::Unknown,

@@ -1,5 +1,7 @@
-//! That the grant has ended, or will, told by the cluster at once: an operator's `revoke --now` would else be seen at the next
-//! extend, up to a third of the ttl later, and a revoke only when the command is ended.
+//! Watches the grant, to learn of a revocation at once.
+//!
+//! Without the watch, `revoke --now` would be noticed at the next extend, up to a third of the ttl
+//! later. A normal revoke would be reported only when the command is stopped.
 
 use std::time::Duration;
 
@@ -11,8 +13,8 @@ use crate::exit::{escaped, quoted};
 use crate::hold::millis;
 use crate::output::say;
 
-/// Why the grant has ended, once a watch tells. It only hurries what the next extend would tell, so that where there is no
-/// watch, this never resolves.
+/// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and
+/// the next extend detects the end.
 pub(crate) async fn ended(session: Session, grant: Grant) -> LostWhy {
     if let Some(end) = watched(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
@@ -30,7 +32,7 @@ async fn watched(session: &Session, grant: &Grant) -> Option<api::End> {
     };
     let mut watcher = session.watch(watch).await.into_result().ok()?;
     let mut is_said = false;
-    // The grant is older than the watch, which tells nothing of what came between the two.
+    // A revoke may have happened between the grant and the start of the watch.
     if let Ok(lease) = session.get(grant.namespace(), grant.name()).await.into_result()
         && let Some(held) = lease.held.filter(|held| held.token == grant.token())
         && let Some(reason) = held.ending
@@ -51,10 +53,10 @@ async fn watched(session: &Session, grant: &Grant) -> Option<api::End> {
     None
 }
 
-/// That the grant may not be extended, said while there is still time.
+/// The warning for a revoked grant, with its remaining time.
 fn revoked(grant: &Grant, reason: &str) -> String {
     let why = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason)) };
-    // To a tenth of a second: nobody reads more.
+    // Round down to tenths of a second, for readability.
     let left = Duration::from_millis(millis(grant.remaining()) / 100 * 100);
-    format!("{} is revoked{why}; ends in {}", quoted(grant.name()), GoDuration::from(left))
+    format!("{} was revoked{why}; ends in {}", quoted(grant.name()), GoDuration::from(left))
 }

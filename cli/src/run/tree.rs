@@ -1,11 +1,12 @@
-//! A process and all that came from it, found by their parents in `/proc`: a process can leave its group and its session,
-//! but not its parent; and when that ends, the nearest subreaper above becomes its parent.
+//! Finds and signals the descendants of a process through the parent pids in `/proc`. A process can
+//! leave its group and session, but not the tree: the nearest subreaper adopts it if its parent
+//! exits.
 //!
-//! Promises:
-//! * A signal reaches only a process whose chain of parents leads to the root at that moment: it is held by a pidfd before
-//!   the chain is walked, so that whoever gets its number later is not reached.
-//! * What is missed in one pass, because it was being born or its parent just ended, is found by the next. An empty pass is no
-//!   proof that nothing is left; having no children is.
+//! Guarantees:
+//! * Only descendants of the root are signalled. A pidfd is opened before the ancestry is checked,
+//!   so pid reuse cannot redirect a signal.
+//! * A scan can miss a process that is being created or reparented; the next scan finds it. The
+//!   tree is known to be empty only when the root has no children.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,48 +15,48 @@ use std::io;
 use nix::sys::signal::Signal;
 use rustix::process::{Pid, PidfdFlags, WaitOptions, pidfd_open, pidfd_send_signal, wait};
 
-/// One line of `/proc/PID/stat`, as far as it matters here.
+/// The relevant fields of `/proc/PID/stat`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stat {
     pub(crate) parent: i32,
-    /// When it began, in the kernel's ticks: with the number, this tells it from a later one.
+    /// The start time in clock ticks. Together with the pid, it identifies a process.
     pub(crate) began: u64,
-    /// What has ended and waits for its parent to see it can do nothing any more.
+    /// False for a zombie.
     pub(crate) lives: bool,
 }
 
-/// The processes below one, without itself; and without those that were its children before, and what came from them.
+/// The descendants of a process, except for its earlier children and their descendants.
 pub(crate) struct Tree {
     root: i32,
-    /// By number, and when each began.
+    /// The start time of each earlier child, by pid.
     elders: BTreeMap<i32, u64>,
 }
 
 impl Tree {
-    /// All that comes from this process from now on.
+    /// The tree of all processes that this process starts from now on.
     ///
     /// # Errors
-    /// `/proc` cannot be read.
+    /// If `/proc` cannot be read.
     pub(crate) fn of_this_process() -> io::Result<Tree> {
         let root = i32::try_from(std::process::id()).unwrap_or(i32::MAX);
         let children = all()?.into_iter().filter(|(_, stat)| stat.parent == root);
         Ok(Tree { root, elders: children.map(|(pid, stat)| (pid, stat.began)).collect() })
     }
 
-    /// Those that live.
+    /// The pids of the live processes.
     ///
     /// # Errors
-    /// `/proc` cannot be read.
+    /// If `/proc` cannot be read.
     pub(crate) fn living(&self) -> io::Result<Vec<i32>> {
         let all = all()?;
         let below = |pid: &i32| self.has(*pid, |pid| all.get(&pid).copied());
         Ok(all.iter().filter(|(_, stat)| stat.lives).map(|(pid, _)| *pid).filter(below).collect())
     }
 
-    /// Sends this signal to all that live, and tells which there were.
+    /// Signals all live processes, and returns their pids.
     ///
     /// # Errors
-    /// `/proc` cannot be read.
+    /// If `/proc` cannot be read.
     pub(crate) fn signal(&self, signal: Signal) -> io::Result<Vec<i32>> {
         let living = self.living()?;
         for pid in &living {
@@ -64,23 +65,25 @@ impl Tree {
         Ok(living)
     }
 
-    /// Kills all that live, takes in those that have ended, and returns the children that are left:
-    /// see [`Tree::children`]. To be called again until there are none, by the root itself.
+    /// Kills all live processes, reaps zombies, and returns the remaining
+    /// [children](Tree::children). The root must repeat this until none remain.
     ///
     /// # Errors
-    /// `/proc` cannot be read.
+    /// If `/proc` cannot be read.
     pub(crate) fn kill(&self) -> io::Result<Vec<i32>> {
         self.signal(Signal::SIGKILL)?;
         while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
         self.children()
     }
 
-    /// The root's children, ended or not. To be asked by the root itself, a subreaper, which takes in nobody's end meanwhile: where
-    /// there are none, nothing is left. For whatever lives below it is its child, or a child of its is above that; and however
-    /// that child ends, its number stays in `/proc` until the root has taken that in.
+    /// The root's children, including zombies.
+    ///
+    /// An empty result proves that the tree is empty, if the caller is the root, is a subreaper,
+    /// and does not reap concurrently. Every live descendant is at or below a child, and a child
+    /// stays in `/proc` until it is reaped.
     ///
     /// # Errors
-    /// `/proc` cannot be read.
+    /// If `/proc` cannot be read.
     pub(crate) fn children(&self) -> io::Result<Vec<i32>> {
         let all = all()?;
         let children =
@@ -88,15 +91,15 @@ impl Tree {
         Ok(children.map(|(pid, _)| *pid).collect())
     }
 
-    /// The child of this process that began first.
+    /// The oldest child of `parent`.
     pub(crate) fn first_child(&self, parent: nix::unistd::Pid) -> Option<i32> {
         let all = all().ok()?;
         let children = all.iter().filter(|(_, stat)| stat.parent == parent.as_raw());
         children.min_by_key(|(pid, stat)| (stat.began, **pid)).map(|(pid, _)| *pid)
     }
 
-    /// Signals this process, if it is below the root. One that has ended needs no signal, and one
-    /// that may not be signalled is seen to live on.
+    /// Signals `pid` if it is in the tree. Errors are ignored: the process has either exited, or
+    /// shows up in the next scan.
     pub(crate) fn signal_one(&self, pid: i32, signal: Signal) {
         let Some(raw) = Pid::from_raw(pid) else { return };
         let Ok(held) = pidfd_open(raw, PidfdFlags::empty()) else { return };
@@ -122,7 +125,7 @@ impl Tree {
 /// Whether the chain of parents of `pid` leads to `root`.
 fn leads_to(pid: i32, root: i32, parent: impl Fn(i32) -> Option<i32>) -> bool {
     let mut at = pid;
-    // More steps than there can be processes: what is read one by one may for an instant look like a ring.
+    // Reads of `/proc` are not atomic and may show a cycle, so stop at the maximum number of pids.
     for _ in 0..1 << 22 {
         match parent(at) {
             Some(above) if above == root => return true,
@@ -138,7 +141,7 @@ fn all() -> io::Result<BTreeMap<i32, Stat>> {
     for entry in fs::read_dir("/proc")? {
         let name = entry?.file_name();
         let Some(pid) = name.to_str().and_then(|name| name.parse().ok()) else { continue };
-        // One that has ended since the folder was read is in nobody's way.
+        // Skip a process that has exited since the listing.
         if let Some(stat) = stat(pid) {
             all.insert(pid, stat);
         }
@@ -147,18 +150,19 @@ fn all() -> io::Result<BTreeMap<i32, Stat>> {
 }
 
 fn stat(pid: i32) -> Option<Stat> {
-    // A program may give itself a name that is no UTF-8.
+    // A process name need not be UTF-8.
     let bytes = fs::read(format!("/proc/{pid}/stat")).ok()?;
     parse(&String::from_utf8_lossy(&bytes))
 }
 
-/// `PID (NAME) STATE PARENT …`, the threads in column 20, when it began in column 22. The name may have anything in it, `)` too.
+/// Parses `PID (NAME) STATE PARENT …`. Field 20 is the thread count, and field 22 the start time.
+/// The name can contain any character, including `)`.
 fn parse(line: &str) -> Option<Stat> {
     let (_, rest) = line.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
     let ended = matches!(*fields.first()?, "Z" | "X");
     let parent = fields.get(1)?.parse().ok()?;
-    // The first thread of a process may end before the others, which go on.
+    // The main thread can be a zombie while other threads still run.
     let threads: u32 = fields.get(17)?.parse().ok()?;
     let began = fields.get(19)?.parse().ok()?;
     Some(Stat { parent, began, lives: !ended || threads > 1 })
@@ -175,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_can_be_anything() {
+    fn any_process_name_is_parsed() {
         for name in ["sh", "a b", ") Z 1 (", "", "((("] {
             assert_eq!(
                 parse(&line(name, "S", 1)),
@@ -187,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_ended_does_not_live_unless_a_thread_does() {
+    fn zombie_is_dead_unless_a_thread_runs() {
         assert!(parse(&line("a", "Z", 1)).is_some_and(|stat| !stat.lives));
         assert!(parse(&line("a", "Z", 2)).is_some_and(|stat| stat.lives));
         assert!(parse(&line("a", "D", 1)).is_some_and(|stat| stat.lives));
@@ -195,13 +199,13 @@ mod tests {
     }
 
     #[test]
-    fn chains_lead_to_the_root_or_end() {
+    fn ancestry_check_finds_the_root_or_terminates() {
         let parents = BTreeMap::from([(2, 1), (3, 2), (4, 3), (5, 1), (6, 0), (8, 9), (9, 8)]);
         let parent = |pid| parents.get(&pid).copied();
         assert!(leads_to(4, 2, parent) && leads_to(3, 2, parent));
         assert!(!leads_to(2, 2, parent), "the root is not below itself");
         assert!(!leads_to(5, 2, parent) && !leads_to(6, 2, parent) && !leads_to(7, 2, parent));
-        assert!(!leads_to(8, 2, parent), "a ring ends");
+        assert!(!leads_to(8, 2, parent), "a cycle terminates");
     }
 
     fn sleeper() -> std::process::Child {
@@ -210,24 +214,24 @@ mod tests {
     }
 
     #[test]
-    fn only_what_has_come_to_be_below_is_found_and_ended() {
+    fn only_new_descendants_are_found_and_killed() {
         let tree = Tree::of_this_process().unwrap();
         let (mut one, mut other) = (sleeper(), sleeper());
         let one_pid = one.id() as i32;
         assert!(tree.living().unwrap().contains(&one_pid));
         let below_other = Tree { root: other.id() as i32, elders: BTreeMap::new() };
         assert!(below_other.living().unwrap().is_empty());
-        // Not below the other, so not reached.
+        // A process outside the tree is not signalled.
         below_other.signal_one(one_pid, Signal::SIGKILL);
         assert!(tree.living().unwrap().contains(&one_pid));
         tree.signal_one(one_pid, Signal::SIGKILL);
         while tree.living().unwrap().contains(&one_pid) {}
-        assert!(tree.children().unwrap().contains(&one_pid), "its end was not taken in yet");
+        assert!(tree.children().unwrap().contains(&one_pid), "it has not been reaped yet");
         one.wait().unwrap();
         other.kill().unwrap();
         other.wait().unwrap();
         assert!(tree.children().unwrap().is_empty());
-        // What was there before is left alone.
+        // Earlier children are spared.
         let mut elder = sleeper();
         let tree = Tree::of_this_process().unwrap();
         assert!(tree.children().unwrap().is_empty() && tree.living().unwrap().is_empty());

@@ -1,6 +1,8 @@
-//! What `tenure` and its guardian tell each other: a line of JSON each, over a socket that is the guardian's stdin.
+//! The messages between `tenure` and its guardian: JSON lines over a Unix socket, which is the
+//! guardian's stdin.
 //!
-//! The stdin that `tenure` was started with is the command's: it goes to the guardian over the socket, with its first byte.
+//! The original stdin belongs to the command. Its descriptor is passed with the first byte on the
+//! socket.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -23,17 +25,17 @@ use super::schedule::Belief;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Order {
-    /// The lease is held for so long. Acknowledged.
+    /// A new deadline. The guardian acknowledges it.
     Held(Remaining),
     /// Start the command.
     Start(Program),
-    /// Pass this signal on to the command, unless it has had it.
+    /// Forward this signal, unless the command has already received it.
     Signal(i32, Recipients),
-    /// Run this in a shell, and tell how it ended.
+    /// Run this health check in a shell, and report the result.
     Probe(String),
-    /// Ask everything to end, and see to it that it does: with the time that a lease which runs out gives.
+    /// Send SIGTERM to the tree, and SIGKILL after the usual interval.
     End,
-    /// Kill everything: another may hold the lease already.
+    /// Kill the tree at once: another holder may already have the lease.
     Kill,
 }
 
@@ -42,7 +44,7 @@ pub(crate) enum Order {
 pub(crate) struct Program {
     /// The program and its arguments.
     pub(crate) words: Vec<OsString>,
-    /// Variables to set; without a value, to remove.
+    /// Variables to set, or to remove if the value is `None`.
     pub(crate) environment: Vec<(String, Option<String>)>,
 }
 
@@ -52,7 +54,7 @@ impl fmt::Debug for Program {
     }
 }
 
-/// Which processes got a signal that `tenure` got.
+/// The recipients of a signal that `tenure` received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Recipients {
@@ -68,22 +70,22 @@ pub(crate) enum Recipients {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum News {
-    /// It is there, and orphans come to it.
+    /// The guardian has started and is a subreaper.
     Ready,
-    /// The last `Held` is known.
+    /// Acknowledges the last deadline.
     Noted,
-    /// The lease was not extended in time: everything is being ended.
+    /// The lease was not extended in time, and the tree is being stopped.
     Ending,
-    /// The command has ended, with this code of a shell's.
+    /// The command has exited with this shell-style code.
     Exited(u8),
-    /// The last probe has ended; false if it failed.
+    /// The health check has finished; false if it failed.
     Probed(bool),
-    /// Nothing is left.
+    /// The process tree is empty.
     Gone,
 }
 
-/// How long the lease is held, such that whoever reads it late knows how late: CLOCK_BOOTTIME is one for all processes, and
-/// goes on while they or the machine sleep.
+/// The remaining time of a lease, with a timestamp so that the receiver can subtract any delay.
+/// CLOCK_BOOTTIME is shared by all processes, and advances during suspend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Remaining {
     hold_ns: u64,
@@ -92,15 +94,16 @@ pub(crate) struct Remaining {
 }
 
 impl Remaining {
-    /// Of a belief on this clock.
+    /// Converts a belief from the sender's clock.
     pub(crate) fn of(belief: Belief, clock: impl FnOnce() -> Instant) -> io::Result<Remaining> {
-        // The reading first: what passes between the two makes the reader's time shorter, never longer.
+        // Take the timestamp first, so that a delay between the two readings can only shorten the
+        // result.
         let boottime_ns = boottime_ns()?;
         let remaining = clock().until(belief.safe_until);
         Ok(Remaining { hold_ns: nanos(belief.hold), remaining_ns: nanos(remaining), boottime_ns })
     }
 
-    /// The same belief on this process's clock.
+    /// Converts back to a belief on the receiver's clock.
     pub(crate) fn on(self, clock: &impl Clock) -> io::Result<Belief> {
         let now = clock.now();
         let on_the_way = boottime_ns()?.saturating_sub(self.boottime_ns);
@@ -109,14 +112,14 @@ impl Remaining {
     }
 }
 
-/// A message as it crosses the socket.
+/// Encodes a message.
 pub(crate) fn line(message: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(message)?;
     line.push(b'\n');
     Ok(line)
 }
 
-/// Puts lines together from what a socket gives.
+/// Reassembles messages from the bytes of a socket.
 #[derive(Debug, Default)]
 pub(crate) struct Lines(Vec<u8>);
 
@@ -133,19 +136,19 @@ impl Lines {
     }
 }
 
-/// Sends the first byte, and with it a file.
+/// Sends one byte with a file descriptor attached.
 pub(crate) fn send_file(socket: impl AsFd, file: impl AsFd) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     let files = [file.as_fd()];
     if !control.push(SendAncillaryMessage::ScmRights(&files)) {
-        return Err(io::Error::other("no room for one file"));
+        return Err(io::Error::other("the control buffer is too small for a file descriptor"));
     }
     sendmsg(socket, &[IoSlice::new(b".")], &mut control, SendFlags::NOSIGNAL)?;
     Ok(())
 }
 
-/// Receives the first byte, and with it a file.
+/// Receives the file descriptor from [`send_file`].
 pub(crate) fn receive_file(socket: impl AsFd) -> io::Result<OwnedFd> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
@@ -155,7 +158,7 @@ pub(crate) fn receive_file(socket: impl AsFd) -> io::Result<OwnedFd> {
         RecvAncillaryMessage::ScmRights(mut files) => files.next(),
         _ => None,
     });
-    files.next().ok_or_else(|| io::Error::other("no file came"))
+    files.next().ok_or_else(|| io::Error::other("no file descriptor was received"))
 }
 
 fn boottime_ns() -> io::Result<u64> {
@@ -178,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_read_late_is_as_much_shorter() {
+    fn delivery_delay_is_subtracted() {
         let (here, there) = (HolderClock::start().unwrap(), HolderClock::start().unwrap());
         let hold = Duration::from_secs(10);
         let belief = Belief { safe_until: here.now().after(hold), hold };
@@ -191,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_put_together() {
+    fn split_messages_are_reassembled() {
         let mut lines = Lines::default();
         let environment = vec![("A".into(), Some("b\nc".into())), ("B".into(), None)];
         let words = vec!["a b".into(), OsString::from_vec(vec![b'c', 0xff])];
@@ -209,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_goes_over() {
+    fn file_descriptor_is_passed() {
         let (one, other) = UnixStream::pair().unwrap();
         let (file, mut end) = UnixStream::pair().unwrap();
         send_file(&one, &file).unwrap();
