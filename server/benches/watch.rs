@@ -1,10 +1,8 @@
-//! Ten thousand watches of one prefix, a thousand events each: how long until all have seen all. Each watch's events are checked
-//! as they come: in order, none twice, none missing. `cargo bench -p server --bench watch -- [WATCHES] [EVENTS]`.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a benchmark that cannot go on should stop, and say where"
-)]
+//! Measures how long 10,000 watches of one prefix take to receive 1,000 events each. Checks that
+//! events arrive in order, without duplicates or gaps.
+//!
+//! Usage: `cargo bench -p server --bench watch -- [WATCHES] [EVENTS]`.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "benchmarks may panic")]
 
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -37,13 +35,13 @@ fn ask(socket: &mut Socket, frame: &Value) -> Value {
     serde_json::from_str(&next(socket)).unwrap()
 }
 
-/// Reads what the watches of one session see, until each has seen `events` after `from`.
+/// Reads one session until each of its watches has received `events` events after revision `from`.
 fn see(mut socket: Socket, watches: usize, events: u64, from: u64) {
     let mut last = vec![from; watches];
     let mut left = watches;
     while left > 0 {
         let text = next(&mut socket);
-        let (head, list) = text.split_once("\"events\":[").expect("only events come");
+        let (head, list) = text.split_once("\"events\":[").expect("every frame contains events");
         let id: usize = head.rsplit_once("\"id\":").unwrap().1.trim_end_matches(',').parse().unwrap();
         for part in list.split("{\"revision\":\"").skip(1) {
             let revision: u64 = part.split('"').next().unwrap().parse().unwrap();
@@ -93,7 +91,7 @@ fn main() {
     }
     let written = began.elapsed();
     for reader in readers {
-        reader.join().expect("a watch did not see what it should");
+        reader.join().expect("a watch received the wrong events");
     }
     let seen = began.elapsed();
     let total = watches as u64 * events;

@@ -1,4 +1,4 @@
-//! How many clients are let in: a count, and a permit that each connection carries for as long as its socket is open.
+//! The connection limit. Each connection holds a permit while its socket is open.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,35 +6,35 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::sync::Notify;
 
-/// File descriptors that clients leave to the log, the snapshots, peers and the process itself.
+/// File descriptors reserved for the log, snapshots, peers and the process itself.
 const RESERVED_FILES: usize = 256;
 
-/// The door's count of connections.
+/// Counts permits up to a limit.
 pub(crate) struct Gate {
     limit: usize,
     inside: AtomicUsize,
     emptied: Notify,
 }
 
-/// A connection's place. Dropped with its socket.
+/// A permit, released on drop.
 pub(crate) struct Permit {
     gate: Arc<Gate>,
-    /// It was given beyond the limit.
+    /// Whether this is an overflow permit, issued beyond the limit.
     is_extra: bool,
 }
 
 impl Gate {
-    /// A gate for `limit` connections at a time.
+    /// Allows `limit` permits at a time.
     pub(crate) fn new(limit: usize) -> Arc<Gate> {
         Arc::new(Gate { limit, inside: AtomicUsize::new(0), emptied: Notify::new() })
     }
 
-    /// A place for one more, if there is one.
+    /// Takes a permit, if one is left.
     pub(crate) fn enter(self: &Arc<Self>) -> Option<Arc<Permit>> {
         self.enter_below(self.limit, false)
     }
 
-    /// A place for one more beyond the limit, of which there are `extra`.
+    /// Takes one of `extra` overflow permits beyond the limit.
     pub(crate) fn enter_extra(self: &Arc<Self>, extra: usize) -> Option<Arc<Permit>> {
         self.enter_below(self.limit.saturating_add(extra), true)
     }
@@ -45,20 +45,20 @@ impl Gate {
         Some(Arc::new(Permit { gate: Arc::clone(self), is_extra }))
     }
 
-    /// How many there may be.
+    /// The maximum number of regular permits.
     pub(crate) fn limit(&self) -> usize {
         self.limit
     }
 
-    /// How many there are.
+    /// The number of permits in use.
     pub(crate) fn inside(&self) -> usize {
         self.inside.load(Ordering::Acquire)
     }
 
-    /// Once there is none.
+    /// Waits until all permits are released.
     pub(crate) async fn empty(&self) {
         loop {
-            // Asked for before the look, so that one that leaves in between is not missed.
+            // Subscribe before checking, so that no wakeup is lost.
             let emptied = self.emptied.notified();
             if self.inside() == 0 {
                 return;
@@ -69,7 +69,7 @@ impl Gate {
 }
 
 impl Permit {
-    /// Where the place is beyond the limit: the limit.
+    /// The exceeded limit, if this is an overflow permit.
     pub(crate) fn beyond(&self) -> Option<usize> {
         self.is_extra.then_some(self.gate.limit)
     }
@@ -83,7 +83,7 @@ impl Drop for Permit {
     }
 }
 
-/// Asks for as many file descriptors as this process may have, and says how many clients fit in them: at most `wanted`.
+/// Raises the open-file limit to its maximum. Returns how many connections fit, at most `wanted`.
 pub(crate) fn connections_max(wanted: usize) -> usize {
     let fits = match raise_files() {
         Ok(files) => usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(RESERVED_FILES).max(1),
@@ -115,12 +115,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_gate_lets_in_as_many_as_it_may_and_again_when_one_leaves() {
+    fn permits_are_limited_and_released_on_drop() {
         let gate = Gate::new(2);
         let first = gate.enter().unwrap();
         let _second = gate.enter().unwrap();
         assert!(gate.enter().is_none());
-        // A session that came of a connection shares its place.
+        // A session shares the permit of its connection.
         let shared = Arc::clone(&first);
         drop(first);
         assert!(gate.enter().is_none());
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn extra_places_are_beyond_the_limit_and_bounded() {
+    fn overflow_permits_have_their_own_limit() {
         let gate = Gate::new(1);
         let first = gate.enter().unwrap();
         assert_eq!(first.beyond(), None);

@@ -1,9 +1,11 @@
-//! One spelling for each name. Unicode has several for one text: `ä` is one character on Linux, and may be an `a` and a combining
-//! mark on macOS. Names are compared by their bytes, so every name is brought to Unicode's composed form (NFC, [UAX 15]) before
-//! anything is looked up, compared or stored.
+//! Unicode normalization of names.
 //!
-//! Versions before 0.2 stored names as they were typed. [`others`] lists the spellings under which such a name may still be stored;
-//! `service::stored` looks for them.
+//! One text can have several *spellings*: `ä` is one character on Linux, but may be `a` and a
+//! combining mark on macOS. Names are compared as bytes, so each name is converted to the composed
+//! form (NFC, [UAX 15]) before it is looked up, compared or stored.
+//!
+//! Versions before 0.2 did not normalize names. [`others`] lists the spellings under which a name
+//! may still be stored, and `service::stored` searches them.
 //!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/
 
@@ -12,7 +14,7 @@ use std::borrow::Cow;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::canonical_combining_class;
 
-/// The most spellings that are tried where each letter may be spelt in its own way.
+/// The maximum number of spellings that are enumerated exhaustively.
 const TRIED_MAX: usize = 32;
 
 /// `text` in its composed form.
@@ -23,8 +25,8 @@ pub(crate) fn composed(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Whether composed `text` has a letter that is not ASCII in another spelling: K, `;` and the backtick have one each (U+212A, U+037E,
-/// U+1FEF).
+/// Whether `text` contains an ASCII character that has a non-ASCII spelling: K (U+212A), `;`
+/// (U+037E) or the backtick (U+1FEF).
 pub(crate) fn is_odd_ascii(text: &str) -> bool {
     text.bytes().any(|byte| matches!(byte, b'K' | b';' | b'`'))
 }
@@ -34,8 +36,11 @@ pub(crate) fn is_same(one: &str, other: &str) -> bool {
     one == other || (!(one.is_ascii() && other.is_ascii()) && composed(one) == composed(other))
 }
 
-/// The usual other spellings of `text`, which is composed: each letter composed, decomposed or partly so. Where that makes more than
-/// [`TRIED_MAX`], those whose spelling changes once at most, as where a typed text was put behind a composed one.
+/// The other common spellings of composed `text`, with each letter composed, decomposed or partly
+/// composed.
+///
+/// If there are more than [`TRIED_MAX`], returns only those that switch between composed and
+/// decomposed at most once. These arise when two texts are concatenated.
 pub(crate) fn others(text: &str) -> Vec<String> {
     if text.is_ascii() {
         return Vec::new();
@@ -50,7 +55,7 @@ pub(crate) fn others(text: &str) -> Vec<String> {
     all.into_iter().filter(|other| other != text).collect()
 }
 
-/// A text's letters, each with the marks that follow it.
+/// Splits a text into letters, each with its combining marks.
 fn letters(text: &str) -> Vec<&str> {
     let starts = text.char_indices().filter(|(_, character)| canonical_combining_class(*character) == 0);
     let mut bounds: Vec<usize> = starts.map(|(at, _)| at).filter(|at| *at > 0).collect();
@@ -59,7 +64,7 @@ fn letters(text: &str) -> Vec<&str> {
     bounds.into_iter().map(|end| &text[std::mem::replace(&mut start, end)..end]).collect()
 }
 
-/// How one letter may be spelt: composed first, fully decomposed last.
+/// The spellings of one letter, from composed to fully decomposed.
 fn spellings(letter: &str) -> Vec<String> {
     let marks: Vec<char> = letter.nfd().collect();
     let mut spellings: Vec<String> = (1..=marks.len())
@@ -100,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_spelling_is_composed_to_one() {
+    fn spellings_normalize_to_one_form() {
         let spellings = ["\u{e4}", "a\u{308}"];
         assert!(spellings.iter().all(|text| composed(text) == "\u{e4}"));
         assert!(is_same(spellings[0], spellings[1]) && !is_same("a", "\u{e4}"));
@@ -108,20 +113,20 @@ mod tests {
     }
 
     #[test]
-    fn others_are_all_that_differ_and_mean_the_same() {
+    fn others_lists_the_equivalent_spellings() {
         assert_eq!(others("db/primary"), [""; 0]);
         assert_eq!(others("\u{4e2d}"), [""; 0], "a character with one spelling");
         assert_eq!(others("x\u{e4}"), ["xa\u{308}"]);
         let mixed = others("\u{fc}/\u{e4}");
         assert_eq!(mixed, ["\u{fc}/a\u{308}", "u\u{308}/\u{e4}", "u\u{308}/a\u{308}"]);
-        // Two marks: composed in part.
+        // A letter with two marks can be partly composed.
         assert_eq!(others("\u{1ebf}"), ["\u{ea}\u{301}", "e\u{302}\u{301}"]);
         // Hangul: a syllable of three letters.
         assert!(others("\u{d55c}").contains(&"\u{1112}\u{1161}\u{11ab}".to_owned()));
     }
 
     #[test]
-    fn long_names_are_tried_in_few_spellings() {
+    fn spellings_of_long_names_are_bounded() {
         let name = "\u{e4}".repeat(100);
         let (decomposed, tried) = ("a\u{308}".repeat(100), others(&name));
         assert!(tried.contains(&decomposed) && tried.len() <= 2 * 101, "{}", tried.len());

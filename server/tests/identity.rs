@@ -1,6 +1,6 @@
-//! Who may do what, over every door: each role, each verb and each scope, asked over HTTP and on a session, and judged by a table of
-//! this test's own. What is denied is denied alike whether a lease is there or not.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Tests every role, operation and scope over HTTP and sessions against an independent permission
+//! table. A denial must not depend on whether the lease exists.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use support::answer;
 use support::guarded::Guarded;
 
-/// One thing to ask: how over HTTP, how on a session where that can be, and of what.
+/// One operation and scope, as an HTTP request and, if possible, as a session call.
 struct Ask {
     verb: &'static str,
     namespace: Option<&'static str>,
@@ -20,10 +20,10 @@ struct Ask {
     session: Option<Value>,
 }
 
-/// A revoke as Juju's operators ask for it, in a namespace that is nobody's here.
+/// A Juju-style revoke, in a namespace that no test principal is restricted to.
 const REVOKE: &str = "POST /leases/revoke?model=8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11&lease=mysql";
 
-/// Every verb of every scope.
+/// Every operation on every scope.
 fn asks() -> Vec<Ask> {
     let mut asks = Vec::new();
     let cluster = |verb, http: (&str, Option<Value>), session| Ask {
@@ -75,7 +75,7 @@ fn asks() -> Vec<Ask> {
     asks
 }
 
-/// Every verb of one lease.
+/// Every operation on one lease.
 fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
     let of = json!({"namespace": namespace, "name": name});
     let with = |more: Value| {
@@ -92,7 +92,7 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
         asks.push(Ask { verb, namespace: Some(namespace), name: Some(name), holder, http, session });
     };
     for holder in ["mysql/0", "mysql/1", "redis/0", "mysql"] {
-        // A ttl of nothing: whoever may claim is told that it is out of bounds, and nothing changes.
+        // The ttl is invalid, so an authorized claim fails too and changes nothing.
         let claim = with(json!({"holder": holder, "ttl_ms": 1}));
         put(
             "claim",
@@ -118,7 +118,7 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
     let revoke = with(token);
     put("manage", None, ("POST /v1/revoke".to_owned(), Some(revoke.clone())), "revoke", revoke);
     for verb in ["pin", "unpin"] {
-        // An entity of nothing: whoever may pin is told that it is empty.
+        // The entity is empty, so an authorized pin fails too.
         let body = with(json!({"entity": " "}));
         put("manage", None, (format!("POST /v1/{verb}"), Some(body.clone())), verb, body);
     }
@@ -142,10 +142,10 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
     asks
 }
 
-/// What this test holds to be right: a line a role.
+/// The expected permissions.
 fn may(role: &str, scoped: bool, ask: &Ask) -> bool {
     let is_cluster = matches!(ask.verb, "members" | "change" | "tokens" | "backup" | "list-all");
-    // A list that names no namespace is of the principal's own.
+    // A list without a namespace reads the principal's own.
     let narrowed = matches!(ask.verb, "list" | "count") && ask.namespace.is_none();
     let inside = !is_cluster && (!scoped || ask.namespace == Some("mine") || narrowed);
     let reads = matches!(ask.verb, "read" | "list" | "count" | "history" | "watch");
@@ -164,30 +164,30 @@ fn may(role: &str, scoped: bool, ask: &Ask) -> bool {
     }
 }
 
-/// Calls that may be steps of a bulk call, and where the numbers of those begin.
+/// The calls that can be bulk steps. The ids of bulk calls start at `BULK`.
 const STEPS: [&str; 3] = ["claim", "extend", "release"];
 const BULK: u64 = 1_000_000;
 
-/// What HTTP has that is asked for no verb: whether the member lives and how to ask, for anyone; whether it is ready, for anyone who is
-/// known; and the session itself, whose calls are asked each.
+/// Routes without authorization: the public paths, and the session, which authorizes each call.
 const WITHOUT_A_VERB: [&str; 4] = ["GET /healthz", "GET /readyz", "GET /v1/openapi.json", "GET /v1/session"];
-/// The same of a session: `bulk` is asked by its steps, and `cancel` ends what the same session has begun.
+/// Session calls without authorization. `bulk` is authorized per step, and `cancel` affects only
+/// its own session.
 const CALLS_WITHOUT_A_VERB: [&str; 3] = ["hello", "cancel", "bulk"];
 
-/// The fields of which each alternative of a schema has one.
+/// The variant names of a `oneOf` schema.
 fn alternatives(document: &Value, schema: &str) -> BTreeSet<String> {
     let of = &document["components"]["schemas"][schema]["oneOf"];
     let of = of.as_array().unwrap_or_else(|| panic!("{schema} has no alternatives"));
     of.iter().map(|one| one["required"][0].as_str().unwrap().to_owned()).collect()
 }
 
-/// Every method and path of the router, as its source has them: a path that is in no document would be asked of nobody.
+/// All routes, read from the router's source so that undocumented ones are included.
 fn routed() -> BTreeSet<String> {
     let router = include_str!("../src/protocols/mod.rs");
     let mut routed = BTreeSet::new();
     for route in router.split(".route(\"").skip(1) {
         let (path, handlers) = route.lines().next().unwrap().split_once('"').unwrap();
-        // The same handlers as without it.
+        // These are aliases of the paths without the prefix.
         if path.starts_with("/introspection/") {
             continue;
         }
@@ -198,14 +198,14 @@ fn routed() -> BTreeSet<String> {
         routed.extend(methods.map(|method| format!("{} {}", method.to_uppercase(), path.replace("{*", "{"))));
         assert!(routed.len() > before, "{path} has no method here: {handlers}");
     }
-    // An empty name, which is refused whoever asks.
+    // An empty name is rejected for every caller.
     assert!(routed.remove("GET /v1/leases/{namespace}/"));
     routed
 }
 
-/// Whatever a door learns to do is asked of every role, or this fails.
+/// Fails if a new route or call is missing from the permission test.
 #[test]
-fn every_path_and_every_call_that_the_doors_have_is_asked_of_every_role() {
+fn permission_test_covers_every_route_and_call() {
     let document: Value = serde_json::from_str(&server::openapi_json()).unwrap();
     let mut paths: BTreeSet<String> = WITHOUT_A_VERB.map(str::to_owned).into();
     let mut calls: BTreeSet<String> = CALLS_WITHOUT_A_VERB.map(str::to_owned).into();
@@ -224,15 +224,15 @@ fn every_path_and_every_call_that_the_doors_have_is_asked_of_every_role() {
     assert_eq!(BTreeSet::from(STEPS.map(str::to_owned)), alternatives(&document, "Step"));
 }
 
-/// The code of a problem on a session, or none.
+/// The error code of a session reply, if any.
 fn code_of(reply: &Value) -> Option<&str> {
     reply["error"]["code"].as_str()
 }
 
 #[test]
-fn each_role_may_do_over_each_door_what_the_table_says_and_nothing_leaks() {
+fn permissions_match_the_table_on_every_protocol() {
     let guarded = Guarded::start();
-    // Held by others, in both namespaces, so that what is there could be told from what is not.
+    // Hold some leases in both namespaces, so that a leak of their existence would show.
     for namespace in ["mine", "theirs"] {
         for name in ["redis", "mysql"] {
             assert_eq!(guarded.claim(&guarded.admin, namespace, name, "someone").status, 200);
@@ -255,7 +255,7 @@ fn each_role_may_do_over_each_door_what_the_table_says_and_nothing_leaks() {
         let principal = if role == "app-admin" { "mysql" } else { "mysql/0" };
         let (_, token) = guarded.token(principal, role, scope);
         let mut session = guarded.session(&token);
-        // What each verb is answered where it is denied: one text, whichever lease it is.
+        // The denial of an operation must be identical for all leases.
         let mut said: BTreeMap<String, String> = BTreeMap::new();
         for (id, ask) in (1..).zip(asks()) {
             let should = may(role, scoped, &ask);
@@ -278,7 +278,7 @@ fn each_role_may_do_over_each_door_what_the_table_says_and_nothing_leaks() {
                 }
                 let is_denied = code_of(&frame["reply"]) == Some("forbidden");
                 assert_eq!(is_denied, !should, "{role}, scoped {scoped}: {call}: {frame}");
-                // And as a step of many, which is a door of its own.
+                // Bulk steps take a separate code path.
                 if STEPS.iter().any(|step| call[step].is_object()) {
                     let reply = support::ask(&mut session, id + BULK, "bulk", json!([call]));
                     let is_denied = code_of(&reply["bulk"][0]) == Some("forbidden");
@@ -291,7 +291,7 @@ fn each_role_may_do_over_each_door_what_the_table_says_and_nothing_leaks() {
     assert!(asked > 1_000 && denied > 500, "{asked} asked, {denied} denied");
 }
 
-/// The path without what it is asked of.
+/// The route of a request line, without its parameters.
 fn verb_of(line: &str) -> String {
     let path = line.split(['?']).next().unwrap();
     match path.strip_prefix("GET /v1/leases/") {
@@ -301,7 +301,7 @@ fn verb_of(line: &str) -> String {
 }
 
 #[test]
-fn a_step_of_a_bulk_call_is_denied_by_itself() {
+fn bulk_steps_are_authorized_individually() {
     let guarded = Guarded::start();
     let (_, token) = guarded.token("mysql/0", "unit", &json!({"namespace": "mine"}));
     let step =
@@ -315,9 +315,9 @@ fn a_step_of_a_bulk_call_is_denied_by_itself() {
     assert_eq!(code_of(&outcomes[2]), Some("forbidden"), "{reply}");
 }
 
-/// Row 21: no hint that the lease is there, and a line of it.
+/// The denial does not reveal that the lease exists.
 #[test]
-fn a_claim_as_a_holder_that_one_is_not_is_forbidden_and_written_down() {
+fn claim_for_another_holder_is_forbidden_and_audited() {
     let guarded = Guarded::start();
     let (id, token) = guarded.token("mysql/0", "unit", &json!({"namespace": "mine"}));
     assert_eq!(guarded.claim(&guarded.admin, "mine", "redis", "redis/0").status, 200);
@@ -334,14 +334,15 @@ fn a_claim_as_a_holder_that_one_is_not_is_forbidden_and_written_down() {
 }
 
 #[test]
-fn a_unit_keeps_and_ends_its_own_grant_and_not_that_of_another_unit_of_its_application() {
+fn unit_extends_and_releases_only_its_own_grant() {
     let guarded = Guarded::start();
     let mine = json!({"namespace": "mine"});
     let [(_, zero), (_, one)] = ["mysql/0", "mysql/1"].map(|unit| guarded.token(unit, "unit", &mine));
     let granted = guarded.claim(&zero, "mine", "mysql", "mysql/0");
     assert_eq!(granted.status, 200, "{granted:?}");
     let grant = json!({"namespace": "mine", "name": "mysql", "token": granted.json()["token"]});
-    // Without an instance it would be an operator's act, and with the right one it is another's all the same.
+    // Neither omitting the instance, as an operator may, nor knowing it gives access to another
+    // unit's grant.
     for instance in [None, Some("7")] {
         let mut body = grant.clone();
         if let Some(instance) = instance {
@@ -366,7 +367,7 @@ fn a_unit_keeps_and_ends_its_own_grant_and_not_that_of_another_unit_of_its_appli
 }
 
 #[test]
-fn an_applications_admin_claims_for_its_units_alone_and_keeps_and_ends_any_grant_of_its_leases() {
+fn app_admin_claims_for_its_units_and_manages_its_leases() {
     let guarded = Guarded::start();
     let (_, token) = guarded.token("mysql", "app-admin", &json!({"namespace": "mine"}));
     assert_eq!(guarded.claim(&guarded.admin, "mine", "redis", "redis/0").status, 200);
@@ -391,11 +392,11 @@ fn an_applications_admin_claims_for_its_units_alone_and_keeps_and_ends_any_grant
             assert_eq!(done.status, 200, "{path}: {done:?}");
         }
     }
-    // Whoever holds it.
+    // The app-admin may extend and release the grant of any holder.
     let granted = guarded.claim(&guarded.admin, "mine", "mysql", "somebody");
     assert_eq!(granted.status, 200, "{granted:?}");
     let grant = json!({"namespace": "mine", "name": "mysql", "token": granted.json()["token"]});
-    // It names nobody but its units, also as the heir of what it ends.
+    // The successor in a revoke must be one of its units too.
     for heir in ["somebody", "redis/0", "mysql"] {
         let mut revoke = grant.clone();
         revoke["heir"] = heir.into();
@@ -406,7 +407,7 @@ fn an_applications_admin_claims_for_its_units_alone_and_keeps_and_ends_any_grant
         let done = guarded.post(Some(&token), path, &grant);
         assert_eq!(done.status, 200, "{path}: {done:?}");
     }
-    // Under the name of its own lease, another's token: it is refused as one that was never given, and tells no more.
+    // Another lease's token gets the same error as a token that was never issued.
     let theirs = guarded.get(Some(&guarded.admin), "/v1/leases/mine/redis").json()["held"]["token"].clone();
     for path in ["/v1/extend", "/v1/release"] {
         let told = |other: &str| {
@@ -414,7 +415,7 @@ fn an_applications_admin_claims_for_its_units_alone_and_keeps_and_ends_any_grant
             let refused = guarded.post(Some(&token), path, &own);
             assert_eq!((refused.status, refused.problem().1.as_str()), (409, "lost"), "{path}: {refused:?}");
             let mut error = refused.json()["error"].take();
-            // A revision is that of the read.
+            // The revision varies between reads.
             error.as_object_mut().unwrap().remove("revision");
             error.to_string().replace(&format!("token {other} "), "token … ")
         };

@@ -1,5 +1,5 @@
-//! The document that describes the API is what the server serves and what docs/openapi.json keeps.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! The served OpenAPI document is complete and matches docs/openapi.json.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 const KEPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/openapi.json");
 
-/// `UPDATE_GOLDENFILES=1` writes it anew.
+/// `UPDATE_GOLDENFILES=1` rewrites the file.
 #[test]
 fn the_kept_document_is_the_served_one() {
     let node = support::Node::start();
@@ -19,12 +19,12 @@ fn the_kept_document_is_the_served_one() {
     let kept = std::fs::read_to_string(KEPT).unwrap();
     assert!(
         kept == served.text,
-        "docs/openapi.json is not what the server serves: run `just fix`, and read the difference"
+        "docs/openapi.json differs from the served document: run `just fix` and review the diff"
     );
 }
 
 #[test]
-fn every_route_is_described_and_every_reference_leads_somewhere() {
+fn every_route_is_described_and_every_reference_resolves() {
     let document: Value = serde_json::from_str(&server::openapi_json()).unwrap();
     assert!(document["openapi"].as_str().unwrap().starts_with("3."));
     let described: Vec<String> = document["paths"]
@@ -73,9 +73,9 @@ fn every_route_is_described_and_every_reference_leads_somewhere() {
     assert!(references.len() > 30, "{references:?}");
     for reference in references {
         let pointer = reference.strip_prefix('#').unwrap();
-        assert!(document.pointer(pointer).is_some(), "{reference} leads nowhere");
+        assert!(document.pointer(pointer).is_some(), "{reference} does not resolve");
     }
-    // Each answer of each call has a description, and each call an answer for success.
+    // Each call has a success response, and each response has a description.
     for (path, methods) in document["paths"].as_object().unwrap() {
         for call in methods.as_object().unwrap().values() {
             assert!(call["summary"].is_string(), "{path}");

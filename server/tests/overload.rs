@@ -1,12 +1,12 @@
-//! More than a server has room for: what is answered, in which order of urgency, and that all is well behind it.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Overload: the errors, the priority of commands, and recovery.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, token};
 
-/// Commands of a kind that may wait.
+/// The queue capacity for each kind of command.
 const ROOM: usize = 64;
 
 fn claim(number: usize) -> Value {
@@ -20,7 +20,7 @@ fn codes(reply: &Value) -> Vec<String> {
 }
 
 #[test]
-fn extends_are_carried_out_where_claims_are_told_to_come_again() {
+fn extends_succeed_while_claims_are_rejected() {
     let node = Node::start_with(|config| config.commands = ROOM);
     let mut session: Session = node.session();
     let held: Vec<Value> = (0..ROOM)
@@ -31,7 +31,7 @@ fn extends_are_carried_out_where_claims_are_told_to_come_again() {
             json!({"extend": {"name": name, "token": token, "instance": "1"}})
         })
         .collect();
-    // In one frame, so that nothing is done before all of it is there: claims first, and far more than have room.
+    // One frame makes all steps arrive together. The claims come first and exceed the capacity.
     let claims = (0..3 * ROOM).map(claim);
     let reply = ask(&mut session, 1_000, "bulk", claims.chain(held).collect());
     let codes = codes(&reply);
@@ -43,7 +43,7 @@ fn extends_are_carried_out_where_claims_are_told_to_come_again() {
     assert!(refused["retry_after_ms"].as_u64().is_some_and(|millis| millis >= 50), "{refused}");
     let message = refused["message"].as_str().unwrap();
     assert!(message.contains("limits.commands") && message.contains("try again in"), "{message}");
-    // Surely not done, and done when they come again.
+    // The rejected claims had no effect, and succeed on retry.
     assert_eq!(
         ask(&mut session, 1_001, "get", json!({"name": format!("flood/{ROOM}")}))["lease"]["held"],
         Value::Null

@@ -1,5 +1,5 @@
-//! What strangers may do to the port.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! The client port: invalid input, the connection limit and bind errors.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -9,7 +9,7 @@ use support::guarded::Guarded;
 use support::{Node, connect, until};
 
 #[test]
-fn bytes_that_are_no_http_are_closed_and_the_server_goes_on() {
+fn non_http_input_closes_only_its_connection() {
     let node = Node::start();
     let tls_hello = [0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03];
     let random: Vec<u8> =
@@ -22,39 +22,39 @@ fn bytes_that_are_no_http_are_closed_and_the_server_goes_on() {
         &long_head,
     ] {
         let mut stream = connect(node.address());
-        // It may be closed before all of it is sent.
+        // The server may close the connection before the write completes.
         let _ = stream.write_all(bytes);
         let mut answered = Vec::new();
         let ended = stream.read_to_end(&mut answered);
         let said = String::from_utf8_lossy(&answered).into_owned();
         assert!(ended.is_err() || said.is_empty() || said.starts_with("HTTP/1.1 4"), "{said}");
     }
-    until("every place is free", || node.server().connections() == 0);
+    until("all connections are closed", || node.server().connections() == 0);
     assert_eq!(node.get("/healthz").status, 200);
 }
 
 #[test]
-fn one_connection_too_many_is_told_when_to_come_back() {
+fn connection_over_the_limit_gets_a_retry_time() {
     let node = Node::start_with(|config| config.connections = 2);
     until("it is ready", || node.get("/readyz").status == 200);
-    until("no place is taken", || node.server().connections() == 0);
+    until("all connections are closed", || node.server().connections() == 0);
     let (first, _second) = (node.session(), node.session());
     let refused = node.get("/v1/leases");
     let (status, code, message) = refused.problem();
     assert_eq!((status, code.as_str()), (503, "overloaded"));
-    assert!(message.contains("2 connections are open, the limit"), "{message}");
+    assert!(message.contains("2 connections"), "{message}");
     assert!(refused.head.contains("retry-after: "), "{refused:?}");
-    assert_eq!((node.get("/healthz").status, node.get("/readyz").status), (200, 200), "probes get in");
+    assert_eq!((node.get("/healthz").status, node.get("/readyz").status), (200, 200), "probes are served");
     drop(first);
-    until("a place is free again", || node.server().connections() == 1);
+    until("one connection is closed", || node.server().connections() == 1);
     assert_eq!(node.get("/v1/leases").status, 200);
 }
 
 #[test]
-fn operators_get_in_where_every_connection_is_taken() {
+fn operators_are_served_at_the_connection_limit() {
     let guarded = Guarded::start_with("[limits]\nconnections = 1\n");
     let (_, reader) = guarded.token("r", "reader", &serde_json::json!({}));
-    until("no place is taken", || guarded.server().connections() == 0);
+    until("all connections are closed", || guarded.server().connections() == 0);
     let _held = guarded.session(&reader);
     assert_eq!(guarded.get(Some(&reader), "/v1/leases").problem().1, "overloaded");
     assert_eq!(guarded.get(Some(&guarded.admin), "/v1/members").status, 200);
@@ -62,13 +62,12 @@ fn operators_get_in_where_every_connection_is_taken() {
     assert!(support::ask(&mut session, 1, "count", serde_json::json!({}))["counted"].is_object());
 }
 
-/// A few are served beyond the limit, and none stays there for long.
 #[test]
 fn idle_connections_beyond_the_limit_are_closed() {
     let node = Node::start_with(|config| config.connections = 1);
     let _held = node.session();
     let idle: Vec<_> = (0..40).map(|_| connect(node.address())).collect();
-    until("the idle ones are closed", || node.server().connections() == 1);
+    until("the idle connections are closed", || node.server().connections() == 1);
     drop(idle);
     until("it is ready", || node.get("/readyz").status == 200);
 }
@@ -88,7 +87,7 @@ fn an_address_in_use_names_the_listener() {
     let error = server::Server::start(&config).err().unwrap();
     let expected = format!("the peer listener (peer.listen) cannot have {}: ", node.address());
     assert!(error.to_string().starts_with(&expected), "{error}");
-    assert!(!folder.path().join("data").exists(), "no folder is made where a port is taken");
+    assert!(!folder.path().join("data").exists(), "a failed bind creates no data folder");
     config.listen = "192.0.2.1:7400".parse().unwrap();
     let error = server::Server::start(&config).err().unwrap();
     assert!(error.to_string().contains("this machine has no such address"), "{error}");

@@ -1,5 +1,5 @@
-//! Waiting in line, handing on, taking away, watching and fencing, as clients see them.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Queues, transfers, revokes, watches and fencing, as clients see them.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Write};
 use serde_json::{Value, json};
 use support::{Node, Session, ask, call, connect, token, until};
 
-/// A node past its first 500 ms, in which nobody is granted anything by waiting.
+/// A node past its 500 ms grace period, during which waiters get no grants.
 fn node() -> Node {
     let node = Node::start();
     past_grace(&node);
@@ -30,15 +30,15 @@ fn claim(session: &mut Session, name: &str, holder: &str, instance: u64) -> Stri
     token(&ask(session, 1, "claim", acquire(name, holder, instance))["granted"])
 }
 
-/// Looks until so many acquires wait at the node.
+/// Waits until the node has this many pending acquires.
 fn until_waiting(node: &Node, acquires: u64) {
     until("they wait", || node.server().status().acquires == acquires);
-    // Behind this read, whoever asked before it is in line.
+    // After this read, all earlier acquires are in the queue.
     assert_eq!(node.get("/v1/count").status, 200);
 }
 
 #[test]
-fn the_next_in_line_is_granted_and_must_confirm() {
+fn next_waiter_is_granted_and_must_confirm() {
     let node = node();
     let (mut holder, mut first, mut second) = (node.session(), node.session(), node.session());
     let held = claim(&mut holder, "a", "h0", 10);
@@ -52,7 +52,7 @@ fn the_next_in_line_is_granted_and_must_confirm() {
     let extend = json!({"name": "a", "token": granted["token"], "instance": "11"});
     let extended = ask(&mut first, 9, "extend", extend)["granted"].clone();
     assert_eq!((&extended["confirmed"], &extended["ttl_ms"]), (&json!(true), &json!(60_000)));
-    // A plain claim passes nobody by, also where the lease is free for a moment.
+    // A plain claim cannot jump the queue.
     let refused = ask(&mut holder, 3, "claim", acquire("a", "h3", 13));
     assert_eq!(refused["error"]["code"], "held");
     let cancelled = ask(&mut second, 10, "cancel", json!({"id": 8}));
@@ -61,7 +61,7 @@ fn the_next_in_line_is_granted_and_must_confirm() {
 }
 
 #[test]
-fn a_waiter_that_connects_anew_keeps_its_place() {
+fn reconnecting_waiter_keeps_its_position() {
     let node = node();
     let (mut holder, mut first, mut second) = (node.session(), node.session(), node.session());
     let held = claim(&mut holder, "a", "h0", 10);
@@ -79,7 +79,7 @@ fn a_waiter_that_connects_anew_keeps_its_place() {
 }
 
 #[test]
-fn an_acquire_that_lasted_too_long_says_who_holds_the_lease() {
+fn timed_out_acquire_names_the_holder() {
     let node = node();
     let mut holder = node.session();
     claim(&mut holder, "a", "h0", 10);
@@ -88,11 +88,11 @@ fn an_acquire_that_lasted_too_long_says_who_holds_the_lease() {
     assert_eq!((status, code.as_str()), (409, "still_held"));
     assert!(message.contains("not this call's turn"), "{message}");
     assert_eq!(answer.json()["error"]["holder"], "h0");
-    assert_eq!(node.server().status().acquires, 0, "its place is given up");
+    assert_eq!(node.server().status().acquires, 0, "the waiter has left the queue");
 }
 
 #[test]
-fn a_transfer_goes_to_one_who_waits_or_is_forced() {
+fn transfer_needs_a_waiting_successor_or_force() {
     let node = node();
     let (mut holder, mut heir) = (node.session(), node.session());
     let held = claim(&mut holder, "a", "h0", 10);
@@ -117,7 +117,7 @@ fn a_transfer_goes_to_one_who_waits_or_is_forced() {
 }
 
 #[test]
-fn a_second_revoke_keeps_the_heir_of_the_first_and_reads_and_watches_show_it() {
+fn second_revoke_keeps_the_successor_of_the_first() {
     let node = node();
     let (mut holder, mut watcher) = (node.session(), node.session());
     let held = claim(&mut holder, "a", "h0", 10);
@@ -139,7 +139,7 @@ fn a_second_revoke_keeps_the_heir_of_the_first_and_reads_and_watches_show_it() {
 }
 
 #[test]
-fn a_revoked_grant_may_not_be_extended_and_history_has_the_reason() {
+fn revoke_blocks_extends_and_records_its_reason() {
     let node = node();
     let mut holder = node.session();
     let held = claim(&mut holder, "a", "h0", 10);
@@ -156,14 +156,14 @@ fn a_revoked_grant_may_not_be_extended_and_history_has_the_reason() {
         (&ends["ends"][0]["end"]["why"], &ends["ends"][0]["end"]["reason"]),
         (&json!("revoked"), &json!("at once"))
     );
-    // Without a token there is no revoke: it must not hit whoever holds the lease by then.
+    // A revoke requires a token, so that it cannot hit a later holder.
     let without = node.post("/v1/revoke", r#"{"name":"a","why":"x"}"#);
     assert_eq!((without.problem().1.as_str(), without.status), ("bad_request", 400));
     assert!(without.problem().2.contains("token"), "{without:?}");
 }
 
 #[test]
-fn a_pinned_grant_does_not_expire_until_the_last_pin_is_gone() {
+fn pinned_grant_expires_after_the_last_unpin() {
     let node = node();
     let grant = node.post("/v1/claim", r#"{"name":"a","holder":"h0","ttl_ms":1000}"#).json();
     for entity in ["m0", "m1"] {
@@ -181,7 +181,7 @@ fn a_pinned_grant_does_not_expire_until_the_last_pin_is_gone() {
 }
 
 #[test]
-fn a_check_tells_the_living_token_from_a_stale_and_a_lost_one() {
+fn check_distinguishes_current_stale_and_lost_tokens() {
     let node = node();
     let mut holder = node.session();
     let old = claim(&mut holder, "a", "h0", 10);
@@ -202,7 +202,7 @@ fn a_check_tells_the_living_token_from_a_stale_and_a_lost_one() {
 }
 
 #[test]
-fn a_sessions_watch_sees_every_event_of_its_prefix_and_can_be_cancelled() {
+fn session_watch_streams_its_prefix_until_cancelled() {
     let node = node();
     let (mut watcher, mut holder) = (node.session(), node.session());
     let watching = ask(&mut watcher, 5, "watch", json!({"prefix": "db/"}));
@@ -219,18 +219,18 @@ fn a_sessions_watch_sees_every_event_of_its_prefix_and_can_be_cancelled() {
     assert_eq!((&seen[0]["name"], &seen[0]["granted"]["token"]), (&json!("db/a"), &json!(held)));
     assert_eq!((&seen[1]["ended"]["why"], &seen[1]["ended"]["token"]), (&json!("released"), &json!(held)));
     assert_eq!(ask(&mut watcher, 6, "cancel", json!({"id": 5})), "cancelled");
-    until("it has ended", || node.server().status().watches == 0);
-    // A session that goes away takes its watches with it.
+    until("the watch has ended", || node.server().status().watches == 0);
+    // Closing a session ends its watches.
     ask(&mut watcher, 7, "watch", json!({"name": "a"}));
     drop(watcher);
-    until("they have ended", || node.server().status().watches == 0);
+    until("the watch has ended", || node.server().status().watches == 0);
     let ahead = ask(&mut holder, 8, "watch", json!({"name": "a", "after": "999999"}));
     assert_eq!(ahead["error"]["code"], "index_ahead");
 }
 
 #[test]
-fn one_who_does_not_read_is_told_compacted_and_another_sees_all() {
-    // Some 2,000 events.
+fn slow_watcher_gets_compacted_without_affecting_others() {
+    // Enough for about 2,000 events.
     let node = Node::start_with(|config| config.watch_bytes = 1 << 20);
     let mut holder = node.session();
     let begin = |session: &mut Session| ask(session, 1, "watch", json!({}))["watching"]["revision"].clone();
@@ -267,7 +267,7 @@ fn one_who_does_not_read_is_told_compacted_and_another_sees_all() {
     }
     let revisions = reader.join().unwrap();
     assert_eq!(revisions, (from + 1..=from + 20_000).collect::<Vec<u64>>(), "in order, none twice");
-    // The slow one reads what its socket still has, and then the end.
+    // The slow watcher receives the buffered events and then the error.
     let mut last = from;
     loop {
         let frame = slow.next();
@@ -277,14 +277,14 @@ fn one_who_does_not_read_is_told_compacted_and_another_sees_all() {
         }
         for event in frame["push"]["events"]["events"].as_array().unwrap() {
             let revision = event["revision"].as_str().unwrap().parse().unwrap();
-            assert_eq!(revision, last + 1, "what it is told is in order too");
+            assert_eq!(revision, last + 1, "the buffered events are in order");
             last = revision;
         }
     }
 }
 
 #[test]
-fn a_watch_over_http_is_a_stream_of_events_that_goes_on_from_the_last_one() {
+fn http_watch_resumes_from_the_last_event_id() {
     let node = node();
     let mut holder = node.session();
     let held = claim(&mut holder, "a", "h0", 10);
@@ -299,7 +299,7 @@ fn a_watch_over_http_is_a_stream_of_events_that_goes_on_from_the_last_one() {
     let mut lines = BufReader::new(stream).lines().map(Result::unwrap);
     assert!(lines.next().unwrap().starts_with("HTTP/1.1 200"));
     let mut next = |field: &str| loop {
-        let line = lines.next().expect("the stream goes on");
+        let line = lines.next().expect("the stream continues");
         if let Some(value) = line.strip_prefix(&format!("{field}: ")) {
             return value.to_owned();
         }
@@ -317,7 +317,7 @@ fn a_watch_over_http_is_a_stream_of_events_that_goes_on_from_the_last_one() {
 }
 
 #[test]
-fn a_watch_of_a_past_that_is_not_kept_is_gone() {
+fn watch_from_a_discarded_revision_is_compacted() {
     let node = Node::start_with(|config| config.watch_bytes = 1 << 20);
     let mut holder = node.session();
     for round in 0..4u64 {
@@ -331,5 +331,8 @@ fn a_watch_of_a_past_that_is_not_kept_is_gone() {
     }
     let gone = node.get("/v1/watch?after=0");
     assert_eq!((gone.status, gone.problem().1.as_str()), (410, "compacted"));
-    assert!(gone.json()["error"]["revision"].is_string(), "it says from which revision on: {gone:?}");
+    assert!(
+        gone.json()["error"]["revision"].is_string(),
+        "the error names the first available revision: {gone:?}"
+    );
 }

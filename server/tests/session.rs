@@ -1,5 +1,5 @@
-//! The session door, as a client sees it.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! The session protocol, as a client sees it.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -48,7 +48,7 @@ fn a_session_claims_extends_reads_and_releases() {
 }
 
 #[test]
-fn many_calls_are_in_flight_and_each_is_answered_once() {
+fn concurrent_calls_are_each_answered_once() {
     let node = Node::start();
     let mut session = node.session();
     for id in 0..1_000 {
@@ -67,7 +67,7 @@ fn many_calls_are_in_flight_and_each_is_answered_once() {
 }
 
 #[test]
-fn a_bulk_frame_of_ten_thousand_steps_is_answered_in_order_and_one_more_is_refused() {
+fn bulk_call_is_answered_in_order_up_to_its_limit() {
     let node = Node::start();
     let mut session = node.session();
     let step = |number: u64| json!({"claim": {"name": format!("l{number}"), "holder": "h", "instance": "7", "seq": "1"}});
@@ -91,7 +91,7 @@ fn a_bulk_frame_of_ten_thousand_steps_is_answered_in_order_and_one_more_is_refus
 }
 
 #[test]
-fn a_wait_is_answered_by_the_release_and_can_be_given_up_or_time_out() {
+fn wait_ends_on_release_cancel_or_timeout() {
     let node = Node::start();
     let (mut holder, mut waiter) = (node.session(), node.session());
     let token = granted(&holder.ask(&claim(1, "a", "h1", 7, 1)));
@@ -115,20 +115,20 @@ fn a_wait_is_answered_by_the_release_and_can_be_given_up_or_time_out() {
 }
 
 #[test]
-fn a_session_that_is_gone_leaves_no_wait_behind_and_keeps_its_leases() {
+fn closed_session_ends_its_waits_and_keeps_its_leases() {
     let node = Node::start();
     let mut session = node.session();
     session.ask(&claim(1, "a", "h1", 7, 1));
     session.send(r#"{"id":2,"call":{"wait":{"name":"a"}}}"#);
     until("the wait is registered", || node.server().status().waits == 1);
     drop(session);
-    until("the wait is given up", || node.server().status().waits == 0 && node.server().sessions() == 0);
+    until("the wait is cancelled", || node.server().status().waits == 0 && node.server().sessions() == 0);
     assert_eq!(node.get("/v1/count").json()["held"], 1, "a lease ends by its ttl, not with a connection");
-    until("the connection's place is free", || node.server().connections() == 0);
+    until("the connection's permit is released", || node.server().connections() == 0);
 }
 
 #[test]
-fn a_number_in_flight_is_refused() {
+fn duplicate_call_id_is_rejected() {
     let node = Node::start();
     let mut session = node.session();
     session.ask(&claim(1, "a", "h1", 7, 1));
@@ -141,7 +141,7 @@ fn a_number_in_flight_is_refused() {
 }
 
 #[test]
-fn frames_that_cannot_be_read_are_told_and_have_no_effect() {
+fn invalid_frames_are_reported_and_have_no_effect() {
     let node = Node::start();
     let mut session = node.session();
     let known = [
@@ -201,7 +201,7 @@ fn a_frame_over_the_limit_is_refused_by_its_header() {
 }
 
 #[test]
-fn a_frame_that_is_cut_off_has_no_effect() {
+fn truncated_frame_has_no_effect() {
     let node = Node::start();
     let text = claim(1, "a", "h1", 7, 1);
     let mut raw = node.session().raw();
@@ -216,7 +216,7 @@ fn a_frame_that_is_cut_off_has_no_effect() {
 }
 
 #[test]
-fn text_that_is_not_utf8_closes_the_session_with_the_reason() {
+fn invalid_utf8_closes_the_session_with_a_reason() {
     let node = Node::start();
     let mut raw = node.session().raw();
     raw.write_all(&[0x81, 0x81, 0, 0, 0, 0, 0xff]).unwrap();
@@ -226,19 +226,19 @@ fn text_that_is_not_utf8_closes_the_session_with_the_reason() {
 }
 
 #[test]
-fn a_client_that_is_silent_is_pinged_and_then_closed() {
+fn silent_client_is_pinged_and_then_closed() {
     let node = Node::start_with(|config| {
-        // So long that no pause of this test's own makes the live one silent.
+        // Long enough that a pause in this test does not time out the live client.
         config.ping_every = Duration::from_millis(200);
         config.dead_after = Duration::from_millis(2_000);
     });
-    // This one answers pings, which reading does.
+    // This client answers pings as a side effect of reading.
     let mut live = node.session();
     live.0.get_ref().set_read_timeout(Some(Duration::from_millis(10))).unwrap();
-    // This one does not: its bytes are read, and not understood.
+    // This client is a raw socket and never answers pings.
     let mut silent = node.session().raw();
     silent.set_read_timeout(Some(PATIENCE)).unwrap();
-    until("the silent one is closed", || {
+    until("the silent session is closed", || {
         let _ = live.0.read();
         node.server().sessions() == 1
     });
@@ -250,7 +250,7 @@ fn a_client_that_is_silent_is_pinged_and_then_closed() {
 }
 
 #[test]
-fn a_client_that_does_not_read_is_closed_and_the_others_go_on() {
+fn stalled_reader_is_closed_without_affecting_others() {
     let node = Node::start_with(|config| config.stall_after = Duration::from_millis(100));
     for number in 0..200 {
         let value = "v".repeat(1_000);
@@ -266,13 +266,13 @@ fn a_client_that_does_not_read_is_closed_and_the_others_go_on() {
             break;
         }
     }
-    until("the slow one is closed", || node.server().sessions() == 0);
+    until("the stalled session is closed", || node.server().sessions() == 0);
     assert_eq!(node.get("/v1/count").json()["held"], 200);
     drop(slow);
 }
 
 #[test]
-fn a_client_that_reads_slowly_but_steadily_gets_all_its_answers() {
+fn slow_but_steady_reader_gets_all_replies() {
     let patience = Duration::from_millis(1_500);
     let node = Node::start_with(|config| {
         (config.stall_after, config.dead_after) = (patience, patience);
@@ -284,7 +284,8 @@ fn a_client_that_reads_slowly_but_steadily_gets_all_its_answers() {
         assert_eq!(node.post("/v1/claim", &body).status, 200);
     }
     let mut slow = node.session();
-    // 250 KiB each, and far more together than sockets keep: there is always something that waits to be read.
+    // Each reply is 250 KiB. Together they exceed the socket buffers, so the server's writes are
+    // always blocked.
     let list = |slow: &mut Session, id: u64| {
         slow.send(&json!({"id": id, "call": {"list": {"limit": 1_000}}}).to_string());
     };
@@ -297,11 +298,11 @@ fn a_client_that_reads_slowly_but_steadily_gets_all_its_answers() {
         std::thread::sleep(Duration::from_millis(20));
         list(&mut slow, id);
     }
-    assert!(began.elapsed() > 2 * patience, "too quick to show anything");
+    assert!(began.elapsed() > 2 * patience, "the test must outlast the timeouts");
 }
 
 #[test]
-fn sessions_and_waits_are_told_when_the_member_stops() {
+fn shutdown_notifies_sessions_and_waits() {
     let node = Node::start();
     let mut session = node.session();
     session.ask(&claim(1, "a", "h1", 7, 1));

@@ -1,5 +1,5 @@
-//! Tokens over their life: made, shown, bounded by quotas, found out, revoked; and what whoever has none is told.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Client tokens: creation, listing, quotas, revocation and failed authentication.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -14,9 +14,8 @@ use server::{Config, Flags, Secret, Server};
 use support::guarded::Guarded;
 use support::{answer, until};
 
-/// Row 59: one outward answer, and the exact cause in the audit log alone.
 #[test]
-fn whoever_is_not_known_is_told_one_thing_and_the_cause_is_written_down() {
+fn authentication_error_is_uniform_and_its_cause_is_audited() {
     let guarded = Guarded::start();
     let reader = json!({});
     let (revoked, of_revoked) = guarded.token("a", "reader", &reader);
@@ -27,8 +26,8 @@ fn whoever_is_not_known_is_told_one_thing_and_the_cause_is_written_down() {
     let mistyped =
         if mistyped == guarded.admin { format!("{}1", &mistyped[..mistyped.len() - 1]) } else { mistyped };
     let is_refused = |token: &str| guarded.get(Some(token), "/v1/leases").status == 401;
-    until("what was revoked is good no more", || is_refused(&of_revoked));
-    until("what has expired is good no more", || is_refused(&of_expired));
+    until("the revoked token is rejected", || is_refused(&of_revoked));
+    until("the expired token is rejected", || is_refused(&of_expired));
     let told: Vec<(u16, String)> =
         [None, Some("x"), Some(&mistyped), Some(&stranger), Some(&of_revoked), Some(&of_expired)]
             .into_iter()
@@ -41,10 +40,10 @@ fn whoever_is_not_known_is_told_one_thing_and_the_cause_is_written_down() {
     assert_eq!(told[0].0, 401, "{told:?}");
     assert!(told[0].1.contains("\"unauthenticated\""), "{told:?}");
     assert!(told.iter().all(|one| *one == told[0]), "{told:?}");
-    // Asked again until there is a line: of so many that come from one address, some are only counted.
+    // Repeat until the entry appears, because failures from one address are sampled.
     for (token, cause) in [
         (None, "neither a token nor a certificate"),
-        (Some("x"), "it is no token"),
+        (Some("x"), "not a token"),
         (Some(&*mistyped), "cut or mistyped"),
         (Some(&stranger), "there is no token"),
         (Some(&of_revoked), "was revoked"),
@@ -61,7 +60,7 @@ fn whoever_is_not_known_is_told_one_thing_and_the_cause_is_written_down() {
         let middle = secret.split('-').nth(3).unwrap();
         assert!(!log.contains(middle), "no secret is in the audit log");
     }
-    // What anyone may see is whether the process lives and the member is ready, and how to ask.
+    // The public paths need no token.
     assert_eq!(guarded.get(None, "/healthz").status, 200);
     assert_eq!(guarded.get(None, "/v1/openapi.json").status, 200);
 }
@@ -69,7 +68,7 @@ fn whoever_is_not_known_is_told_one_thing_and_the_cause_is_written_down() {
 #[test]
 fn readiness_is_public_and_its_details_are_not() {
     let guarded = Guarded::start();
-    // A probe whose token has expired must not take the member out of service.
+    // An expired token in a probe must not take the member out of service.
     for token in [None, Some("x"), Some(&*Secret::draw().reveal())] {
         let ready = guarded.get(token, "/readyz");
         assert_eq!((ready.status, ready.json()), (200, json!({"ready": true})));
@@ -87,11 +86,11 @@ fn a_session_ends_with_the_token_that_opened_it() {
     guarded.revoke(&id);
     let (frames, code) = session.rest();
     assert_eq!(code, Some(1001), "{frames:?}");
-    assert!(frames[0]["push"]["going"]["why"].as_str().unwrap().contains("good no more"), "{frames:?}");
+    assert!(frames[0]["push"]["going"]["why"].as_str().unwrap().contains("revoked"), "{frames:?}");
 }
 
 #[test]
-fn who_waits_on_a_session_is_told_that_its_token_was_revoked_and_what_to_do() {
+fn revocation_ends_session_waits_with_a_remedy() {
     let guarded = Guarded::start();
     assert_eq!(guarded.claim(&guarded.admin, "mine", "mysql", "someone").status, 200);
     let (id, token) = guarded.token("mysql/0", "unit", &json!({"namespace": "mine"}));
@@ -103,7 +102,7 @@ fn who_waits_on_a_session_is_told_that_its_token_was_revoked_and_what_to_do() {
         session.send(&json!({"id": id, "call": call}).to_string());
     }
     let begun = || (guarded.server().status().waits, guarded.server().status().watches, in_line(&guarded));
-    until("all three are begun", || begun() == (1, 1, 1));
+    until("all three calls have started", || begun() == (1, 1, 1));
     guarded.revoke(&id);
     let (frames, code) = session.rest();
     assert_eq!(code, Some(1001), "{frames:?}");
@@ -116,24 +115,24 @@ fn who_waits_on_a_session_is_told_that_its_token_was_revoked_and_what_to_do() {
         let message = error["message"].as_str().unwrap();
         assert!(message.contains("was revoked") && message.contains("--token-file"), "{message}");
     }
-    until("nothing is left of them", || begun() == (0, 0, 0));
+    until("all three calls have ended", || begun() == (0, 0, 0));
 }
 
-/// All that is left on a connection, until the server closes it.
+/// Reads until the server closes the connection.
 fn rest(stream: TcpStream) -> String {
     let mut text = String::new();
     let read = stream.take(1 << 20).read_to_string(&mut text).unwrap();
-    assert!(read < 1 << 20, "it has no end");
+    assert!(read < 1 << 20, "the stream does not end");
     text
 }
 
 #[test]
-fn who_waits_or_watches_over_http_is_answered_when_the_token_is_revoked() {
+fn revocation_ends_http_waits_and_watches() {
     let guarded = Guarded::start();
     assert_eq!(guarded.claim(&guarded.admin, "mine", "mysql", "someone").status, 200);
     let (reader, by_reader) = guarded.token("a", "reader", &json!({}));
     let (unit, by_unit) = guarded.token("mysql/0", "unit", &json!({"namespace": "mine"}));
-    // None of them ends by itself within a test's patience.
+    // None of these calls times out during the test.
     let lease = "namespace=mine&name=mysql";
     let wait = guarded.begin(&by_reader, &format!("GET /v1/wait?{lease}&timeout_ms=600000"));
     let mut watch = guarded.begin(&by_reader, &format!("GET /v1/watch?{lease}"));
@@ -146,7 +145,7 @@ fn who_waits_or_watches_over_http_is_answered_when_the_token_is_revoked() {
     );
     acquires.write_all(acquire.as_bytes()).unwrap();
     let begun = || (guarded.server().status().waits, guarded.server().status().watches, in_line(&guarded));
-    until("all three are begun", || begun() == (1, 1, 1));
+    until("all three calls have started", || begun() == (1, 1, 1));
     let mut head = [0; 12];
     watch.read_exact(&mut head).unwrap();
     assert_eq!(&head, b"HTTP/1.1 200");
@@ -155,13 +154,13 @@ fn who_waits_or_watches_over_http_is_answered_when_the_token_is_revoked() {
     assert_eq!((waited.status, waited.problem().1.as_str()), (401, "unauthenticated"), "{waited:?}");
     let watched = rest(watch);
     assert!(watched.contains("event: error\ndata: {\"code\":\"unauthenticated\""), "{watched}");
-    assert_eq!(watched.matches("event: ").count(), 1, "its end is told once: {watched}");
-    assert_eq!(in_line(&guarded), 1, "another's token is another's");
+    assert_eq!(watched.matches("event: ").count(), 1, "the error is sent once: {watched}");
+    assert_eq!(in_line(&guarded), 1, "the other token is unaffected");
     guarded.revoke(&unit);
     let acquired = answer(&rest(acquires));
     assert_eq!((acquired.status, acquired.problem().1.as_str()), (401, "unauthenticated"), "{acquired:?}");
-    until("nothing is left of them", || begun() == (0, 0, 0));
-    guarded.audited("the acquire has its line", |line| {
+    until("all three calls have ended", || begun() == (0, 0, 0));
+    guarded.audited("the acquire is audited", |line| {
         line["verb"] == "claim" && line["who"] == "mysql/0" && line["outcome"] == "still_held"
     });
 }
@@ -171,10 +170,10 @@ fn in_line(guarded: &Guarded) -> u64 {
 }
 
 #[test]
-fn strangers_cost_the_cluster_few_reads_and_the_audit_log_few_lines() {
+fn unknown_tokens_cause_few_reads_and_audit_entries() {
     let guarded = Guarded::start();
     let reads = || guarded.server().status().reads;
-    // Each has another one, and none was ever made.
+    // Each request uses a different token that was never created.
     let began = (Instant::now(), reads());
     let asked = |_| guarded.get(Some(&Secret::draw().reveal()), "/v1/count");
     let mut looked_for = 0;
@@ -183,13 +182,13 @@ fn strangers_cost_the_cluster_few_reads_and_the_audit_log_few_lines() {
         answer.status != 401
     });
     let turned_away = turned_away.expect("ten thousand from one address are too many");
-    // Those who come on when there are too many cost a read only as often as one is looked for: ten times a second.
+    // Beyond the burst, only ten requests per second cause a read.
     looked_for += (0..300).map(asked).filter(|answer| answer.status == 401).count() as u64;
     let (took, read) = (began.0.elapsed(), reads() - began.1);
-    // Of the 100 that one address has at once, a few may have been the first operator's, asked with until it was good.
+    // Polling for the first operator token may have used some of the burst of 100.
     assert!(looked_for >= 90, "{looked_for}");
-    assert!(read >= looked_for, "a read for each that was looked for: {read}, {looked_for}");
-    // Some more for those that came while the first token was being set up, and were looked for twice.
+    assert!(read >= looked_for, "each lookup is a read: {read}, {looked_for}");
+    // Allow for lookups that were repeated while the first token was being installed.
     assert!(read as f64 <= 120.0 + 10.0 * took.as_secs_f64(), "{read} reads in {took:?}");
     assert_eq!(
         (turned_away.status, turned_away.problem().1.as_str()),
@@ -198,18 +197,19 @@ fn strangers_cost_the_cluster_few_reads_and_the_audit_log_few_lines() {
     );
     assert!(turned_away.head.contains("retry-after: "), "{turned_away:?}");
     assert!(turned_away.json()["error"]["retry_after_ms"].is_u64(), "{turned_away:?}");
-    // Whoever is known comes in from the same address, by the one read that they ask for; whoever has nothing is told so, by none.
+    // A valid token from the same address still works, with no extra read. Requests without a token
+    // cause no read.
     let before = reads();
     assert_eq!(guarded.get(Some(&guarded.admin), "/v1/count").status, 200);
     assert_eq!((0..300).filter(|_| guarded.get(None, "/v1/count").status == 401).count(), 300);
     assert_eq!(reads() - before, 1);
-    guarded.audited("those of whom there is no line are counted", |line| {
+    guarded.audited("omitted failures are counted", |line| {
         line["outcome"] == "unauthenticated" && line["left_out"].as_u64().is_some_and(|left_out| left_out > 0)
     });
 }
 
 #[test]
-fn one_units_flood_of_extends_costs_no_other_unit_an_extend() {
+fn flood_of_extends_does_not_starve_other_units() {
     let guarded = Guarded::start_with("[limits]\ncommands = 64\n");
     let mine = json!({"namespace": "mine"});
     let [(_, loud), (_, quiet)] = ["mysql/0", "redis/0"].map(|unit| guarded.token(unit, "unit", &mine));
@@ -245,7 +245,7 @@ fn one_units_flood_of_extends_costs_no_other_unit_an_extend() {
 }
 
 #[test]
-fn a_token_of_an_id_that_is_taken_is_refused_unless_it_is_the_same() {
+fn duplicate_token_id_is_rejected_unless_it_is_a_retry() {
     let guarded = Guarded::start();
     let secret = Secret::draw();
     let with = |field: &str, value: Value| {
@@ -257,15 +257,15 @@ fn a_token_of_an_id_that_is_taken_is_refused_unless_it_is_the_same() {
         guarded.post(Some(&guarded.admin), "/v1/tokens", &json!({"change": {"create": create}}))
     };
     assert_eq!(with("role", "unit".into()).status, 200);
-    assert_eq!(with("role", "unit".into()).status, 200, "asked again, after an answer was lost");
+    assert_eq!(with("role", "unit".into()).status, 200, "a retry succeeds");
     let others = [
         ("role", json!("app-admin"), "another role"),
         ("principal", json!("mysql/1"), "another principal"),
         ("namespace", json!("theirs"), "another namespace"),
         ("lease", json!("db"), "another lease"),
         ("claims_per_second", json!(9), "another claims_per_second"),
-        ("valid_for_ms", json!(86_400_000), "another end"),
-        ("valid_for_ms", json!(null), "another end"),
+        ("valid_for_ms", json!(86_400_000), "another expiry"),
+        ("valid_for_ms", json!(null), "another expiry"),
         ("hash", json!(Secret::draw().hash_hex()), "another secret"),
     ];
     let id = secret.id().to_string();
@@ -278,7 +278,7 @@ fn a_token_of_an_id_that_is_taken_is_refused_unless_it_is_the_same() {
         refused(&with(field, value), why);
     }
     guarded.revoke(&id);
-    refused(&with("role", "unit".into()), "it was revoked");
+    refused(&with("role", "unit".into()), "revoked");
     let listed = guarded.get(Some(&guarded.admin), "/v1/tokens").json();
     let kept = listed["tokens"].as_array().unwrap().iter().find(|it| it["id"] == *id).unwrap();
     assert_eq!((&kept["role"], &kept["revoked"]), (&json!("unit"), &json!(true)), "nothing was changed");
@@ -288,7 +288,7 @@ fn a_token_of_an_id_that_is_taken_is_refused_unless_it_is_the_same() {
 }
 
 #[test]
-fn how_many_leases_a_cluster_has_is_for_those_who_may_count_them() {
+fn readiness_shows_the_lease_count_only_with_permission() {
     let guarded = Guarded::start();
     assert_eq!(guarded.claim(&guarded.admin, "theirs", "redis", "someone").status, 200);
     let mine = json!({"namespace": "mine"});
@@ -311,7 +311,7 @@ fn how_many_leases_a_cluster_has_is_for_those_who_may_count_them() {
 }
 
 #[test]
-fn a_quota_bounds_claims_and_no_extends() {
+fn rate_quota_limits_claims_but_not_extends() {
     let guarded = Guarded::start();
     let quota = json!({"namespace": "mine", "claims_per_second": 1});
     let (_, token) = guarded.token("mysql/0", "unit", &quota);
@@ -346,7 +346,7 @@ fn tokens_are_listed_without_their_secrets_and_outlast_a_restart() {
 }
 
 #[test]
-fn a_namespaces_quota_of_leases_is_set_by_an_operator_and_bounds_claims() {
+fn namespace_quota_limits_claims() {
     let guarded = Guarded::start();
     let set =
         |change: &Value| guarded.post(Some(&guarded.admin), "/v1/namespaces", &json!({"change": change}));

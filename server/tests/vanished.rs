@@ -1,8 +1,10 @@
-//! A client whose machine is gone without a word: no end of its connection, no answer, nothing. It is noticed, and its waits are given up.
+//! The server detects a client machine that disappears without closing its connections, and cancels
+//! its waits.
 //!
-//! The test runs itself once more, in a network of its own whose one link it takes down. That needs `unshare` and `ip`, and leave to make
-//! such a network; where they are missing it says so, and checks nothing.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! The test reruns itself in a private network namespace and takes the loopback interface down. It
+//! needs `unshare`, `ip` and permission to create namespaces. Without them it prints a notice and
+//! is skipped.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -28,24 +30,24 @@ fn can_have_a_network() -> bool {
 }
 
 #[test]
-fn a_client_whose_machine_is_gone_is_noticed_and_waits_no_more() {
+fn unreachable_client_is_detected_and_its_waits_end() {
     if std::env::var_os(INSIDE).is_some() {
         return inside();
     }
     if !can_have_a_network() {
-        eprintln!("skipped: no network of its own can be made here with unshare and ip");
+        eprintln!("skipped: cannot create a network namespace with unshare and ip");
         return;
     }
     let mut again = Command::new("unshare");
     again.args(["--user", "--map-root-user", "--net"]).arg(std::env::current_exe().unwrap());
-    again.args(["--exact", "a_client_whose_machine_is_gone_is_noticed_and_waits_no_more", "--nocapture"]);
+    again.args(["--exact", "unreachable_client_is_detected_and_its_waits_end", "--nocapture"]);
     let ended = again.env(INSIDE, "1").output().unwrap();
     assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
 }
 
 fn inside() {
     link("up");
-    // A session's own silence would take far longer to be noticed.
+    // The session timeout is long, so only TCP keepalive can detect the loss.
     let node = Node::start_with(|config| {
         config.ping_every = Duration::from_secs(2);
         config.dead_after = Duration::from_secs(3_600);
@@ -63,9 +65,9 @@ fn inside() {
     until("all wait", all_wait);
     assert_eq!((server.sessions(), server.connections()), (3, 4));
     link("down");
-    until("their connections are given up", || server.connections() == 0);
+    until("the connections are closed", || server.connections() == 0);
     assert_eq!((server.sessions(), server.status().waits), (0, 0));
-    until("the place in line is given up too", || server.status().acquires == 0);
-    // Kept until here: closing them would have told the server.
+    until("the waiter has left the queue", || server.status().acquires == 0);
+    // Closing these earlier would have notified the server.
     drop((holder, waiter, next, poll));
 }

@@ -1,5 +1,5 @@
-//! When a wait is told, and when it is not: Juju's acceptance cases on blocking until a lease has expired.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! When a wait completes. These are Juju's acceptance cases for blocking until a lease expires.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -17,25 +17,25 @@ fn waiting(node: &Node, name: &str) -> Session {
     let waits = node.server().status().waits;
     call(&mut session, 1, "wait", json!({"name": name}));
     until("it waits", || node.server().status().waits == waits + 1);
-    // Behind this read's barrier, the wait is past its own.
+    // After this read's barrier, the wait has passed its own barrier.
     assert_eq!(node.get("/v1/count").status, 200);
     session
 }
 
-/// The wait is told that its lease is free.
+/// Asserts that the wait reports its lease as free.
 fn assert_told(session: &mut Session) {
     let frame = session.next();
     assert!(frame["id"] == 1 && frame["reply"]["free"].is_object(), "{frame}");
 }
 
 #[test]
-fn a_wait_for_what_nobody_holds_is_told_at_once() {
+fn wait_for_a_free_lease_returns_at_once() {
     let node = Node::start();
     assert!(ask(&mut node.session(), 1, "wait", json!({"name": "a"}))["free"].is_object());
 }
 
 #[test]
-fn all_who_wait_are_told_when_the_grant_expires() {
+fn expiry_completes_all_waits() {
     let node = Node::start();
     claim(&node, "a", "h", 1_000);
     let mut waits = [(); 3].map(|()| waiting(&node, "a"));
@@ -44,7 +44,7 @@ fn all_who_wait_are_told_when_the_grant_expires() {
 }
 
 #[test]
-fn a_wait_is_told_of_a_revoke_at_once_and_of_one_at_the_deadline() {
+fn immediate_and_delayed_revokes_complete_a_wait() {
     for now in [true, false] {
         let node = Node::start();
         let grant = claim(&node, "a", "h", if now { 60_000 } else { 1_000 });
@@ -58,7 +58,7 @@ fn a_wait_is_told_of_a_revoke_at_once_and_of_one_at_the_deadline() {
 }
 
 #[test]
-fn a_wait_is_told_when_the_last_pin_of_a_grant_past_its_deadline_is_gone() {
+fn last_unpin_of_an_overdue_grant_completes_a_wait() {
     let node = Node::start();
     claim(&node, "a", "h", 1_000);
     let pin = r#"{"name":"a","entity":"m0","why":"upgrade"}"#;
@@ -73,7 +73,7 @@ fn a_wait_is_told_when_the_last_pin_of_a_grant_past_its_deadline_is_gone() {
 }
 
 #[test]
-fn a_wait_goes_on_where_the_lease_is_kept_or_handed_on() {
+fn wait_continues_across_extend_and_transfer() {
     let node = Node::start();
     let mut holder = node.session();
     let own = json!({"name": "a", "holder": "h", "instance": "1", "seq": "1", "ttl_ms": 60_000});
@@ -86,13 +86,13 @@ fn a_wait_goes_on_where_the_lease_is_kept_or_handed_on() {
     let transfer = json!({"name": "a", "token": grant["token"], "instance": "1", "to": "g", "force": true});
     assert!(ask(&mut holder, 4, "transfer", transfer)["released"].is_object());
     let taken = claim(&node, "a", "g", 60_000);
-    assert_eq!(node.server().status().waits, 1, "a new holder's grant wakes nobody");
+    assert_eq!(node.server().status().waits, 1, "a transfer does not complete the wait");
     let release = json!({"name": "a", "token": token(&taken)}).to_string();
     assert_eq!(node.post("/v1/release", &release).status, 200);
     assert_told(&mut wait);
 }
 
-// The deadlines are an hour apart but for one: it alone is waited for, whatever was claimed before or after it.
+// One lease expires in a second. Those claimed before and after it expire in an hour.
 #[test]
 fn an_earlier_deadline_is_not_held_up_by_a_later_one() {
     let node = Node::start();
@@ -105,11 +105,11 @@ fn an_earlier_deadline_is_not_held_up_by_a_later_one() {
     let held = |name: &str| node.get(&format!("/v1/leases/default/{name}")).json()["held"].is_object();
     assert!(held("before") && held("after"));
     assert_eq!(ask(&mut before, 2, "cancel", json!({"id": 1})), "cancelled");
-    until("it is given up", || node.server().status().waits == 0);
+    until("the wait is cancelled", || node.server().status().waits == 0);
 }
 
 #[test]
-fn a_wait_for_a_revision_that_does_not_exist_yet_is_told_so_at_once() {
+fn wait_for_a_future_revision_fails_at_once() {
     let node = Node::start();
     let grant = claim(&node, "a", "h", 60_000);
     let ahead =

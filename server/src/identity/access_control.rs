@@ -1,4 +1,4 @@
-//! Who is let in, and what is written down of it: what every door and the service ask.
+//! Combines authentication, authorization, quotas and auditing for the service and all protocols.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,37 +15,37 @@ use super::seats::{Crowded, Place, Seats};
 use super::strangers::{Strangers, TooMany};
 use super::{Caller, Denied, Directory, Principal, Scope, Source, Unknown, Verb, authorize};
 
-/// What stands between a door and the service.
+/// The access control of one member.
 #[derive(Debug)]
 pub(crate) struct AccessControl {
-    /// Nobody is asked who they are.
+    /// Authentication is disabled.
     open: bool,
-    /// Who comes with which token.
+    /// The credentials that tokens are checked against.
     pub(crate) directory: Directory,
     audit: Option<Audit>,
     quotas: Quotas,
     seats: Seats,
     strangers: Strangers,
     refusals: Refusals,
-    /// Of those who were turned away, how many are not written down each by themselves and are to be told of.
+    /// Authentication failures omitted from the audit log since the last summary entry.
     left_out: AtomicU64,
 }
 
-/// Why a caller may not.
+/// Why a call is not permitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AccessDenied {
-    /// They are not, or no longer, known.
+    /// The caller's credential is no longer valid.
     Unknown,
-    /// They are, and may not do that.
+    /// The caller's role does not allow the operation.
     Denied(Denied),
-    /// They may, and not so often: when again.
+    /// The caller's claim rate is exceeded. Holds the time until the next claim is allowed.
     TooOften(Duration),
-    /// They may, and have as much waiting here as one may.
+    /// The principal has as many requests of this kind in flight as its quota allows.
     Crowded(Crowded),
 }
 
 impl AccessControl {
-    /// One that lets everyone in.
+    /// Access control without authentication or an audit log.
     pub(crate) fn open(cluster: u128) -> AccessControl {
         AccessControl {
             open: true,
@@ -59,44 +59,47 @@ impl AccessControl {
         }
     }
 
-    /// One that asks who comes, to the cluster of that id; or, `open`, one that only writes down what is done.
+    /// Access control for the cluster with this id. `open` disables authentication, but not
+    /// auditing.
     pub(crate) fn new(cluster: u128, open: bool, audit: Option<Audit>) -> AccessControl {
         let mut keeper = AccessControl::open(cluster);
         (keeper.open, keeper.audit) = (open, audit);
         keeper
     }
 
-    /// The same, of a member at which so many commands of a kind may wait.
+    /// Derives the in-flight quotas from the number of commands of one kind that this member queues
+    /// (`limits.commands`).
     pub(crate) fn with_room_for(mut self, commands: usize) -> AccessControl {
         self.seats = Seats::new(commands);
         self
     }
 
-    /// Whether nobody is asked who they are.
+    /// Whether authentication is disabled.
     pub(crate) fn is_open(&self) -> bool {
         self.open
     }
 
-    /// Opens the audit log anew.
+    /// Reopens the audit log.
     pub(crate) fn reopen_audit(&self) {
         self.audit.iter().for_each(Audit::reopen);
     }
 
-    /// Lets somebody in who is known.
+    /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
         let seat = self.seats.of(&principal);
         Caller::new(principal, peer).seated(seat)
     }
 
-    /// Whether the cluster may be asked after a token that is not known here. A no is counted, and not written down by itself.
+    /// Checks the rate limit for looking up an unknown token.
     ///
     /// # Errors
-    /// Not now.
+    /// The limit is exceeded. The audit log only counts these rejections.
     pub(crate) fn may_look_for(&self, peer: Option<SocketAddr>) -> Result<(), TooMany> {
         self.strangers.may_read(peer, Instant::now()).inspect_err(|_| self.leave_out())
     }
 
-    /// Writes down that somebody was not known, and why; or, where too many come, that there was one more.
+    /// Audits a failed authentication and its cause. Beyond a rate limit, failures are only
+    /// counted.
     pub(crate) fn turned_away(&self, peer: Option<SocketAddr>, why: Unknown) {
         let Some(audit) = &self.audit else { return };
         match self.strangers.may_write(peer, Instant::now()) {
@@ -109,7 +112,7 @@ impl AccessControl {
         self.left_out.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Writes down how many were turned away, or refused something, and not written down, where there were any and it is time to.
+    /// Writes the summary entries for omitted failures and refusals, if any are due.
     pub(crate) fn tell_left_out(&self) {
         self.tell(&self.refusals.take_when_due(Instant::now()));
     }
@@ -127,10 +130,10 @@ impl AccessControl {
         }
     }
 
-    /// Once the caller is not known any more.
+    /// Waits until the caller's credential is no longer valid.
     pub(crate) async fn forgets(&self, caller: &Caller) {
         loop {
-            // Asked for before the look, so that a change in between is not missed.
+            // Subscribe before checking, so that no change is missed.
             let changed = self.directory.changed();
             if !self.knows(caller) {
                 return;
@@ -139,7 +142,7 @@ impl AccessControl {
         }
     }
 
-    /// Whether the caller is still who they were when they were let in.
+    /// Whether the caller's credential is still valid.
     pub(crate) fn knows(&self, caller: &Caller) -> bool {
         let generation = self.directory.generation();
         if caller.was_seen_in(generation) {
@@ -157,10 +160,10 @@ impl AccessControl {
         }
     }
 
-    /// Whether the caller may do `verb` to `scope`, now. Every no is written down, or counted where there are very many.
+    /// Checks the caller's credential, role and claim rate for one operation.
     ///
     /// # Errors
-    /// Why not.
+    /// The operation is not permitted. The denial is audited, or counted if there are too many.
     pub(crate) fn check(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Result<(), AccessDenied> {
         if !self.knows(caller) {
             return Err(AccessDenied::Unknown);
@@ -179,10 +182,10 @@ impl AccessControl {
         Ok(())
     }
 
-    /// A place for what keeps or ends a grant, where those are counted.
+    /// Takes a slot of the caller's in-flight quota. Returns `None` if the request is not counted.
     ///
     /// # Errors
-    /// The caller has as many waiting as one may, which is written down of what would have left a line.
+    /// The quota is used up. The audit log records the refusal if it records requests of this kind.
     pub(crate) fn place(
         &self,
         caller: &Caller,
@@ -196,14 +199,16 @@ impl AccessControl {
         })
     }
 
-    /// Writes down that there was no room for what would have left a line.
+    /// Records that a request was rejected as `overloaded`, if the audit log records requests of
+    /// this kind.
     pub(crate) fn crowded_out(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) {
         if is_noted(verb) {
             self.refuse(caller, verb, scope, "overloaded");
         }
     }
 
-    /// The line of an act that is allowed, where it is to be written once it is known what came of it.
+    /// Starts the audit entry of a permitted operation. Returns `None` if the operation is not
+    /// audited.
     pub(crate) fn note(self: &Arc<Self>, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Option<Note> {
         let noted = self.audit.is_some() && is_noted(verb);
         noted.then(|| Note {
@@ -217,7 +222,7 @@ impl AccessControl {
         self.write(&caller.principal, (Came::Refused(outcome), None), || Entry::of(caller, verb, scope));
     }
 
-    /// Writes a line with what came of it, where nothing was done not too many of them.
+    /// Writes an entry with its outcome. Refusals are sampled.
     fn write(
         &self,
         principal: &Principal,
@@ -240,22 +245,22 @@ impl Drop for AccessControl {
     }
 }
 
-/// Whether what is asked leaves a line where it is allowed.
+/// Whether the operation is audited even when it is permitted.
 fn is_noted(verb: Verb) -> bool {
     verb.changes() && verb != Verb::Extend
 }
 
-/// What came of an act, in a word.
+/// The outcome field of an audit entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Came {
-    /// It was done, or may have been: no line of that is left out.
+    /// The operation took effect, or may have. Such entries are never sampled.
     Done(&'static str),
-    /// It was not.
+    /// The operation had no effect.
     Refused(&'static str),
 }
 
 impl Came {
-    /// Of a call that was answered so.
+    /// The outcome of a call that failed with `problem`.
     pub(crate) fn of(problem: &Problem) -> Came {
         match problem.code {
             Code::Unknown => Came::Done(problem.code.as_str()),
@@ -264,26 +269,26 @@ impl Came {
     }
 }
 
-/// A line of the audit log that waits for its outcome. Dropped before that, it says that nobody was told of any: the connection was
-/// gone, or the replica, and what was asked for may have been done.
+/// An audit entry that awaits its outcome. If dropped first, it is written as `unanswered`: the
+/// connection or the replica is gone, and the operation may have taken effect.
 pub(crate) struct Note {
     keeper: Arc<AccessControl>,
     principal: Arc<Principal>,
-    /// None once it is written.
+    /// `None` once written.
     entry: Option<Entry>,
 }
 
-/// What is written of an act whose outcome nobody was told.
+/// The outcome of an operation that got no response.
 const UNANSWERED: &str = "unanswered";
 
 impl Note {
-    /// The same, with what is changed.
+    /// Adds a description of the change.
     pub(crate) fn about(mut self, what: impl ToString) -> Note {
         self.entry = self.entry.take().map(|entry| entry.about(what));
         self
     }
 
-    /// Writes it.
+    /// Writes the entry.
     pub(crate) fn outcome(mut self, came: Came, token: Option<Token>) {
         self.write(came, token);
     }
@@ -301,11 +306,11 @@ impl Drop for Note {
     }
 }
 
-/// What a call that is let go on takes with it, until it is answered.
+/// The resources that a permitted call holds until its response.
 #[derive(Default)]
 pub(crate) struct Leave {
-    /// Its line.
+    /// The pending audit entry; `None` if the call is not audited.
     pub(crate) note: Option<Note>,
-    /// Its place among the caller's.
+    /// The slot of the caller's in-flight quota; `None` if the call is not counted.
     pub(crate) place: Option<Place>,
 }

@@ -1,15 +1,19 @@
-//! Who did what, with which outcome: a JSON object a line, of every refusal and of every change but extends, of which a holder makes
-//! one every few seconds and which only keep what a line before has told.
+//! The audit log: one JSON object per line, for refusals and for all changes except extends.
+//! Extends are frequent, and only prolong a grant that is already logged.
 //!
 //! ```text
-//! {"at":"2026-11-26T18:47:00.123Z","who":"mysql/0","role":"unit","by":"token 00…","from":"10.0.0.7:4242",
-//!  "verb":"claim","namespace":"prod","name":"mysql","holder":"mysql/0","outcome":"granted","token":"41"}
+//! {"at":"2026-11-26T18:47:00.123Z","who":"mysql/0","role":"unit","by":"token 00…",
+//!  "from":"10.0.0.7:4242","verb":"claim","namespace":"prod","name":"mysql","holder":"mysql/0",
+//!  "outcome":"granted","token":"41"}
 //! ```
 //!
-//! `token` is a grant's, never a secret. A caller's text is escaped as JSON escapes it, and what reorders or hides text besides, so
-//! that no name can forge a line. A thread of its own writes; where it falls behind, or cannot write, lines are dropped and their number
-//! is the next line. To rotate: rename the file and send SIGHUP, and it is opened anew under its name; and at its bound it is put aside
-//! by itself ([`crate::rotating_file`]). A stop waits for what is yet to be written, and not for ever.
+//! `token` is a grant's fencing token, never a secret. Client text is escaped, including invisible
+//! and bidirectional characters, so that a name cannot forge an entry.
+//!
+//! A dedicated thread writes the file. If it falls behind or a write fails, lines are dropped and
+//! the next line reports how many. The file rotates at its size limit ([`crate::rotating_file`]).
+//! To rotate it manually, rename it and send SIGHUP. Shutdown waits a limited time for queued
+//! lines.
 
 use std::io;
 use std::net::SocketAddr;
@@ -28,12 +32,13 @@ use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 use crate::tls;
 
-/// Characters of one text in a line.
+/// Maximum characters of one text field.
 const TEXT_CHARS_MAX: usize = 256;
-/// Lines that wait to be written, at most.
+/// Maximum number of queued lines.
 const WAITING_MAX: usize = 16_384;
 
-/// An audit log. Dropped, it writes what waits and ends, or says what it could not write where its file hangs.
+/// An audit log. Dropping it flushes the queue, or logs the number of unwritten lines if the file
+/// hangs.
 #[derive(Debug)]
 pub(crate) struct Audit {
     path: PathBuf,
@@ -43,24 +48,24 @@ pub(crate) struct Audit {
 }
 
 enum Message {
-    /// A line, and how many are lost with it: itself, or those whose number it tells.
+    /// A line and the number of entries it represents: 1, or the count in a `dropped` line.
     Line(String, u64),
-    /// There is something in [`Said`] to look at.
+    /// Wakes the writer to check [`Said`].
     Look,
 }
 
-/// What the writer is told beside its queue, which may be full.
+/// State shared with the writer outside the queue, which may be full.
 #[derive(Debug, Default)]
 struct Said {
-    /// Lines that were lost since that was written last.
+    /// Entries lost since the last `dropped` line.
     dropped: AtomicU64,
-    /// Lines in the queue, and the one that is being written; for one that tells how many were lost, so many.
+    /// Entries that are queued or being written. A `dropped` line counts as the number it reports.
     waiting: AtomicU64,
-    /// The file is to be opened anew, before the next line.
+    /// The file must be reopened before the next line.
     reopen: AtomicBool,
 }
 
-/// What is written of one act.
+/// One entry of the audit log.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Entry {
     at: String,
@@ -80,7 +85,7 @@ pub(crate) struct Entry {
     name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     holder: Option<String>,
-    /// Of a change of tokens: which.
+    /// A description of the change, for example which token was revoked.
     #[serde(skip_serializing_if = "Option::is_none")]
     what: Option<String>,
     outcome: &'static str,
@@ -88,13 +93,13 @@ pub(crate) struct Entry {
     token: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     why: Option<String>,
-    /// How many were turned away or refused of whom, or of which, there is no line.
+    /// In a summary entry: the number of failures or refusals that have no entry of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     left_out: Option<u64>,
 }
 
 impl Entry {
-    /// Of what a caller asks to be done.
+    /// The entry for an operation of a caller.
     pub(crate) fn of(caller: &Caller, verb: Verb, scope: Scope<'_>) -> Entry {
         let (namespace, name, holder) = match scope {
             Scope::Cluster => (None, None, None),
@@ -114,17 +119,18 @@ impl Entry {
         }
     }
 
-    /// Of somebody who is not known.
+    /// The entry for a failed authentication.
     pub(crate) fn of_unknown(peer: Option<SocketAddr>, why: Unknown) -> Entry {
         Entry { from: peer, outcome: "unauthenticated", why: Some(why.to_string()), ..Entry::default() }
     }
 
-    /// Of so many who are not known, and of whom there is no line each.
+    /// The summary entry for omitted authentication failures.
     pub(crate) fn of_left_out(left_out: u64) -> Entry {
         Entry { outcome: "unauthenticated", left_out: Some(left_out), ..Entry::default() }
     }
 
-    /// Of so many refusals of which there is no line each: of one who is known, or of several.
+    /// The summary entry for the omitted refusals of one principal, or of several if `who` is
+    /// `None`.
     pub(crate) fn of_refused(who: Option<(&str, Role)>, outcome: &'static str, left_out: u64) -> Entry {
         Entry {
             who: who.map(|(name, _)| shown(name)),
@@ -135,18 +141,18 @@ impl Entry {
         }
     }
 
-    /// The same, with what is changed.
+    /// Adds a description of the change.
     pub(crate) fn about(self, what: impl ToString) -> Entry {
         Entry { what: Some(shown(&what.to_string())), ..self }
     }
 
-    /// The same, with what came of it.
+    /// Adds the outcome.
     pub(crate) fn with(self, outcome: &'static str, token: Option<Token>) -> Entry {
         Entry { outcome, token: token.map(|token| token.to_string()), ..self }
     }
 }
 
-/// A text of a caller's, of which nothing is known yet: as much of it as the longest name has.
+/// Escapes unvalidated client text and truncates it to the length of the longest valid name.
 fn shown(text: &str) -> String {
     match text.char_indices().nth(TEXT_CHARS_MAX) {
         Some((end, _)) => format!("{}… ({} bytes)", Shown(&text[..end]), text.len()),
@@ -155,10 +161,10 @@ fn shown(text: &str) -> String {
 }
 
 impl Audit {
-    /// Opens the file, or makes it, and writes behind what it holds. At `bytes_max` bytes it is put aside.
+    /// Opens or creates the file for appending. It rotates at `bytes_max` bytes.
     ///
     /// # Errors
-    /// The system's own.
+    /// The operating system's error.
     pub(crate) fn open(path: &Path, bytes_max: u64) -> io::Result<Audit> {
         let file = Lines::open(path, Bounds { bytes_max, kept: 1 })?;
         let (lines, waiting) = sync_channel(WAITING_MAX);
@@ -169,7 +175,7 @@ impl Audit {
         Ok(Audit { path: path.to_owned(), lines: Some(lines), said, writer: Some(writer) })
     }
 
-    /// Writes a line, soon. It never waits.
+    /// Queues an entry without blocking.
     pub(crate) fn write(&self, entry: Entry) {
         let entry = Entry { at: tls::instant_now(), ..entry };
         let dropped = self.said.dropped.swap(0, Ordering::Relaxed);
@@ -182,8 +188,8 @@ impl Audit {
         }
     }
 
-    /// Opens the file anew, under its name, before the next line is written. It never waits, and is not lost where the queue is full:
-    /// the writer finds it with the next line that it takes from there.
+    /// Makes the writer reopen the file before the next line. Never blocks. The request is a flag,
+    /// so a full queue cannot lose it.
     pub(crate) fn reopen(&self) {
         self.said.reopen.store(true, Ordering::Release);
         self.send(Message::Look);
@@ -192,16 +198,17 @@ impl Audit {
     fn send(&self, message: Message) {
         let Some(to) = &self.lines else { return };
         let lines = if let Message::Line(_, lines) = message { lines } else { 0 };
-        // Before it is sent: the writer may be done with it at once.
+        // Increment before sending, because the writer may decrement at once.
         self.said.waiting.fetch_add(lines, Ordering::Relaxed);
         if to.try_send(message).is_err() {
             self.said.lose(lines);
         }
     }
 
-    /// Ends the writer once it has written what waits; how many lines are left unwritten, where its file hangs for that time.
+    /// Flushes the queue and stops the writer. Returns the number of lines still unwritten after
+    /// `within`.
     fn end(&mut self, within: Duration) -> u64 {
-        // The writer ends with its last line.
+        // Closing the channel makes the writer exit after the last line.
         self.lines = None;
         let Some(writer) = self.writer.take() else { return 0 };
         match ends_within(&writer, within) {
@@ -215,7 +222,8 @@ impl Audit {
 }
 
 impl Said {
-    /// Lines that waited are lost: no moment counts them nowhere.
+    /// Counts queued lines as dropped. Adding first ensures that they are always in at least one
+    /// counter.
     fn lose(&self, lines: u64) {
         self.dropped.fetch_add(lines, Ordering::Relaxed);
         self.waiting.fetch_sub(lines, Ordering::Relaxed);
@@ -227,7 +235,7 @@ impl Drop for Audit {
         let unwritten = self.end(STOP_WITHIN);
         if unwritten > 0 {
             let path = self.path.display();
-            tracing::error!(%path, unwritten, "the audit log's file hangs: the stop waits for it no longer, and {unwritten} lines may never be written");
+            tracing::error!(%path, unwritten, "the audit log's file hangs: stopping anyway; {unwritten} lines may never be written");
         }
     }
 }
@@ -245,7 +253,8 @@ fn write(waiting: &Receiver<Message>, mut file: Lines, said: &Said) {
         }
     }
     let dropped = said.dropped.load(Ordering::Relaxed);
-    // Where nothing can be written, the server's log has said so. Where the file hangs, they still count as unwritten.
+    // A failed write is already reported in the server log. While a write hangs, these lines still
+    // count as unwritten.
     if dropped > 0 && file.write(dropped_line(&tls::instant_now(), dropped)) {
         said.dropped.fetch_sub(dropped, Ordering::Relaxed);
     }
@@ -270,13 +279,13 @@ mod tests {
     fn until(mut is_so: impl FnMut() -> bool) {
         let began = std::time::Instant::now();
         while !is_so() {
-            assert!(began.elapsed() < Duration::from_secs(20), "it has not come");
+            assert!(began.elapsed() < Duration::from_secs(20), "timed out");
             std::thread::yield_now();
         }
     }
 
     #[test]
-    fn a_line_says_who_did_what_and_no_name_can_forge_another() {
+    fn entry_has_all_fields_and_names_cannot_forge_entries() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("audit.jsonl");
         let caller = Caller::new(Principal::anyone(), Some("127.0.0.1:9".parse().unwrap()));
@@ -297,12 +306,12 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_renamed_is_made_anew_at_the_next_opening() {
+    fn renamed_file_is_recreated_on_reopen() {
         let folder = tempfile::tempdir().unwrap();
         let (path, old) = (folder.path().join("audit.jsonl"), folder.path().join("old"));
         let audit = Audit::open(&path, u64::MAX).unwrap();
         audit.write(Entry::of_unknown(None, Unknown::Nothing));
-        // What still waits goes where the file is opened next.
+        // Wait for the write, because queued lines would go to the new file.
         until(|| std::fs::metadata(&path).unwrap().len() > 0);
         std::fs::rename(&path, &old).unwrap();
         audit.reopen();
@@ -315,10 +324,10 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_renamed_while_the_queue_was_full_is_made_anew_all_the_same() {
+    fn reopen_works_with_a_full_queue() {
         let folder = tempfile::tempdir().unwrap();
         let (path, old) = (folder.path().join("audit.jsonl"), folder.path().join("old"));
-        // A pipe that nobody reads holds the writer up.
+        // An unread pipe blocks the writer.
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
         let nonblocking = nix::fcntl::OFlag::O_NONBLOCK.bits();
         let mut reader = std::fs::OpenOptions::new();
@@ -329,22 +338,22 @@ mod tests {
         }
         std::fs::rename(&path, &old).unwrap();
         audit.reopen();
-        // Its end is seen once the writer has gone to the next file.
+        // The pipe reaches EOF when the writer switches to the new file.
         let mut bytes = [0; 4_096];
         until(|| match io::Read::read(&mut reader, &mut bytes) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
             read => read.unwrap() == 0,
         });
         drop(audit);
-        assert!(lines(&path).len() > WAITING_MAX / 2, "what waited is in the new file");
+        assert!(lines(&path).len() > WAITING_MAX / 2, "the queued lines are in the new file");
     }
 
-    /// The line that tells how many are lost may be lost itself, as on a disk that is full for long.
+    /// The `dropped` line can itself be lost, for example while the disk stays full.
     #[test]
     fn lost_lines_are_each_counted_once() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("audit.jsonl");
-        // Every write to it fails as on a full disk.
+        // Every write to /dev/full fails like a write to a full disk.
         std::os::unix::fs::symlink("/dev/full", &path).unwrap();
         let audit = Audit::open(&path, u64::MAX).unwrap();
         let lost = |audit: &Audit| audit.said.dropped.load(Ordering::Relaxed);
@@ -362,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_waits_for_a_file_that_hangs_no_longer_than_it_is_told_and_says_how_many_lines_are_left() {
+    fn shutdown_times_out_on_a_hung_file_and_counts_unwritten_lines() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("audit.jsonl");
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
@@ -376,13 +385,13 @@ mod tests {
         }
         let unwritten = audit.end(Duration::from_millis(100));
         assert!((WAITING_MAX as u64..given).contains(&unwritten), "{unwritten} of {given}");
-        assert_eq!(audit.end(Duration::from_secs(60)), 0, "it is told once, and waited for once");
-        // The writer's write fails, and it ends.
+        assert_eq!(audit.end(Duration::from_secs(60)), 0, "a second call neither waits nor reports");
+        // This makes the blocked write fail, so the writer exits.
         drop(reader);
     }
 
     #[test]
-    fn a_file_that_has_grown_to_its_bound_is_put_aside_and_two_bounds_are_all_that_is_kept() {
+    fn file_rotates_at_its_limit_and_one_old_file_is_kept() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("audit.jsonl");
         let bound = 2_000;
@@ -396,7 +405,7 @@ mod tests {
         let old = folder.path().join("audit.jsonl.older");
         let size = |path: &Path| std::fs::metadata(path).unwrap().len();
         assert!((bound..bound + 200).contains(&size(&old)) && size(&path) < bound);
-        // What is kept is the newest, and nothing between is lost.
+        // The two files hold the newest lines, without gaps.
         let kept: Vec<u64> = [&old, &path]
             .iter()
             .flat_map(|file| lines(file))

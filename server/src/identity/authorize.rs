@@ -1,25 +1,30 @@
-//! Who may do what: one function, pure, that every door asks before anything is read or proposed.
+//! Authorization: one pure function, called for every protocol before anything is read or proposed.
 //!
 //! ```text
 //!              claim extend     wait get check  list       revoke     see: members, change each
 //!              release transfer watch history   count      pin unpin  tokens,       of these;
-//!                                                                    namespaces    back up
-//!  unit        its own          its own         -          -          -             -
+//!                                                                     namespaces    back up
+//!  unit        own              own             -          -          -             -
 //!  reader      -                namespace       namespace  -          -             -
-//!  app-admin   its units'       namespace       namespace  namespace  -             -
+//!  app-admin   application      namespace       namespace  namespace  -             -
 //!  auditor     -                namespace       namespace  -          cluster       -
 //!  operator    namespace        namespace       namespace  namespace  cluster       cluster
 //!  backup      -                -               -          -          -             back up
 //! ```
 //!
-//! *Its own*: leases that the unit's application owns, in its namespace, and under its own name as the holder. *Its units'*: leases that
-//! the application of the app-admin's name owns, in its namespace, and with one of that application's units as the holder, `mysql/0` of
-//! `mysql`. *Namespace*: the principal's, or all where it has none. *Cluster*: of a principal that has no namespace. What no line
-//! allows is denied.
+//! * *Own*: the leases of the unit's application in its namespace, with the unit itself as holder.
+//! * *Application*: the leases of the app-admin's application in its namespace, with one of that
+//!   application's units as holder (`mysql/0` for `mysql`).
+//! * *Namespace*: the principal's namespace, or all namespaces if it has none.
+//! * *Cluster*: allowed only for a principal without a namespace.
 //!
-//! A call that names no holder is about the grant of a token. A unit's goes on with its name, and the leader refuses it a grant of
-//! another's. Whose grant it is is not looked at for an app-admin, which may revoke and pin every grant of its namespace anyway; but in
-//! its application's leases it names nobody but that one's units, nor as the heir of a revoke, which its own extend would confirm.
+//! Everything else is denied.
+//!
+//! Some calls identify a grant by its token and name no holder. For a unit, the service attaches
+//! the unit's name, and the leader refuses the call if the grant has another holder. An app-admin
+//! needs no such check, because it can revoke or pin any grant in its namespace anyway. On its
+//! application's leases, however, it may name only that application's units. This includes the
+//! successor in a revoke, because the app-admin could confirm that grant with an extend.
 
 use std::fmt;
 
@@ -31,16 +36,16 @@ use crate::spelling::composed;
 
 macro_rules! verbs {
     ($($(#[$doc:meta])* $name:ident = $words:literal;)*) => {
-        /// What is asked for.
+        /// An operation that needs authorization.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Verb { $($(#[$doc])* $name,)* }
 
         impl Verb {
-            /// Every verb: the tests' tables are asked of each, so that none is left out.
+            /// All operations, so that tests cannot miss one.
             #[cfg(test)]
             pub(crate) const ALL: &[Verb] = &[$(Verb::$name,)*];
 
-            /// The verb in words, as it stands behind "may not" and in the audit log.
+            /// The operation's name in error messages and the audit log.
             pub(crate) const fn as_str(self) -> &'static str {
                 match self { $(Verb::$name => $words,)* }
             }
@@ -49,56 +54,57 @@ macro_rules! verbs {
 }
 
 verbs! {
-    /// Take a lease, or wait in line for it.
+    /// Claim a lease, or queue for it.
     Claim = "claim";
-    /// Keep a grant.
+    /// Extend a grant.
     Extend = "extend";
     /// End a grant.
     Release = "release";
-    /// Hand a grant on.
+    /// Transfer a grant to another holder.
     Transfer = "transfer";
-    /// Take a grant away.
+    /// Revoke a grant.
     Revoke = "revoke";
     /// Keep a lease from expiring.
     Pin = "pin";
-    /// Take a pin away.
+    /// Remove a pin.
     Unpin = "unpin";
-    /// Be told when a lease is free.
+    /// Wait until a lease is free.
     Wait = "wait";
-    /// See one lease.
+    /// Read one lease.
     Get = "get";
-    /// Ask whether a token is that of a lease's grant.
+    /// Check a fencing token.
     Check = "check";
-    /// See many leases.
+    /// List leases.
     List = "list";
     /// Count leases.
     Count = "count";
-    /// See how grants ended.
+    /// Read how grants ended.
     History = "history";
-    /// See changes as they happen.
+    /// Stream changes.
     Watch = "watch";
-    /// See the members.
+    /// List the members.
     Members = "see members";
     /// Change the members.
     ChangeMembers = "change members";
-    /// Have the whole state.
+    /// Download the whole state.
     Backup = "back up";
-    /// See what namespaces allow.
+    /// List namespace settings.
     Namespaces = "see namespaces";
-    /// Change what a namespace allows: its quotas, which are not its own operators' to raise.
+    /// Change namespace settings. This is cluster-wide, so that a namespace's operators cannot
+    /// raise their own quotas.
     ChangeNamespaces = "change namespaces";
-    /// See the tokens.
+    /// List client tokens.
     Tokens = "see tokens";
-    /// Make, revoke or forget tokens.
+    /// Create, revoke or forget client tokens.
     ChangeTokens = "change tokens";
 }
 
-/// What it is asked of.
+/// The target of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope<'a> {
     /// The cluster.
     Cluster,
-    /// A namespace; none is all of them.
+    /// One namespace, or all if `None`.
     Namespace(Option<&'a str>),
     /// One lease.
     Lease {
@@ -106,24 +112,24 @@ pub(crate) enum Scope<'a> {
         namespace: &'a str,
         /// Its name.
         name: &'a str,
-        /// Who would hold it, or hold it next, where the call says so.
+        /// The holder or successor, if the call names one.
         holder: Option<&'a str>,
     },
 }
 
-/// It may not be done. What is asked for stands in it as it was asked, and nothing of what is there.
+/// A denied operation. It describes only the request and reveals nothing about stored state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Denied {
     verb: Verb,
     principal: String,
 }
 
-/// Whether `principal` may do `verb` to `scope`.
+/// Checks that `principal` may perform `verb` on `scope`.
 ///
 /// # Errors
-/// It may not.
+/// The operation is denied.
 pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> Result<(), Denied> {
-    // A principal's names are composed too: ä is ä, however it was typed.
+    // Normalize to NFC, because a principal's names are normalized too.
     let spelt = |text: &'_ str| composed(text).into_owned();
     let (namespace, name, holder);
     let scope = match scope {
@@ -169,7 +175,7 @@ pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> 
     }
 }
 
-/// What a holder does.
+/// Whether this is an operation of a holder.
 fn is_holders(verb: Verb) -> bool {
     matches!(verb, Verb::Claim | Verb::Extend | Verb::Release | Verb::Transfer)
 }
@@ -184,7 +190,8 @@ fn is_of_the_cluster(verb: Verb) -> bool {
     matches!(verb, Members | ChangeMembers | Backup | Namespaces | ChangeNamespaces | Tokens | ChangeTokens)
 }
 
-/// A verb of the cluster is asked of the cluster, and no other is: a door that mistook one for the other must not open.
+/// Cluster operations need the cluster scope, and other operations must not have it. A mismatch is
+/// a bug in the caller and fails closed.
 fn fits(verb: Verb, scope: Scope<'_>) -> bool {
     is_of_the_cluster(verb) == (scope == Scope::Cluster)
 }
@@ -198,7 +205,7 @@ fn is_within(principal: &Principal, scope: Scope<'_>) -> bool {
     }
 }
 
-/// Whether the scope is a lease of the unit's, and nobody else is named as its holder.
+/// Whether the scope is one of the unit's leases and names no other holder.
 fn owns(principal: &Principal, scope: Scope<'_>) -> bool {
     let (Scope::Lease { name, holder, .. }, Some(own)) = (scope, principal.lease.as_deref()) else {
         return false;
@@ -206,13 +213,13 @@ fn owns(principal: &Principal, scope: Scope<'_>) -> bool {
     is_under(own, name) && holder.is_none_or(|holder| holder == &*principal.name)
 }
 
-/// Whether a lease is `own`, or one of those under it.
+/// Whether `name` equals `own` or starts with `own/`.
 fn is_under(own: &str, name: &str) -> bool {
     name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 impl Verb {
-    /// Whether it changes something: then it is in the audit log also where it is allowed.
+    /// Whether the operation counts as a change for auditing.
     pub(crate) fn changes(self) -> bool {
         !is_read(self) && !matches!(self, Verb::Members | Verb::Namespaces | Verb::Tokens)
     }
@@ -228,7 +235,8 @@ impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} may not {} that: an operator's `tenure token create` gives a token that may",
+            "{} may not {} that: ask an operator for a token with this permission (`tenure token \
+             create`)",
             self.principal, self.verb
         )
     }
@@ -264,7 +272,7 @@ mod tests {
         }
     }
 
-    /// Who may be named as the holder: a unit of mysql's, or something that only looks like one.
+    /// Holder names: units of mysql, and lookalikes.
     const HOLDERS: [Option<&str>; 14] = [
         None,
         Some("mysql/0"),
@@ -282,7 +290,7 @@ mod tests {
         Some("0"),
     ];
 
-    /// Every scope that decides otherwise than another.
+    /// One scope for each case that the rules distinguish.
     fn scopes() -> Vec<Scope<'static>> {
         let mut scopes = vec![Scope::Cluster, Scope::Namespace(None)];
         for namespace in ["mine", "theirs"] {
@@ -296,7 +304,8 @@ mod tests {
         scopes
     }
 
-    /// Where a verb stands in the table of the module's head. One that is new has to be placed here before anything is tested.
+    /// A column of the table in the module documentation. A new operation does not compile until it
+    /// has a column.
     #[derive(PartialEq)]
     enum Column {
         Holders,
@@ -320,7 +329,7 @@ mod tests {
         }
     }
 
-    /// The table itself, written a second time and in another way: by what is allowed, a line each.
+    /// An independent implementation of the table.
     fn told(role: Role, scoped: bool, verb: Verb, scope: Scope<'_>) -> bool {
         use Column::*;
         let (of_cluster, mine, mysqls, held_by) = match scope {
@@ -353,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn every_role_may_do_to_every_scope_what_the_table_says_and_nothing_else() {
+    fn every_role_matches_the_permission_table() {
         let (mut allowed, mut denied) = (0, 0);
         for role in Role::ALL {
             for namespace in [Some("mine"), None] {
@@ -375,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_compared_however_they_are_spelt() {
+    fn names_are_compared_after_normalization() {
         let unit = Principal::unit("bu\u{308}ro/0", "\u{e4}", Source::Certificate { until: 9 });
         for (namespace, name, holder) in
             [("\u{e4}", "b\u{fc}ro", "b\u{fc}ro/0"), ("a\u{308}", "bu\u{308}ro", "bu\u{308}ro/0")]
@@ -388,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_denied_says_nothing_of_what_is_there() {
+    fn denial_reveals_nothing_about_the_lease() {
         let unit = who(Role::Unit, Some("mine"));
         let scope = Scope::Lease { namespace: "mine", name: "redis", holder: None };
         let denied = authorize(&unit, Verb::Get, scope).unwrap_err().to_string();
@@ -396,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_owns_what_its_application_does() {
+    fn unit_owns_the_lease_of_its_application() {
         let by_certificate = Source::Certificate { until: 9 };
         let unit = Principal::unit("mysql/0", "m", by_certificate);
         assert_eq!(unit.lease.as_deref(), Some("mysql"));

@@ -1,5 +1,5 @@
-//! A bucket that fills at a rate and holds a burst: so often something may be done, and so much at once. Pure: time comes in as an
-//! argument.
+//! A bucket that fills at a rate and holds a burst: so often something may be done, and so much at
+//! once. Pure: time comes in as an argument.
 
 use std::time::{Duration, Instant};
 

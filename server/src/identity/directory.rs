@@ -1,16 +1,16 @@
-//! The credentials, as the replicated settings have them: who comes with which token.
+//! A cache of the credentials in the replicated settings.
 //!
 //! ```text
-//!   settings (every member's own) ── look, every 250 ms, and where a token is not known ──▶ Directory ◀── authenticate ── door
+//!   local settings ── refresh (every 250 ms, and on a miss) ──▶ cache ◀── authenticate
 //! ```
 //!
-//! A door that let somebody in keeps their [`Principal`] and asks with each call whether it is [`Directory::current`]: a
-//! number is compared, unless something has changed since. So a token that is revoked or expires is good no more, on the
-//! connections that it opened too, within a quarter of a second of the member's hearing of it; and so is a certificate whose
-//! end has passed. Whoever waits without a call is woken by [`Directory::changed`].
+//! A connection keeps its [`Principal`], which is revalidated on every call. This normally compares
+//! one number, the cache's *generation*; [`Directory::current`] runs only after a change. A revoked
+//! or expired token, or an expired certificate, thus stops working within 250 ms of the member
+//! learning of it, even on open connections. [`Directory::changed`] wakes calls that are waiting.
 //!
-//! Looks overlap, and an older one may come last. What it saw is of an older version of the settings, and is left alone: else a
-//! token that was revoked would be good again until the next look.
+//! Refreshes can finish out of order. A refresh with an older settings version is ignored, because
+//! it could briefly revive a revoked token.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,54 +29,56 @@ use crate::spelling::composed;
 #[derive(Debug)]
 pub(crate) struct Directory {
     audience: u128,
-    /// Raised whenever somebody who was good is so no more, or is another.
+    /// Incremented whenever a valid credential may have changed or ended.
     generation: AtomicU64,
     changed: Notify,
     known: RwLock<Known>,
-    /// The first end of a certificate by which somebody was let in. Lowered under the lock for readers, and forgotten under the one for
-    /// writers, so that none is lost: who is good yet is asked for theirs again, in the next generation.
+    /// The earliest expiry of a certificate in use. It is lowered under the read lock and reset
+    /// under the write lock, so no update is lost. After a reset, valid certificates register again
+    /// in the next generation.
     next_end: AtomicU64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Known {
     credentials: Arc<BTreeMap<CredentialId, Credential>>,
-    /// Of the settings that they were seen in.
+    /// The version of the settings that they came from.
     version: u64,
-    /// When it was looked at, in seconds since 1970.
+    /// The time of the last refresh, in Unix seconds.
     now: u64,
 }
 
-/// No end is known.
+/// No expiry is registered.
 const NEVER: u64 = u64::MAX;
 
-/// Why somebody is not known. For the audit log alone: outwardly it is one answer.
+/// Why authentication failed. Only the audit log shows this; clients get one uniform error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unknown {
-    /// They showed nothing.
+    /// No credential was presented.
     Nothing,
-    /// What they showed is no token.
+    /// The token is malformed.
     Malformed(InvalidBearer),
-    /// There is no credential of that id.
+    /// No credential has this id.
     NoSuch(CredentialId),
-    /// There is, and the secret is another.
+    /// The secret does not match.
     WrongSecret(CredentialId),
-    /// It is another cluster's.
+    /// The token belongs to another cluster.
     WrongAudience(CredentialId),
-    /// It was revoked.
+    /// The token was revoked.
     Revoked(CredentialId),
-    /// Its time is over.
+    /// The token has expired.
     Expired(CredentialId),
-    /// It is good, and not for the name that they came under.
+    /// The token is valid, but not for the tag of the login.
     AnotherTag(CredentialId),
-    /// The certificate names nobody who may ask here.
+    /// The certificate does not name a client of this cluster.
     Nameless,
-    /// The certificate's time is over.
+    /// The certificate has expired.
     Over,
 }
 
 impl Directory {
-    /// Of the cluster of that id; empty until the first [`Directory::look`].
+    /// Creates the cache for the cluster with this id. It is empty until the first
+    /// [`Directory::look`].
     pub(crate) fn new(audience: u128) -> Directory {
         Directory {
             audience,
@@ -87,7 +89,7 @@ impl Directory {
         }
     }
 
-    /// Takes in what the settings of that version have. `now` is in seconds since 1970.
+    /// Replaces the cached credentials with those of settings `version`. `now` is in Unix seconds.
     pub(crate) fn look(&self, credentials: &Arc<BTreeMap<CredentialId, Credential>>, version: u64, now: u64) {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         if version < known.version {
@@ -109,20 +111,20 @@ impl Directory {
         }
     }
 
-    /// Once something has changed since this was called.
+    /// Completes at the first change after this call.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
     }
 
-    /// Of which state of the credentials an answer of now is.
+    /// The current generation. A verification stays valid until the generation changes.
     pub(crate) fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }
 
-    /// Who comes with this token.
+    /// Returns the principal of a token.
     ///
     /// # Errors
-    /// Why nobody does.
+    /// Why the token is not valid.
     pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, Unknown> {
         let secret: Secret = token.parse().map_err(Unknown::Malformed)?;
         let known = self.known();
@@ -134,16 +136,16 @@ impl Directory {
         Ok(Arc::new(principal(secret.id(), credential)))
     }
 
-    /// Whether there is a credential of this namespace, good or not.
+    /// Whether any credential, valid or not, belongs to this namespace.
     pub(crate) fn has_any_of(&self, namespace: &str) -> bool {
         let is_of = |it: &Credential| it.namespace.as_ref().is_some_and(|of| of.as_str() == namespace);
         self.known().credentials.values().any(is_of)
     }
 
-    /// Whether somebody who was let in is still who they were.
+    /// Checks that an authenticated principal is still valid.
     ///
     /// # Errors
-    /// Why not.
+    /// Why it is no longer valid.
     pub(crate) fn current(&self, principal: &Principal) -> Result<(), Unknown> {
         let id = match principal.source {
             Source::Token(id) => id,
@@ -153,14 +155,16 @@ impl Directory {
         let known = self.known();
         let credential = known.credentials.get(&id).ok_or(Unknown::NoSuch(id))?;
         self.check(id, credential, known.now)?;
-        // A credential is never changed into another's; if it were, who came by it would have to come again.
+        // A credential never changes its principal. If it did, the client would have to
+        // authenticate again.
         match self::principal(id, credential) == *principal {
             true => Ok(()),
             false => Err(Unknown::NoSuch(id)),
         }
     }
 
-    /// Whether a certificate that is good until then is so yet, as of the last look; if so, the look behind its end will tell.
+    /// Checks a certificate's expiry against the last refresh. Registers the expiry, so that the
+    /// first refresh after it starts a new generation.
     fn certified(&self, until: u64) -> Result<(), Unknown> {
         let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
         if known.now > until {
@@ -185,7 +189,7 @@ impl Directory {
 }
 
 fn principal(id: CredentialId, credential: &Credential) -> Principal {
-    // An earlier version stored them as they were typed.
+    // Earlier versions stored names without normalizing them.
     let name = composed(credential.principal.as_str());
     let lease = match (credential.role, &credential.lease) {
         (lease::Role::Unit, None) => Some(application(&name).into()),
@@ -207,13 +211,13 @@ impl fmt::Display for Unknown {
             Unknown::Nothing => f.write_str("neither a token nor a certificate"),
             Unknown::Malformed(why) => write!(f, "{why}"),
             Unknown::NoSuch(id) => write!(f, "there is no token {id}"),
-            Unknown::WrongSecret(id) => write!(f, "the secret is not that of token {id}"),
-            Unknown::WrongAudience(id) => write!(f, "token {id} is another cluster's"),
+            Unknown::WrongSecret(id) => write!(f, "wrong secret for token {id}"),
+            Unknown::WrongAudience(id) => write!(f, "token {id} belongs to another cluster"),
             Unknown::Revoked(id) => write!(f, "token {id} was revoked"),
             Unknown::Expired(id) => write!(f, "token {id} has expired"),
-            Unknown::AnotherTag(id) => write!(f, "token {id} is not for the tag that it came with"),
-            Unknown::Nameless => f.write_str("the certificate names nobody who may ask here"),
-            Unknown::Over => f.write_str("the certificate's time is over"),
+            Unknown::AnotherTag(id) => write!(f, "token {id} is not for the tag of this login"),
+            Unknown::Nameless => f.write_str("the certificate does not name a client of this cluster"),
+            Unknown::Over => f.write_str("the certificate has expired"),
         }
     }
 }
@@ -245,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_gives_its_principal_and_each_way_of_being_wrong_its_cause() {
+    fn token_yields_its_principal_or_the_cause_of_failure() {
         let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
         let (id, good) = (secret.id(), credential(secret.hash()));
         let with = |it: Credential, now| {
@@ -266,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_let_in_is_asked_again_when_something_changes() {
+    fn principal_is_revalidated_after_a_change() {
         let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
         let (id, good) = (secret.id(), Credential { expires: Some(100), ..credential(secret.hash()) });
         let settings = holding(id, good.clone());
@@ -276,7 +280,7 @@ mod tests {
         directory.look(&settings, 0, 99);
         assert_eq!((directory.generation(), directory.current(&principal)), (before, Ok(())));
         directory.look(&settings, 0, 100);
-        assert!(directory.generation() > before, "its end is told");
+        assert!(directory.generation() > before, "expiry starts a new generation");
         assert_eq!(directory.current(&principal), Err(Unknown::Expired(id)));
         let revoked = holding(id, Credential { revoked: true, expires: None, ..good });
         directory.look(&revoked, 0, 101);
@@ -287,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_look_that_comes_late_does_not_make_a_revoked_token_good_again() {
+    fn stale_refresh_does_not_revive_a_revoked_token() {
         let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
         let (id, good) = (secret.id(), credential(secret.hash()));
         let before = holding(id, good.clone());
@@ -297,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wall_clock_that_was_ahead_for_a_while_locks_nobody_out_for_longer() {
+    fn credentials_work_again_after_a_clock_jump_is_corrected() {
         let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
         let good = Credential { expires: Some(100), ..credential(secret.hash()) };
         let settings = holding(secret.id(), good);
@@ -310,13 +314,13 @@ mod tests {
     }
 
     #[test]
-    fn who_came_by_a_certificate_is_asked_again_when_its_end_has_passed_and_not_before() {
+    fn certificate_is_revalidated_exactly_at_its_expiry() {
         let directory = Directory::new(CLUSTER);
         let certified = |until| Principal::unit("mysql/0", "prod", Source::Certificate { until });
         let (short, long) = (certified(20), certified(30));
         directory.look(&Arc::default(), 0, 10);
         assert_eq!([&short, &long].map(|who| directory.current(who)), [Ok(()), Ok(())]);
-        // The set of credentials is another each time: what is counted is whether somebody is to be asked again.
+        // Reuse one credential map, because a new map would start a new generation by itself.
         let none = Arc::default();
         directory.look(&none, 0, 10);
         let mut generation = directory.generation();
@@ -324,12 +328,12 @@ mod tests {
             directory.look(&none, 0, now);
             std::mem::replace(&mut generation, directory.generation()) != directory.generation()
         };
-        assert!(!told(20), "in its last second it is good");
+        assert!(!told(20), "it is valid in its last second");
         assert!(told(21));
         assert_eq!((directory.current(&short), directory.current(&long)), (Err(Unknown::Over), Ok(())));
         assert!(!told(22) && !told(30));
-        assert!(told(31), "the later one is not forgotten with the first");
+        assert!(told(31), "the later expiry is still registered");
         assert_eq!(directory.current(&long), Err(Unknown::Over));
-        assert!(!told(32), "nobody is left to be told");
+        assert!(!told(32), "no certificate is left");
     }
 }

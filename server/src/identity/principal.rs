@@ -1,4 +1,4 @@
-//! Who somebody is, however they showed it.
+//! An authenticated identity, independent of the authentication method.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,44 +7,44 @@ use lease::{CredentialId, Role};
 
 use crate::spelling::composed;
 
-/// Whom a listener that asks nobody takes everyone for.
+/// The name of every caller when authentication is disabled.
 const ANYONE: &str = "anyone";
 
-/// Somebody who may ask: by a token, by a certificate, or because nobody is asked who they are. Its names are composed
-/// ([`crate::spelling`]), as all are that it is compared with.
+/// An identity and its role. Its names are in NFC ([`crate::spelling`]), like all names they are
+/// compared with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Principal {
-    /// The name that stands in the audit log; a unit's is the holder that it may be, and an app-admin's the application whose units it
-    /// may act for.
+    /// The name in the audit log. For a unit it is the holder name; for an app-admin, the
+    /// application.
     pub(crate) name: Arc<str>,
-    /// What they are.
+    /// The role, which determines the permitted operations.
     pub(crate) role: Role,
-    /// Where; none is everywhere.
+    /// The namespace that the principal is restricted to, if any.
     pub(crate) namespace: Option<Arc<str>>,
-    /// A unit's lease, and those under it; none of all others.
+    /// For a unit, the lease that it owns, including names under it. `None` for other roles.
     pub(crate) lease: Option<Arc<str>>,
-    /// Claims a second that this member takes from them; none is any number.
+    /// The limit on claims per second at each member, if any.
     pub(crate) claims_per_second: Option<u32>,
-    /// How they showed it.
+    /// How the principal was authenticated.
     pub(crate) source: Source,
 }
 
-/// How a principal is known.
+/// An authentication method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// By a token, whose credential may end at any time.
+    /// A token. Its credential can be revoked at any time.
     Token(CredentialId),
-    /// By a certificate: the other side of the TLS connection has its key.
+    /// A TLS client certificate.
     Certificate {
-        /// The last second in which it is good, since 1970.
+        /// The last second of its validity, in Unix time.
         until: u64,
     },
-    /// Nobody is asked.
+    /// Authentication is disabled.
     Unasked,
 }
 
 impl Principal {
-    /// A unit of this name: it may be this holder, and claim its application's lease and those under that.
+    /// A unit. It may act as `holder`, on its application's lease and the names under it.
     pub(crate) fn unit(holder: &str, namespace: &str, source: Source) -> Principal {
         let holder = composed(holder);
         Principal {
@@ -57,7 +57,7 @@ impl Principal {
         }
     }
 
-    /// Somebody whom a certificate names that is good until then.
+    /// The principal of a certificate that is valid until `until`.
     pub(crate) fn certified(role: Role, namespace: Option<&str>, who: &str, until: u64) -> Principal {
         let who = composed(who);
         let lease = (role == Role::Unit).then(|| application(&who).into());
@@ -72,7 +72,7 @@ impl Principal {
         }
     }
 
-    /// Whoever comes where nobody is asked who they are: they may do anything.
+    /// The principal used when authentication is disabled. It may do anything.
     pub(crate) fn anyone() -> Arc<Principal> {
         Arc::new(Principal {
             name: ANYONE.into(),
@@ -84,18 +84,18 @@ impl Principal {
         })
     }
 
-    /// Whether there are leases that they may not see. Who sees them all may be told of any.
+    /// Whether some leases are hidden from this principal, and must not appear in its errors.
     pub(crate) fn is_narrow(&self) -> bool {
         self.namespace.is_some()
     }
 
-    /// The namespace that a read is of which names none: the principal's own, where it has one.
+    /// The namespace to read: the requested one, or else the principal's own.
     pub(crate) fn narrowed(&self, asked: Option<String>) -> Option<String> {
         asked.or_else(|| self.namespace.as_deref().map(str::to_owned))
     }
 }
 
-/// What a unit belongs to: `mysql` of `mysql/0`.
+/// The application of a unit: `mysql` for `mysql/0`.
 pub(super) fn application(holder: &str) -> &str {
     holder.rsplit_once('/').map_or(holder, |(application, _)| application)
 }
@@ -106,7 +106,7 @@ pub(super) fn is_unit_of(application: &str, holder: &str) -> bool {
     number.is_some_and(is_number)
 }
 
-/// Whether it is the number of a unit, or of a machine: digits, the first of them not 0 where there are more.
+/// Whether `text` is a valid unit or machine number: digits without leading zeros.
 pub(crate) fn is_number(text: &str) -> bool {
     let is_digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     is_digits && (text == "0" || !text.starts_with('0'))

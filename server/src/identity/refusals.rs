@@ -1,14 +1,14 @@
-//! What those who are known are refused, and how much of it is written down each by itself: so that whoever asks again and again for
-//! what they may not have does not fill the audit log, and push what others did out of it.
+//! Samples the refusals of authenticated callers, so that one client cannot flood the audit log and
+//! rotate other entries out.
 //!
 //! ```text
-//!  refused ──▶ of this principal, with this outcome? ──▶ of this member? ──▶ a line of the audit log
-//!               │ 1 a second, 100 at once                 │ 100 a second, 2,000 at once
-//!               └──────────────────┬──────────────────────┘
-//!                                  └ counted ──▶ each 10 s a line with `left_out`: of whom, with which outcome, how many
+//!  refusal ─▶ limit per principal and outcome ─▶ limit per member ─▶ audit entry
+//!              │ 1 per second, burst 100          │ 100 per second, burst 2,000
+//!              └────────────────┬─────────────────┘
+//!                               └ counted ─▶ every 10 s, a summary entry with `left_out`
 //! ```
 //!
-//! Of what was done every line is written; only what was not done is bounded. Pure: time comes in as an argument.
+//! Operations that took effect are never sampled. Pure: the time is an argument.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,36 +19,36 @@ use lease::Role;
 use super::Principal;
 use super::bucket::{Bucket, Rate};
 
-/// Lines of one principal's refusals with one outcome.
+/// The limit on entries for one principal and outcome.
 const OF_PRINCIPAL: Rate = Rate { a_second: 1, burst: 100 };
-/// Of all together, at one member.
+/// The limit for all principals together.
 const OF_MEMBER: Rate = Rate { a_second: 100, burst: 2_000 };
-/// Principals and outcomes that are told apart; those beyond share one bucket, and are counted without a name.
+/// Maximum number of tracked pairs of principal and outcome. Further pairs share one anonymous
+/// bucket.
 const KNOWN_MAX: usize = 4_096;
-/// One that was refused nothing for so long has a full bucket.
 const FULL_AFTER: Duration = Duration::from_secs((OF_PRINCIPAL.burst / OF_PRINCIPAL.a_second) as u64);
-/// How often those are looked for, at most.
+/// Minimum interval between scans for idle entries.
 const FORGET_EVERY: Duration = Duration::from_secs(1);
-/// How often it is told what was left out.
+/// Interval between summaries.
 const TELL_EVERY: Duration = Duration::from_secs(10);
-/// Of so many principals each by itself; the rest in one line.
+/// Maximum number of named entries in a summary. The rest share one entry.
 const TOLD_AT_ONCE: usize = 64;
 
 const _: () =
-    assert!(OF_PRINCIPAL.burst * 4 <= OF_MEMBER.burst, "one principal must not take all that there is");
+    assert!(OF_PRINCIPAL.burst * 4 <= OF_MEMBER.burst, "one principal must not exhaust the member's limit");
 
-/// Every principal's.
+/// The sampling state of all principals.
 #[derive(Debug)]
 pub(super) struct Refusals(Mutex<Counts>);
 
 #[derive(Debug)]
 struct Counts {
     known: BTreeMap<Key, Count>,
-    /// Those who are too many to be told apart.
+    /// Shared by the principals that do not fit into `known`.
     others: Count,
     all: Bucket,
     told: Instant,
-    /// When some were forgotten last: it is a look at them all.
+    /// The time of the last scan for idle entries.
     forgot: Option<Instant>,
 }
 
@@ -66,12 +66,12 @@ struct Count {
     left_out: u64,
 }
 
-/// So many refusals are not written down.
+/// A summary of refusals that were omitted from the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LeftOut {
-    /// Whose, and with which outcome; none of several together.
+    /// The principal and outcome; `None` for several combined.
     pub(super) of: Option<(Arc<str>, Role, &'static str)>,
-    /// How many.
+    /// The number of omitted refusals.
     pub(super) count: u64,
 }
 
@@ -86,7 +86,7 @@ impl Refusals {
         }))
     }
 
-    /// Whether a refusal may be written down; otherwise it is counted.
+    /// Whether to write this refusal. If not, it is counted.
     pub(super) fn may_write(&self, principal: &Principal, outcome: &'static str, now: Instant) -> bool {
         let counts = &mut *self.counts();
         let key = Key {
@@ -105,13 +105,13 @@ impl Refusals {
         may
     }
 
-    /// What was left out since it was told last, where it is time to tell.
+    /// Takes the summaries, if they are due.
     pub(super) fn take_when_due(&self, now: Instant) -> Vec<LeftOut> {
         let is_due = now.saturating_duration_since(self.counts().told) >= TELL_EVERY;
         if is_due { self.take(now) } else { Vec::new() }
     }
 
-    /// What was left out since it was told last.
+    /// Takes the summaries and resets the counts.
     pub(super) fn take(&self, now: Instant) -> Vec<LeftOut> {
         let counts = &mut *self.counts();
         counts.told = now;
@@ -136,7 +136,7 @@ impl Refusals {
 }
 
 impl Counts {
-    /// Forgets those of whom nothing is to be told and whose buckets are full again, where there are too many; now and then.
+    /// If the table is full, removes entries that have a full bucket and nothing to report.
     fn make_room(&mut self, key: &Key, now: Instant) {
         let is_time = self.forgot.is_none_or(|at| now.saturating_duration_since(at) >= FORGET_EVERY);
         if is_time && self.known.len() >= KNOWN_MAX && !self.known.contains_key(key) {
@@ -169,24 +169,24 @@ mod tests {
     }
 
     #[test]
-    fn one_principal_has_its_burst_and_then_its_rate_and_the_rest_is_counted_once() {
+    fn refusals_over_the_rate_are_counted_once() {
         let now = Instant::now();
         let refusals = Refusals::new(now);
         assert_eq!(written(&refusals, &unit("a/0"), 1_000, now), 100);
-        assert_eq!(written(&refusals, &unit("a/1"), 3, now), 3, "another has its own");
+        assert_eq!(written(&refusals, &unit("a/1"), 3, now), 3, "another principal has its own bucket");
         assert!(refusals.may_write(&unit("a/0"), "overloaded", now), "so has another outcome");
         let later = now + TELL_EVERY;
         assert_eq!(refusals.take_when_due(later - Duration::from_millis(1)), []);
         let left_out = LeftOut { of: Some(("a/0".into(), Role::Unit, DENIED)), count: 900 };
         assert_eq!(refusals.take_when_due(later), [left_out]);
         assert_eq!(written(&refusals, &unit("a/0"), 1_000, later), 10);
-        assert_eq!(refusals.take_when_due(later), [], "it was told just now");
+        assert_eq!(refusals.take_when_due(later), [], "the next summary is not due yet");
         assert_eq!(refusals.take(later)[0].count, 990);
         assert_eq!(refusals.take(later), []);
     }
 
     #[test]
-    fn many_principals_have_no_more_than_one_member_gives_and_few_lines_tell_of_the_rest() {
+    fn member_limit_and_summary_size_are_bounded() {
         let now = Instant::now();
         let refusals = Refusals::new(now);
         let many = KNOWN_MAX + 100;
@@ -198,6 +198,6 @@ mod tests {
         assert_eq!(told.iter().map(|it| it.count).sum::<u64>() as usize, many - lines);
         let newcomer = unit("b/0");
         assert_eq!(written(&refusals, &newcomer, 1, now + FULL_AFTER), 1);
-        assert_eq!(refusals.counts().known.len(), 1, "those who stay away are forgotten");
+        assert_eq!(refusals.counts().known.len(), 1, "idle principals are removed");
     }
 }

@@ -1,8 +1,10 @@
-//! How much of the room for extends one principal may fill: so that the flood of one costs no other a lease that is held.
+//! How much of the room for extends one principal may fill: so that the flood of one costs no other
+//! a lease that is held.
 //!
-//! Of what may wait at a member, one principal has half at the most, of extends and of what ends grants each; whatever sessions and
-//! requests it comes by. Claims are not counted here: they have a room in time of their own, and quotas. Nor is anybody where nobody
-//! is asked who they are: all would be one.
+//! Of what may wait at a member, one principal has half at the most, of extends and of what ends
+//! grants each; whatever sessions and requests it comes by. Claims are not counted here: they have
+//! a room in time of their own, and quotas. Nor is anybody where nobody is asked who they are: all
+//! would be one.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};

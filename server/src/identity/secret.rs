@@ -1,15 +1,14 @@
-//! A token as it is typed: a recognisable start, its id, its secret and a checksum, so that a mistyped one is told apart from one
-//! that is not known.
+//! The text form of a client token. A checksum distinguishes a mistyped token from an unknown one.
 //!
 //! ```text
 //! tenure-token-ID-SECRET-CHECK
-//!   ID      16 hexadecimal digits, the letters small: the credential's id, no secret
-//!   SECRET  64 of them: 256 random bits
-//!   CHECK    8 of them: crc32c of `ID-SECRET`, as it is written
+//!   ID      16 lowercase hex digits: the credential's id, which is public
+//!   SECRET  64 lowercase hex digits: 256 random bits
+//!   CHECK    8 lowercase hex digits: CRC-32C of the text `ID-SECRET`
 //! ```
 //!
-//! The settings keep its SHA-256, which a fast hash may be: no dictionary has 256 random bits. It is compared in constant time, and
-//! its `Debug` shows the id alone.
+//! The settings store the SHA-256 of the secret. A fast hash is enough, because 256 random bits
+//! cannot be guessed. Hashes are compared in constant time, and `Debug` shows only the id.
 
 use std::fmt;
 use std::str::FromStr;
@@ -19,24 +18,24 @@ use ring::digest::{SHA256, digest};
 
 const START: &str = "tenure-token-";
 
-/// A token. [`Secret::reveal`] alone gives its text.
+/// A client token. Only [`Secret::reveal`] exposes its text.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
     id: CredentialId,
     secret: [u8; 32],
 }
 
-/// Why a text is no token. It repeats nothing of the text.
+/// Why a text is not a token. The error never quotes the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidBearer {
-    /// It does not begin as one does.
+    /// The prefix is missing.
     Start,
-    /// It was cut or mistyped.
+    /// The token is truncated or mistyped.
     Damaged,
 }
 
 impl Secret {
-    /// A new one, drawn at random.
+    /// Generates a random token.
     pub fn draw() -> Secret {
         Secret { id: CredentialId(rand::random()), secret: rand::random() }
     }
@@ -46,25 +45,25 @@ impl Secret {
         self.id
     }
 
-    /// What the settings keep of it.
+    /// The hash that the settings store.
     pub fn hash(&self) -> SecretHash {
         let mut hash = [0; 32];
         hash.copy_from_slice(digest(&SHA256, &self.secret).as_ref());
         SecretHash(hash)
     }
 
-    /// Whether this is the secret of that hash. It takes as long where it is not.
+    /// Whether the secret matches `hash`, compared in constant time.
     pub(crate) fn is_of(&self, hash: &SecretHash) -> bool {
         let differ = |differ, (own, other): (&u8, &u8)| differ | (own ^ other);
         self.hash().0.iter().zip(&hash.0).fold(0, differ) == 0
     }
 
-    /// The same in hexadecimal digits, as it crosses the network.
+    /// The hash in hexadecimal, as the API transmits it.
     pub fn hash_hex(&self) -> String {
         hex(&self.hash().0)
     }
 
-    /// The text, to be given to whoever it is for, and to nobody else.
+    /// The token's text. Give it only to its intended user.
     pub fn reveal(&self) -> String {
         Secret::sealed(&format!("{}-{}", self.id, hex(&self.secret)))
     }
@@ -73,14 +72,14 @@ impl Secret {
         format!("{START}{body}-{:08x}", crc32c::crc32c(body.as_bytes()))
     }
 
-    /// Any text under a checksum that is right.
+    /// Adds the prefix and a valid checksum to arbitrary text.
     #[cfg(any(test, feature = "parsers"))]
     pub(crate) fn sealed_text(body: &str) -> String {
         Secret::sealed(body)
     }
 }
 
-/// The hash of these 64 hexadecimal digits, the letters small.
+/// Parses a hash from 64 lowercase hex digits.
 pub(crate) fn hash_of_hex(text: &str) -> Option<SecretHash> {
     small(text, 64).then(|| bytes_of(text)).flatten().map(SecretHash)
 }
@@ -131,8 +130,8 @@ impl fmt::Debug for Secret {
 impl fmt::Display for InvalidBearer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            InvalidBearer::Start => write!(f, "it is no token: one begins with {START}"),
-            InvalidBearer::Damaged => f.write_str("the token was cut or mistyped: copy it whole"),
+            InvalidBearer::Start => write!(f, "it is not a token: tokens begin with {START}"),
+            InvalidBearer::Damaged => f.write_str("the token was cut or mistyped: copy all of it"),
         }
     }
 }
@@ -148,25 +147,25 @@ mod tests {
     use crate::parsers::edits::{edited_text, edits, edits_of_text, within_bounds};
 
     #[test]
-    fn a_token_is_read_as_it_is_written_and_known_by_its_hash() {
+    fn token_round_trips_and_matches_its_hash() {
         let secret = Secret::draw();
         let text = secret.reveal();
         assert_eq!(text.len(), START.len() + 16 + 1 + 64 + 1 + 8);
         let read: Secret = text.parse().unwrap();
         assert_eq!(read, secret);
         assert!(read.is_of(&secret.hash()) && !read.is_of(&Secret::draw().hash()));
-        assert_eq!(format!(" {text}\n").parse(), Ok(secret), "as a file has it");
+        assert_eq!(format!(" {text}\n").parse(), Ok(secret), "surrounding white space is ignored");
     }
 
     #[test]
-    fn a_token_is_shown_by_its_id_alone() {
+    fn debug_shows_only_the_id() {
         let secret = Secret::draw();
         let shown = format!("{secret:?}");
         assert_eq!(shown, format!("Secret({}, …)", secret.id()));
     }
 
     #[test]
-    fn one_wrong_letter_is_told_apart_from_a_token_that_nobody_knows() {
+    fn checksum_detects_one_wrong_character() {
         let text = Secret::draw().reveal();
         for at in START.len()..text.len() {
             let mut bytes = text.clone().into_bytes();
@@ -183,12 +182,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "(tenure-token-)?[0-9a-f-]{0,100}|\\PC{0,60}") {
+        fn arbitrary_text_is_parsed_or_rejected(text in "(tenure-token-)?[0-9a-f-]{0,100}|\\PC{0,60}") {
             within_bounds(text.len(), || parsers::bearer_token(&text));
         }
 
         #[test]
-        fn a_token_that_was_changed_is_none(edits in edits(), words in edits_of_text(WORDS)) {
+        fn mutated_token_is_rejected(edits in edits(), words in edits_of_text(WORDS)) {
             let text = Secret { id: CredentialId(7), secret: [9; 32] }.reveal();
             for changed in [edited_text(&text, &words), edited_text(&text, &edits)] {
                 let is_token = within_bounds(changed.len(), || parsers::bearer_token(&changed));
@@ -197,7 +196,7 @@ mod tests {
         }
 
         #[test]
-        fn one_that_was_changed_before_it_was_sealed_is_none_but_by_its_digits(words in edits_of_text(WORDS)) {
+        fn valid_checksum_does_not_excuse_a_malformed_body(words in edits_of_text(WORDS)) {
             let body = format!("{}-{}", CredentialId(7), hex(&[9; 32]));
             let changed = edited_text(&body, &words);
             let is_token = within_bounds(changed.len(), || parsers::sealed_bearer_token(&changed));

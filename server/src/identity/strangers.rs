@@ -1,16 +1,15 @@
-//! Those who are not known, and how much work they may make.
+//! Limits the work that unauthenticated clients can cause.
 //!
 //! ```text
-//!  a token that is not known ──▶ of this source? ──▶ of this member? ──▶ a read barrier: is it new?
-//!                                 │ 10 a second       │ 100 a second
-//!                                 ▼                   ▼
-//!                               overloaded, and when to come back: nothing is read
-//!
-//!  whoever was turned away   ──▶ the same two bounds, of their own ──▶ a line of the audit log, or only counted
+//!  unknown token ─▶ limit per source ─▶ limit per member ─▶ read barrier: is the token new?
+//!                    │ 10 per second     │ 100 per second
+//!                    └───────────────────┴─▶ `overloaded` with a retry time, and no read
 //! ```
 //!
-//! A source is an address, of IPv6 a network of 64 bits, of which one machine may have all. A good token is never counted: it is found
-//! without a read. Pure: time comes in as an argument.
+//! Separate buckets with the same rates limit the audit entries for failed authentications.
+//!
+//! A *source* is an IPv4 address or an IPv6 /64 network, which one machine may own entirely. A
+//! cached token needs no read and is never counted. Pure: the time is an argument.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,18 +19,18 @@ use std::time::{Duration, Instant};
 
 use super::bucket::{Bucket, Rate};
 
-/// What one source may have looked up, and written down, each.
+/// The limit of one source, for lookups and for audit entries.
 const OF_SOURCE: Rate = Rate { a_second: 10, burst: 100 };
-/// What all sources together may, at one member: far below what a member reads for those who are known.
+/// The limit of all sources together. It is far below a member's read capacity.
 const OF_MEMBER: Rate = Rate { a_second: 100, burst: 400 };
-/// Sources that are told apart; those beyond share one bucket.
+/// Maximum number of tracked sources. Further sources share one bucket.
 const SOURCES_MAX: usize = 4_096;
-/// One that was not heard of for so long has full buckets.
 const FULL_AFTER: Duration = Duration::from_secs((OF_SOURCE.burst / OF_SOURCE.a_second) as u64);
 
-const _: () = assert!(OF_SOURCE.burst * 4 <= OF_MEMBER.burst, "one source must not take all that there is");
+const _: () =
+    assert!(OF_SOURCE.burst * 4 <= OF_MEMBER.burst, "one source must not exhaust the member's limit");
 
-/// What those who are not known have left.
+/// The rate limits for unauthenticated clients.
 #[derive(Debug)]
 pub(crate) struct Strangers(Mutex<Buckets>);
 
@@ -48,25 +47,25 @@ struct Pair {
     lines: Bucket,
 }
 
-/// Why a token that is not known is not looked for.
+/// The rate limit for looking up unknown tokens is exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TooMany {
-    /// When again.
+    /// The time until the next lookup is allowed.
     pub(crate) again: Duration,
-    /// Whether it is the source's bound; otherwise it is the member's.
+    /// True for the source's limit, false for the member's.
     pub(crate) of_source: bool,
 }
 
 impl fmt::Display for TooMany {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (rate, whose) = match self.of_source {
-            true => (OF_SOURCE, "of one address"),
-            false => (OF_MEMBER, "of all addresses, at one member"),
+            true => (OF_SOURCE, "per address"),
+            false => (OF_MEMBER, "per member"),
         };
         write!(
             f,
-            "tokens that are not known are looked for {} times a second, {whose}, and more came: come again later; a token that is \
-             known is let in at once",
+            "too many unknown tokens: the limit is {} lookups a second {whose}. Retry later; known \
+             tokens are not limited",
             rate.a_second
         )
     }
@@ -78,10 +77,10 @@ impl Strangers {
         Strangers(Mutex::new(Buckets { sources: BTreeMap::new(), others, all }))
     }
 
-    /// Whether the cluster may be asked after a token that is not known here.
+    /// Counts the lookup of an unknown token.
     ///
     /// # Errors
-    /// Not now.
+    /// A limit is exceeded.
     pub(crate) fn may_read(&self, peer: Option<SocketAddr>, now: Instant) -> Result<(), TooMany> {
         let mut buckets = self.buckets();
         let of_source = buckets.of(peer, now).reads.take(OF_SOURCE, now);
@@ -89,7 +88,7 @@ impl Strangers {
         buckets.all.reads.take(OF_MEMBER, now).map_err(|again| TooMany { again, of_source: false })
     }
 
-    /// Whether it may be written down that somebody was turned away.
+    /// Whether a failed authentication may get its own audit entry.
     pub(crate) fn may_write(&self, peer: Option<SocketAddr>, now: Instant) -> bool {
         let mut buckets = self.buckets();
         buckets.of(peer, now).lines.take(OF_SOURCE, now).is_ok()
@@ -124,7 +123,7 @@ impl Pair {
     }
 }
 
-/// Whom an address is counted as: itself, or of IPv6 the network of 64 bits that it is in.
+/// The source of an address: the IPv4 address itself, or the IPv6 /64 network.
 pub(crate) fn source_of(peer: SocketAddr) -> IpAddr {
     match peer.ip().to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),
@@ -145,19 +144,19 @@ mod tests {
     }
 
     #[test]
-    fn one_source_has_its_burst_and_then_its_rate_and_another_has_its_own() {
+    fn each_source_gets_its_burst_and_then_its_rate() {
         let now = Instant::now();
         let strangers = Strangers::new(now);
         assert_eq!(reads(&strangers, "10.0.0.1", now), 100);
         let refused = strangers.may_read(peer("::ffff:10.0.0.1"), now).unwrap_err();
         assert_eq!(refused, TooMany { again: Duration::from_millis(100), of_source: true });
         assert_eq!(reads(&strangers, "10.0.0.2", now), 100);
-        assert!(strangers.may_write(peer("10.0.0.1"), now), "a line is no read");
+        assert!(strangers.may_write(peer("10.0.0.1"), now), "audit entries have their own bucket");
         assert_eq!(reads(&strangers, "10.0.0.1", now + Duration::from_secs(2)), 20);
     }
 
     #[test]
-    fn many_sources_have_no_more_than_one_member_gives() {
+    fn member_limit_applies_across_sources() {
         let now = Instant::now();
         let strangers = Strangers::new(now);
         let all: usize = (1..=10).map(|last| reads(&strangers, &format!("10.0.0.{last}"), now)).sum();
@@ -177,13 +176,13 @@ mod tests {
     }
 
     #[test]
-    fn the_table_of_sources_is_bounded_and_forgets_those_who_stay_away() {
+    fn source_table_is_bounded_and_evicts_idle_sources() {
         let now = Instant::now();
         let strangers = Strangers::new(now);
         let address = |at: usize| peer(&format!("10.{}.{}.1", at / 256, at % 256));
         (0..2 * SOURCES_MAX).for_each(|at| _ = strangers.may_write(address(at), now));
         assert_eq!(strangers.buckets().sources.len(), SOURCES_MAX);
-        assert!(!strangers.may_write(address(3 * SOURCES_MAX), now), "those beyond share one bucket");
+        assert!(!strangers.may_write(address(3 * SOURCES_MAX), now), "further sources share one bucket");
         assert!(strangers.may_write(address(3 * SOURCES_MAX), now + FULL_AFTER));
         assert_eq!(strangers.buckets().sources.len(), 1);
     }

@@ -1,4 +1,4 @@
-//! What the service asks of the replica: a seam, so that tests can stand a mute or a slow replica behind the doors.
+//! The service's interface to the replica. Tests substitute an unresponsive or slow replica.
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
@@ -14,7 +14,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn propose_all(&self, proposals: Vec<Proposal>);
     /// As [`Handle::read`].
     fn read(&self, read: Read);
-    /// As [`Handle::peek`]: the table is locked, so it must be quick.
+    /// As [`Handle::peek`]. The callback runs under the table's lock and must be quick.
     fn look(&self, look: &mut dyn FnMut(&Table, Reading));
     /// As [`Handle::wait`].
     fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Ticket;
@@ -56,24 +56,25 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn turns_claims_away(&self) -> Option<Ttl>;
 }
 
-/// What comes of a change of the members.
+/// The result of a membership change.
 pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;
 
-/// The number of a registered wait, acquire or watch.
+/// The id of a registered wait, acquire or watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ticket {
-    /// At the replica.
+    /// Issued by the replica.
     Replica(WaitId),
-    /// At a test's stand-in, which cannot make a replica's numbers.
+    /// Issued by the fake replica, which cannot construct a real id.
     #[cfg(test)]
     Fake(u64),
 }
 
-/// How long a read may take while the disk takes nothing: shorter than its caller's patience, so that the caller hears why.
+/// The deadline of a read while the disk is full or stalled. It is shorter than the client's
+/// timeout, so the client learns the cause.
 const HELD_UP_MAX: Ttl = Ttl::from_millis(1_000);
 
-/// A read waits for what was proposed before it, and so for the log's disk. Where that holds it up, it is given up soon, and the answer
-/// names the disk.
+/// A read waits for earlier proposals, and thus for the disk. If the disk is full or stalled, this
+/// makes the read fail early and report that cause.
 fn naming_the_disk(handle: &Handle, read: Read) -> Read {
     let trouble = |handle: &Handle| {
         handle.status().trouble.filter(|why| matches!(why, Unavailable::DiskFull | Unavailable::DiskStalled))

@@ -1,4 +1,4 @@
-//! The whole state, for a backup: behind a read barrier, and frozen outside the replica's own thread.
+//! Provides the state for a backup. It is frozen after a read barrier, off the replica's thread.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use replica::{FrozenState, Read, Unavailable};
 use super::{Service, stopping, word};
 use crate::admission::Permit;
 
-/// Backups that a member gives at a time: each keeps a whole table, and what has changed since, in memory.
+/// Maximum concurrent backups. Each keeps a whole table in memory, in addition to later changes.
 pub(crate) const BACKUPS_MAX: usize = 1;
 
 impl Service {
-    /// A place for one more backup.
+    /// Takes a backup permit.
     ///
     /// # Errors
-    /// `overloaded`, with when to come back; `stopping`.
+    /// `overloaded` with a retry time, or `stopping`.
     pub(crate) fn enter_backup(&self) -> Result<Arc<Permit>, Problem> {
         if self.is_stopping() {
             return Err(stopping());
@@ -27,7 +27,8 @@ impl Service {
         })
     }
 
-    /// `sink` is told once everything that was answered before this call is in the state, or why that cannot be said.
+    /// A read barrier. Calls back once the local state includes everything acknowledged before this
+    /// call, or with the reason for failure.
     pub(crate) fn barrier(&self, sink: impl FnOnce(Result<(), Unavailable>) + Send + 'static) {
         self.backend.read(Read {
             stale: false,
@@ -36,12 +37,12 @@ impl Service {
         });
     }
 
-    /// The state as it is, with everything that a [`Service::barrier`] before has promised.
+    /// Freezes the local state. Call [`Service::barrier`] first to ensure that it is current.
     pub(crate) fn freeze(&self) -> FrozenState {
         self.backend.freeze()
     }
 
-    /// What a caller is told who could not be given a state.
+    /// The error for a backup that failed at its read barrier.
     pub(crate) fn unfrozen(why: Unavailable) -> Problem {
         word::unavailable(why, rand::random())
     }

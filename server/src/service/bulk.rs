@@ -1,4 +1,4 @@
-//! Many steps in one frame: proposed together, answered together, an outcome a step, in order.
+//! Bulk calls: the steps are proposed together, and one reply lists their outcomes in order.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,7 +8,7 @@ use lease::FRAME_OPERATIONS_MAX;
 use super::{Done, Service, prepare, rights, word};
 use crate::identity::{self, Caller, Came, Scope};
 
-/// Begins every step of a bulk call. A step that is wrong by itself is answered by itself; the others go on.
+/// Starts all steps of a bulk call. An invalid step fails alone.
 pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
     service: &Service,
     caller: &Arc<Caller>,
@@ -25,11 +25,12 @@ pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
     if steps.is_empty() {
         return sink(Done::Bulk(Vec::new()));
     }
-    // A frame of claims alone is turned away whole: where there is too much to do, to word each of them would be most of it.
+    // Under overload, reject a frame of only claims as a whole. Formatting an error for each claim
+    // would add to the load.
     if let Some(after) = service.backend.turns_claims_away()
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
-        // One line for all of them.
+        // One audit entry covers all steps.
         let note = service.access_control.note(caller, identity::Verb::Claim, Scope::Namespace(None));
         let note = note.map(|note| note.about(format_args!("a bulk call of {} claims", steps.len())));
         note.into_iter().for_each(|note| note.outcome(Came::Refused(Code::Overloaded.as_str()), None));
@@ -59,7 +60,7 @@ pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
     service.ask(proposals);
 }
 
-/// The deadline that a step names.
+/// The explicit deadline of a step, if any.
 pub(super) fn deadline_ms(step: &Step) -> Option<u64> {
     match step {
         Step::Claim(claim) => claim.deadline_ms,
@@ -68,7 +69,7 @@ pub(super) fn deadline_ms(step: &Step) -> Option<u64> {
     }
 }
 
-/// The outcomes that have come so far. Whoever brings the last one tells the sink.
+/// Collects the outcomes of the steps, and responds after the last one.
 struct Gather<S>(Mutex<Gathered<S>>);
 
 struct Gathered<S> {
@@ -85,7 +86,7 @@ impl<S: FnOnce(Done)> Gather<S> {
 
     fn put(&self, index: usize, done: Done) {
         let finished = self.0.lock().unwrap_or_else(PoisonError::into_inner).put(index, done);
-        // Outside the lock: the sink takes the session's own.
+        // Respond outside the lock, because the responder takes the session's lock.
         if let Some((sink, outcomes)) = finished {
             sink(Done::Bulk(outcomes));
         }

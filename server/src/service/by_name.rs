@@ -1,13 +1,14 @@
-//! A claim by a holder who is known by name alone: whoever bears the name is the holder, whichever connection, member or life it comes
-//! from. So all of them are one instance, and their claim extends what the name holds.
+//! Claims by holders that are identified only by name. All connections and incarnations of such a
+//! holder share one instance, so a repeated claim extends the existing grant.
 //!
 //! ```text
-//!  this member's table ─▶ held by that name, as that instance ─▶ extend: goes before claims, and is turned away last
-//!                         else ─▶ claim, its seq above what the table has of that name
+//!  local table ─▶ held by this name and instance ─▶ extend, which has priority over claims
+//!                 otherwise ─▶ claim, with a seq above the holder's last one
 //! ```
 //!
-//! What this member sees may be old. It only chooses how to ask, and the leader decides: an extend of what has ended meanwhile is *lost*,
-//! and a claim whose seq was overtaken is *late*; both mean not done, and behind a barrier the choice is made anew.
+//! The local table may be stale. It only selects the command, and the leader decides the outcome.
+//! An extend of an ended grant fails as `lost`, and a claim with an old seq as `late`. Neither has
+//! an effect, so the caller can select again after a read barrier.
 
 use api::{Call, Claim, Extend};
 use lease::{Holder, LeaseView};
@@ -16,24 +17,26 @@ use super::{Service, parse};
 use crate::identity::{Caller, Scope, Verb, authorize};
 use crate::spelling::is_same;
 
-/// The instance of all who are known by name. An instance of any other door is drawn at random from 2^64.
+/// The instance of all holders that are identified by name. Other instances are random 64-bit
+/// numbers.
 pub(crate) const BY_NAME: u64 = api::JUJU_INSTANCE;
 
-/// A claim by a name.
+/// A claim without an instance or seq.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ByName {
     /// The lease's namespace.
     pub(crate) namespace: String,
     /// The lease's name.
     pub(crate) name: String,
-    /// Who asks.
+    /// The holder's name.
     pub(crate) holder: String,
-    /// For how long.
+    /// The requested ttl.
     pub(crate) ttl_ms: u64,
 }
 
 impl Service {
-    /// How to ask for what a name claims, as this member sees the lease. To be submitted: it decides nothing.
+    /// Translates the claim into a claim or extend call, based on local state. The caller must
+    /// submit it.
     pub(crate) fn by_name(&self, caller: &Caller, claim: &ByName) -> Call {
         match self.seen_by(caller, claim) {
             Some(Seen::Held { token }) => Call::Extend(Extend {
@@ -49,7 +52,8 @@ impl Service {
         }
     }
 
-    /// What this member's table has of the name. Nothing is read for who may not claim: they are denied alike whatever is there.
+    /// The holder's grant in the local table. Reads nothing for an unauthorized caller, so that its
+    /// denial does not depend on the lease.
     fn seen_by(&self, caller: &Caller, claim: &ByName) -> Option<Seen> {
         let ByName { namespace, name, holder, .. } = claim;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
@@ -78,12 +82,12 @@ impl ByName {
     }
 }
 
-/// What a table has of a name that claims.
+/// The current or last grant of the claiming holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Seen {
-    /// It holds the lease.
+    /// The holder has the lease.
     Held { token: u64 },
-    /// It held it last.
+    /// The holder had the most recently ended grant.
     Ended { seq: u64 },
 }
 
@@ -149,17 +153,17 @@ mod tests {
     }
 
     #[test]
-    fn what_a_name_holds_is_extended_and_what_it_held_is_claimed_anew() {
+    fn held_lease_is_extended_and_ended_lease_is_claimed() {
         let asked = Asked::new();
         let call = asked.call("mysql/0");
         assert_eq!(seq(&call), Some(1));
-        let Reply::Granted(grant) = asked.ask(call) else { panic!("nobody holds it") };
+        let Reply::Granted(grant) = asked.ask(call) else { panic!("the lease is free") };
         let again = asked.call("mysql/0");
-        let Call::Extend(extend) = &again else { panic!("{again:?} is no extend") };
+        let Call::Extend(extend) = &again else { panic!("{again:?} is not an extend") };
         assert_eq!((extend.token, extend.instance, extend.ttl_ms), (grant.token, Some(BY_NAME), Some(5_000)));
         assert!(matches!(asked.ask(again), Reply::Granted(same) if same.token == grant.token));
         assert_eq!(seq(&asked.call("mysql/1")), Some(1), "another's");
-        // Over, and claimed again and again: never overtaken by its own end.
+        // After each expiry, the next claim uses a higher seq.
         let mut newest = grant.token;
         for expected in 2..5 {
             asked.fake.pass(Ttl::from_millis(5_001));
@@ -172,14 +176,14 @@ mod tests {
             assert!(matches!(asked.ask(ends), Reply::Error(_)), "it has expired");
             let call = asked.call("mysql/0");
             assert_eq!(seq(&call), Some(expected));
-            let Reply::Granted(grant) = asked.ask(call) else { panic!("nobody holds it") };
+            let Reply::Granted(grant) = asked.ask(call) else { panic!("the lease is free") };
             assert!(grant.token > newest);
             newest = grant.token;
         }
     }
 
     #[test]
-    fn a_grant_of_another_instance_is_nobodys_here_and_is_claimed_against() {
+    fn grant_of_another_instance_is_not_extended() {
         let asked = Asked::new();
         let theirs = Claim { instance: Some(9), seq: Some(1), ..claim("mysql/0").with_seq(1) };
         assert!(matches!(asked.ask(Call::Claim(theirs)), Reply::Granted(_)));
@@ -189,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_may_not_claim_is_shown_nothing_of_what_is_there() {
+    fn unauthorized_caller_learns_nothing_about_the_lease() {
         let asked = Asked::new();
         assert!(matches!(asked.ask(asked.call("mysql/0")), Reply::Granted(_)));
         let other = Caller::new(

@@ -1,7 +1,7 @@
-//! Whether a token is that of a lease's living grant: for resources that fence.
+//! Checks a fencing token against the current grant of a lease.
 //!
-//! Tokens are numbers of the whole cluster, counted up: whoever may ask of one lease could ask of every number. So of a lease that the
-//! caller may not see nothing is told here either; its tokens are answered as those that were never given.
+//! Tokens are sequential across the cluster, so a caller could enumerate them. A token of a lease
+//! that the caller may not see is therefore treated like a token that was never issued.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ fn may_see(caller: &Caller, grant: GrantOf<'_>) -> bool {
     authorize(&caller.principal, identity::Verb::Check, scope).is_ok()
 }
 
-/// The living grant of `token` on `key`, or why it has none.
+/// The current grant of `key` if it has this token, or the reason why it does not.
 fn checked(
     table: &Table,
     key: &Key,

@@ -1,4 +1,4 @@
-//! What came of a call, before it is worded.
+//! The result of a call, before it is converted to a reply.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,31 +14,32 @@ use super::backend::Changed;
 use super::members::Around;
 use crate::identity::Caller;
 
-/// What came of a call. Made on the replica's thread, turned into a [`Reply`] by [`Done::reply`] on the door's.
+/// The result of a call. The replica's thread creates it, and the protocol's task converts it with
+/// [`Done::reply`].
 pub(crate) enum Done {
-    /// It was known at once.
+    /// A reply that needs no conversion.
     Reply(Reply),
-    /// A command or an acquire was answered.
+    /// The replica's response to a command or an acquire.
     Answered {
-        /// What was asked for.
+        /// The request.
         asked: Asked,
-        /// What the replica said.
+        /// The response.
         answer: Answer,
     },
-    /// A lease was read; none where neither table nor history knows it.
+    /// One lease was read.
     Lease {
-        /// Which.
+        /// The lease's key.
         key: Key,
-        /// What is known of it.
+        /// The lease; `None` if it is in neither the table nor the history.
         view: Option<Box<LeaseView>>,
         /// The state that was read.
         at: Reading,
     },
-    /// Leases were listed, one more than `limit` where there are more.
+    /// Leases were listed.
     Page {
-        /// What was found.
+        /// Up to `limit + 1` leases. The extra one indicates a next page.
         views: Vec<LeaseView>,
-        /// How many the page shows.
+        /// The page size.
         limit: usize,
         /// The state that was read.
         at: Reading,
@@ -50,7 +51,7 @@ pub(crate) enum Done {
         /// The state that was read.
         at: Reading,
     },
-    /// Ends were read from history.
+    /// Ended grants were read from the history.
     Ends {
         /// The newest first.
         ends: Vec<(Key, End)>,
@@ -59,93 +60,93 @@ pub(crate) enum Done {
     },
     /// A token was looked up.
     Checked {
-        /// What was asked for.
+        /// The request.
         asked: Asked,
-        /// Its living grant, or why it has none.
+        /// The current grant, or why the token does not match it.
         found: Result<Box<GrantView>, Unfit>,
         /// The state that was read.
         at: Reading,
     },
-    /// A stale read: from whose state, and what was found.
+    /// The result of a stale read, with the member and age of the state.
     Stale(Stale, Box<Done>),
-    /// The members were looked at, or changed.
+    /// The members were listed or changed.
     Members(Changed, Around),
-    /// The credentials were looked at, or changed.
+    /// The credentials were listed or changed.
     Tokens(Arc<BTreeMap<CredentialId, Credential>>),
-    /// What namespaces allow was looked at, or changed.
+    /// The namespace settings were listed or changed.
     Namespaces(BTreeMap<Namespace, NamespaceSettings>),
-    /// A watch began, or could not.
+    /// A watch started or failed to start.
     Watching(Result<Revision, Unwatchable>),
     /// A wait ended.
     Waited(Waited),
-    /// A read could not be made.
+    /// A read failed.
     Unavailable(Unavailable),
-    /// Every step of a bulk call was answered, in order.
+    /// The results of all steps of a bulk call, in order.
     Bulk(Vec<Done>),
 }
 
 impl Done {
-    /// The call is answered with a problem.
+    /// An error result.
     pub(crate) fn refused(problem: Problem) -> Done {
         Done::Reply(Reply::Error(problem))
     }
 }
 
-/// Why a token is not that of a lease's living grant.
+/// Why a token does not match the current grant of a lease.
 pub(crate) enum Unfit {
-    /// It is, or was, another lease's.
+    /// The token belongs or belonged to another lease.
     AnotherLeases(Token),
-    /// Its grant has ended, or it never had one here.
+    /// The token's grant has ended or never existed.
     Refused(Refusal),
 }
 
-/// What a call asked for, as far as its answer repeats it.
+/// The parts of a request that its reply needs.
 pub(crate) struct Asked {
     /// The lease's namespace.
     pub(crate) namespace: String,
     /// The lease's name.
     pub(crate) name: String,
-    /// What to do.
+    /// The requested action.
     pub(crate) verb: Verb,
-    /// Whether there are leases that the caller may not see: then nothing is told of any but the one that is asked for.
+    /// Whether some leases are hidden from the caller. If so, the reply mentions no other lease.
     pub(crate) is_narrow: bool,
 }
 
 impl Asked {
-    /// Of a caller who may see everything.
+    /// A request of a caller who may see all leases.
     pub(super) fn of(namespace: String, name: String, verb: Verb) -> Asked {
         Asked { namespace, name, verb, is_narrow: false }
     }
 
-    /// The same, of this caller.
+    /// Restricts the reply to what `caller` may see.
     pub(super) fn seen_by(self, caller: &Caller) -> Asked {
         Asked { is_narrow: caller.principal.is_narrow(), ..self }
     }
 }
 
-/// What to do to a lease.
+/// An action on a lease.
 #[derive(Clone, Copy)]
 pub(crate) enum Verb {
-    /// Take it.
+    /// Claim the lease.
     Claim,
-    /// Keep this grant of it.
+    /// Extend this grant.
     Extend(Token),
-    /// End this grant of it.
+    /// Release this grant.
     Release(Token),
-    /// Hand this grant of it on.
+    /// Transfer this grant.
     Transfer(Token),
-    /// Take this grant of it away.
+    /// Revoke this grant.
     Revoke(Token),
-    /// Ask whether this is its grant.
+    /// Check whether this grant is current.
     Check(Token),
-    /// Pin it.
+    /// Add a pin.
     Pin,
-    /// Take a pin of it away.
+    /// Remove a pin.
     Unpin,
 }
 
 impl Verb {
-    /// The token that it names its grant by.
+    /// The token that identifies the grant, if the action has one.
     pub(crate) fn token(self) -> Option<Token> {
         match self {
             Verb::Extend(token)

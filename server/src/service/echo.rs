@@ -1,18 +1,18 @@
-//! How a caller's own text stands in our messages: escaped, so that it cannot forge a log line or hide, and cut, so that
-//! a large one is not sent back whole.
+//! Makes client text safe to include in messages. Escaping prevents forged log lines and hidden
+//! text. Truncation prevents echoing large inputs.
 
 /// Displays a caller's text in quotes.
 pub(crate) use lease::Quoted as Echo;
 use lease::Shown;
 
-/// The most characters of a message that another library wrote around a caller's text.
+/// Messages longer than this many characters are shortened.
 const MESSAGE_CHARS_MAX: usize = 400;
 
-/// A message that holds a caller's text, made fit to show.
+/// Escapes and shortens a message, typically from a library, that may contain client text.
 pub(crate) fn clean(message: &str) -> String {
     match message.char_indices().nth(MESSAGE_CHARS_MAX) {
         None => Shown(message).to_string(),
-        // Both ends: the start names what is wrong, the end where.
+        // Keep both ends: the start names the fault and the end its position.
         Some((cut, _)) => {
             let tail = message.char_indices().rev().nth(80).map_or(0, |(at, _)| at);
             let (start, end) = (&message[..cut.min(tail)], &message[tail.max(cut.min(tail))..]);

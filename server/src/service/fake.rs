@@ -1,4 +1,4 @@
-//! A stand-in for the replica: it answers at once from a real table, or is mute, and keeps what it was asked.
+//! A fake replica. It responds at once from a real table, or stays silent and records the requests.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::ThreadId;
@@ -15,7 +15,8 @@ use super::{Backend, Ticket};
 /// A replica for tests.
 pub(crate) struct Fake {
     state: Mutex<State>,
-    /// Who is being answered a read, and what they proposed from within that: the state is locked meanwhile.
+    /// The thread that is in a read callback. The state is locked then, so its proposals are
+    /// deferred to `inbox`.
     reading: Mutex<Option<ThreadId>>,
     inbox: Mutex<Vec<Proposal>>,
 }
@@ -24,7 +25,7 @@ struct State {
     table: Table,
     now: Time,
     mute: bool,
-    /// What a mute replica keeps to itself.
+    /// Proposals received while silent.
     proposals: Vec<Proposal>,
     reads: Vec<Read>,
     waits: Vec<(u64, Key, ReplyFn<Waited>)>,
@@ -53,28 +54,28 @@ impl Fake {
         lock(&self.state)
     }
 
-    /// From now on it answers nothing.
+    /// Stops responding.
     pub(crate) fn fall_silent(&self) {
         self.state().mute = true;
     }
 
-    /// Its next answer to a proposal, whatever that is.
+    /// Overrides the response to the next proposal.
     pub(crate) fn answer_next(&self, answer: Answer) {
         self.state().next = Some(answer);
     }
 
-    /// Its lease clock goes on.
+    /// Advances the lease clock.
     pub(crate) fn pass(&self, ttl: Ttl) {
         let mut state = self.state();
         state.now = state.now.after(ttl);
     }
 
-    /// What it was asked and did not answer.
+    /// Takes the unanswered proposals.
     pub(crate) fn kept(&self) -> Vec<Proposal> {
         std::mem::take(&mut self.state().proposals)
     }
 
-    /// The waits that it was told to give up.
+    /// The ids of the cancelled waits.
     pub(crate) fn cancelled(&self) -> Vec<u64> {
         self.state().cancelled.clone()
     }
@@ -84,7 +85,7 @@ impl Fake {
             return answer;
         }
         let mut command = proposal.command.clone();
-        // As the leader does.
+        // The real leader makes the same check.
         if let (Some(named), Some(grant)) =
             (&proposal.named, token_of(&command).and_then(|it| state.table.whose(it)))
             && !grant.is_of(&named.key)
@@ -210,7 +211,7 @@ impl Backend for Fake {
         self.cancel(ticket);
     }
 
-    // It has no events: a watch begins, and sees nothing.
+    // Watches start, but never receive events.
     fn watch(
         &self,
         _: Watched,

@@ -1,10 +1,11 @@
-//! A wait or an acquire of a lease that may be held under another spelling of its name: it begins once that is free.
+//! Starts waits and acquires. If the lease may be held under legacy keys ([`super::stored`]), the
+//! start is deferred until those are free.
 //!
 //! ```text
-//! wait(old key) ─free─▶ wait(next old key) ─free─▶ … ─▶ begins what was asked for, under the composed name
+//! wait(legacy key) ─free─▶ wait(next legacy key) ─free─▶ … ─▶ start under the normalized key
 //! ```
 //!
-//! No such key is granted anew ([`super::respell`]), so one that was free once stays so.
+//! A legacy key is never granted again ([`super::respell`]), so it stays free.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,17 +16,17 @@ use super::respell::taking_over;
 use super::stored::{self, Stored};
 use super::{Backend, Service, Ticket};
 
-/// Where a wait or an acquire stands.
+/// Where a wait or an acquire is registered.
 pub(super) enum Place {
     /// At the replica.
     Begun(Ticket),
-    /// Behind another spelling.
+    /// Deferred until the legacy keys are free.
     Later(Arc<Later>),
-    /// It is, or will be, answered without having waited.
+    /// Nowhere: it completes without waiting.
     Answered,
 }
 
-/// Moves the pins of a lease that is free under its other spellings to the composed name, which is about to be acquired.
+/// Before an acquire, moves the pins of free legacy keys to the normalized key.
 fn take_over(backend: &Arc<dyn Backend>, known: &Stored, key: &Key) {
     let mut stored = Vec::new();
     backend.look(&mut |table, _| stored = known.in_force(table, key));
@@ -35,7 +36,8 @@ fn take_over(backend: &Arc<dyn Backend>, known: &Stored, key: &Key) {
     }
 }
 
-/// What a claim came to that stands for an acquire: where its own grant has just ended, it is to be asked for again.
+/// Converts the result of a claim that replaced an acquire. If the caller's own grant has just
+/// ended, the caller must retry.
 fn as_of_an_acquire(answer: Answer) -> Answer {
     match answer {
         Answer::Queued { .. }
@@ -50,34 +52,34 @@ fn as_of_an_acquire(answer: Answer) -> Answer {
 /// How a wait or an acquire ends early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// A wait is no longer wanted.
+    /// A wait was cancelled.
     Cancelled,
-    /// Nor an acquire: it is answered, and its place in line is free.
+    /// An acquire was cancelled. It gets a response and loses its queue position.
     GivenUp,
-    /// The connection of an acquire is gone: its place in line is kept for a while.
+    /// The connection of an acquire closed. Its queue position is kept for a while.
     Left,
 }
 
-/// What was asked for, behind the older spellings of its lease.
+/// A wait or an acquire that is deferred until the legacy keys are free.
 pub(super) struct Later {
     backend: Arc<dyn Backend>,
     stage: Mutex<Stage>,
 }
 
 enum Stage {
-    /// It waits for one of the older keys; `left` come after it.
+    /// Waiting for one legacy key; `left` holds the remaining ones.
     Before {
         left: Vec<Key>,
         waits: Option<Ticket>,
         begin: Begin,
     },
-    /// It is about to begin; it may have been ended meanwhile.
+    /// Starting. Holds a cancellation that arrived in the meantime.
     Beginning(Option<End>),
     Begun(Ticket),
     Over,
 }
 
-/// Begins it, or says why it cannot begin; none of both where it was ended early.
+/// Starts the call on `Ok`. `Err(Some(_))` reports a failure and `Err(None)` a cancellation.
 type Begin = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<Ticket> + Send>;
 
 impl Service {
@@ -108,7 +110,8 @@ impl Service {
         if !(is_plain(claim.key.namespace.as_str()) && is_plain(claim.key.name.as_str())) {
             self.look_whether_level();
             if !self.stored.is_level() {
-                // It may be held in another spelling: surely not done, and to be asked for again in a moment.
+                // The legacy keys are not loaded yet, and one may be held. Nothing was done, so the
+                // client can retry.
                 reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN }));
                 return Place::Answered;
             }
@@ -130,7 +133,8 @@ impl Service {
                 claim.holder = stored::holder(table.get(&claim.key).as_ref(), &claim.holder);
             });
             if is_own {
-                // The claim finds the grant and keeps it, or is let in by the cooldown.
+                // A plain claim extends the caller's own grant, or passes a cooldown that admits
+                // the caller.
                 self.ask(vec![Proposal {
                     command: Command::Claim(claim),
                     named: None,
@@ -164,7 +168,7 @@ impl Service {
         )
     }
 
-    /// The other keys under which the lease of `key` may be held or cooling down now.
+    /// The legacy keys of this lease that may be held or in cooldown.
     fn held_elsewhere(&self, key: &Key) -> Vec<Key> {
         let mut others = self.stored.other_keys(key);
         if !others.is_empty() && self.stored.is_level() {
@@ -184,7 +188,7 @@ impl Service {
 }
 
 impl Place {
-    /// Ends it early.
+    /// Ends the wait or acquire early.
     pub(super) fn end(&self, backend: &dyn Backend, how: End) {
         match self {
             Place::Begun(ticket) => end(backend, *ticket, how),
@@ -203,12 +207,13 @@ fn end(backend: &dyn Backend, ticket: Ticket, how: End) {
 }
 
 impl Later {
-    // Nothing can panic halfway through a change of it.
+    // No update can panic halfway, so poisoning is harmless.
     fn stage(&self) -> MutexGuard<'_, Stage> {
         self.stage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for the next key, or begins. The replica may answer before it returns, so no lock is held while it is asked.
+    /// Waits for the next legacy key, or starts the call. No lock is held while calling the
+    /// replica, which may respond synchronously.
     fn go_on(self: &Arc<Later>) {
         let mut stage = self.stage();
         let Stage::Before { left, waits, .. } = &mut *stage else { return };

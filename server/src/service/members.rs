@@ -1,4 +1,4 @@
-//! Changes of the members: from a call to what the replica is asked, and back.
+//! Lists and changes the cluster's members.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ impl Service {
             Err(problem) => return sink(Done::refused(problem)),
         };
         if asked.stale && asked.change.is_some() {
-            let message =
-                "stale goes with no change: members are changed by who leads; leave one of them out";
+            let message = "stale cannot be combined with a change, which only the leader can make: omit one of \
+                 them";
             return sink(Done::refused(Problem::new(Code::BadRequest, message).in_field("stale")));
         }
         let from = asked.stale.then(|| self.stale());
@@ -36,7 +36,7 @@ impl Service {
             });
         });
         match from {
-            // Nothing is applied here yet.
+            // This member has applied nothing yet.
             Some(_) if self.backend.members().is_empty() => reply(Err(Unchanged::NoLeader)),
             Some(_) => reply(Ok(self.backend.members())),
             None => self.backend.change_members(change, deadline, reply),
@@ -56,14 +56,14 @@ fn changed(change: api::MemberChange) -> MemberChange {
     }
 }
 
-/// What is told beside the members.
+/// Facts about the cluster that accompany a member list.
 pub(crate) struct Around {
     cluster: String,
     removed: Vec<u64>,
     peer_ca: Vec<String>,
 }
 
-/// What the replica said of the members.
+/// The reply to a membership call.
 pub(super) fn worded(changed: Result<Vec<MemberView>, Unchanged>, around: Around, chance: u32) -> Reply {
     let Around { cluster, removed, peer_ca } = around;
     match changed {

@@ -1,15 +1,19 @@
-//! The one path for every door: what a caller wrote becomes a proposal or a read, and what the replica says becomes a reply.
+//! The service that all protocols call. It turns a call into a proposal or a read, and the
+//! replica's response into a reply.
+//!
+//! The path of a claim:
 //!
 //! ```text
-//! door ── Call ──▶ parse ──▶ Proposal ──▶ replica
-//!   ◀─── Reply ◀── word ◀──── Done ◀───────┘
+//! protocol ── Call ──▶ Service::submit ─▶ rights ─▶ prepare ── Proposal ──▶ replica
+//!    ▲                                                                         │
+//!    └─ Reply ◀─ responses ◀─ Responder ◀─ AuditedResponder ◀───── result ─────┘
 //! ```
 //!
-//! It is callback-based: a session has thousands of calls in flight on one task, without a future for each. A sink is
-//! called exactly once, perhaps before [`Service::submit`] returns, perhaps on the replica's thread: it must be quick.
-//! What it is given, a [`Done`], is worded on the door's own task, so that the replica's thread makes no sentences.
+//! A session has thousands of calls in flight on one task, so calls are not futures. Each call
+//! names a [`Responder`], which receives the result as a [`Done`]. The protocol converts that to a
+//! reply on its own task, which keeps formatting off the replica's thread.
 //!
-//! Who may do what is decided here, by [`crate::identity`], before anything is read or proposed.
+//! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
 
 mod backend;
 mod backup;
@@ -70,25 +74,26 @@ use crate::admission::Gate;
 use crate::identity::{self, AccessControl, Caller, Leave, Scope};
 use crate::introspection::Workers;
 
-/// How much later than a call's deadline the door answers in the replica's stead. The replica's own answer says more, so
-/// it has a moment to come first.
+/// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
+/// more precise response arrive first.
 pub(crate) const GUARD_SLACK: Duration = Duration::from_millis(250);
 
-/// How long an acquire that has lasted too long may take to be answered: a grant may be on its way, and the leader is to know.
+/// How long to wait for the result of a timed-out acquire. The leader must process the
+/// cancellation, and a grant may be in flight.
 pub(crate) const TURN_SLACK: Duration = Duration::from_millis(1_000);
 
-/// What every door asks.
+/// The service of one member.
 pub(crate) struct Service {
     backend: Arc<dyn Backend>,
     welcome: Welcome,
     stopping: AtomicBool,
     first_token: AtomicBool,
-    /// What is stored in another spelling; known once this member's state has been level with the leader's.
+    /// Keys stored in a legacy spelling. Loaded once this member has caught up with the leader.
     stored: Arc<Stored>,
     cluster: u128,
-    /// Whether this member joins a cluster that there was, or has.
+    /// Whether this member joins, or has joined, an existing cluster.
     joins: bool,
-    /// Other clusters whose clients' certificates are good here.
+    /// Client certificates of these other clusters are accepted too.
     former: BTreeSet<u128>,
     peer_ca: Option<PathBuf>,
     backups: Arc<Gate>,
@@ -96,7 +101,7 @@ pub(crate) struct Service {
     pub(crate) access_control: Arc<AccessControl>,
 }
 
-/// A wait or an acquire that has not been answered.
+/// A handle to a pending wait or acquire.
 pub(crate) struct Waiting {
     service: Arc<Service>,
     place: Place,
@@ -106,17 +111,17 @@ pub(crate) struct Waiting {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WaitsFor {
-    /// The lease's being free, in a state of at least this revision where one is named.
+    /// The lease is free, at revision `after` or later if that is set.
     Freedom { after: Option<Revision> },
-    /// The caller's turn to hold it.
+    /// The lease is granted to the caller.
     Turn,
 }
 
-/// Of a read: from a state that has all that was answered before.
+/// The `stale` argument of a linearizable read.
 const NEWEST: bool = false;
 
 impl Service {
-    /// The service of the member whose replica `backend` is.
+    /// Creates the service on top of a member's replica.
     pub(crate) fn new(backend: Arc<dyn Backend>, cluster: u128, member: u64) -> Service {
         let server = concat!("tenure ", env!("CARGO_PKG_VERSION")).to_owned();
         let (cluster_id, predecessors) = (format!("{cluster:032x}"), Vec::new());
@@ -141,17 +146,18 @@ impl Service {
         }
     }
 
-    /// The same, of members that are known to each other by certificates under the CAs in this file.
+    /// Sets the file of the CAs that members use to authenticate each other.
     pub(crate) fn with_peer_ca(self, peer_ca: Option<PathBuf>) -> Service {
         Service { peer_ca, ..self }
     }
 
-    /// From now on, every new call is answered `stopping`.
+    /// Rejects all further calls with `stopping`.
     pub(crate) fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Begins a call; `sink` is told what came of it. Greetings, waits, acquires, watches and cancels are the doors' own.
+    /// Starts a call and sends its result to `sink`. Hellos, waits, acquires, watches and cancels
+    /// have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, sink: impl FnOnce(Done) + Send + 'static) {
         if self.is_stopping() {
             return sink(Done::refused(stopping()));
@@ -185,7 +191,7 @@ impl Service {
             Call::Hello(_) | Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
                 sink(Done::refused(Problem::new(
                     Code::NotFound,
-                    "only a door's own call may greet, wait, acquire, watch or cancel",
+                    "hello, wait, acquire, watch and cancel cannot be submitted as ordinary calls",
                 )));
             }
         }
@@ -231,7 +237,7 @@ impl Service {
         let stored = Arc::clone(&self.stored);
         match asked() {
             Ok((filter, after, limit)) => self.read(list.stale, sink, move |table, at| {
-                // One more than the page: whether there is a next one.
+                // One extra lease shows whether there is a next page.
                 Done::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
             }),
             Err(problem) => sink(Done::refused(problem)),
@@ -264,7 +270,7 @@ impl Service {
         }
     }
 
-    /// Whose state a stale answer is read from.
+    /// The member and age of the local state, for the reply to a stale read.
     fn stale(&self) -> Stale {
         let age = self.backend.age();
         Stale { member: age.member, heard_ago_ms: age.heard_ago.map(Ttl::as_millis) }
@@ -276,7 +282,7 @@ impl Service {
         sink: impl FnOnce(Done) + Send + 'static,
         look: impl FnOnce(&lease::Table, replica::Reading) -> Done + Send + 'static,
     ) {
-        // Before the state is read: it is no older than what is said of it.
+        // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
         let known = Arc::clone(&self.stored);
         let look = move |table: &lease::Table, at| match from {
@@ -298,10 +304,11 @@ impl Service {
         });
     }
 
-    /// Begins a wait; `sink` is told its end, unless it is given up before. How long it may last is in what comes back.
+    /// Starts a wait, and returns its handle and timeout. `sink` gets the result unless the wait is
+    /// cancelled.
     ///
     /// # Errors
-    /// What is wrong with the call. Then `sink` is not called.
+    /// The call was rejected. `sink` gets nothing.
     pub(crate) fn wait(
         self: &Arc<Self>,
         caller: &Caller,
@@ -321,10 +328,10 @@ impl Service {
         Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Freedom { after } }, timeout))
     }
 
-    /// Begins an acquire; `sink` is told its end, unless it is given up before. How long it may last is in what comes back.
+    /// Starts an acquire, and returns its handle and timeout. `sink` gets the result.
     ///
     /// # Errors
-    /// What is wrong with the call. Then `sink` is not called.
+    /// The call was rejected. `sink` gets nothing.
     pub(crate) fn acquire(
         self: &Arc<Self>,
         caller: &Caller,
@@ -368,21 +375,24 @@ impl Service {
 }
 
 impl Waiting {
-    /// Gives it up, and a place in line with it. What an acquire is answered then goes to its sink.
+    /// Cancels the call. An acquire loses its queue position, and its responder still gets a
+    /// result.
     pub(crate) fn cancel(&self) {
         let how = if self.is_acquire() { End::GivenUp } else { End::Cancelled };
         self.place.end(&*self.service.backend, how);
     }
 
-    /// The connection is gone: a place in line is kept for a while, so that its holder may come back to it.
+    /// Ends the call because its connection closed. An acquire keeps its queue position for a
+    /// while, so that the client can resume.
     pub(crate) fn leave(&self) {
         let how = if self.is_acquire() { End::Left } else { End::Cancelled };
         self.place.end(&*self.service.backend, how);
     }
 
-    /// Gives it up because it has lasted too long, and words the answer: who has the lease still, or that no state here is as new
-    /// as it asks for. None for an acquire: what comes of it goes to its sink, at once or soon, and where nothing has come within
-    /// [`TURN_SLACK`] it is unknown.
+    /// Cancels the call at its timeout. For a wait, returns the error to send.
+    ///
+    /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
+    /// within [`TURN_SLACK`], the outcome is unknown.
     pub(crate) fn time_out(&self) -> Option<Problem> {
         self.cancel();
         let WaitsFor::Freedom { after } = self.what else { return None };
@@ -390,13 +400,13 @@ impl Waiting {
         Some(self.service.look(&self.key, |view, at| overdue::wait(&self.key, after, trouble, view, at)))
     }
 
-    /// Whether [`Waiting::time_out`] leaves the answer to the sink.
+    /// Whether this is an acquire rather than a wait.
     pub(crate) fn is_acquire(&self) -> bool {
         matches!(self.what, WaitsFor::Turn)
     }
 }
 
-/// How long a door waits for the answer of `call` before it answers itself.
+/// How long a protocol waits for the result of `call` before it reports a timeout.
 pub(crate) fn patience(call: &Call) -> Duration {
     let deadline_ms = match call {
         Call::Claim(claim) => claim.deadline_ms,
@@ -409,7 +419,7 @@ pub(crate) fn patience(call: &Call) -> Duration {
         Call::Members(members) => members.deadline_ms,
         Call::Tokens(tokens) => tokens.deadline_ms,
         Call::Namespaces(namespaces) => namespaces.deadline_ms,
-        // A step that names none has the default, and may be the one that takes longest.
+        // A step without a deadline has the default, which may be the longest.
         Call::Bulk(steps) => {
             let default = DEADLINE_DEFAULT.as_millis();
             steps.iter().map(|step| bulk::deadline_ms(step).unwrap_or(default)).max()
@@ -421,7 +431,8 @@ pub(crate) fn patience(call: &Call) -> Duration {
     Duration::from_millis(deadline_ms) + GUARD_SLACK
 }
 
-/// What a door answers a call that the replica left without an answer: a read was not made, but a command may have been.
+/// The error for a call that the replica did not answer. A command may have been applied; a read
+/// had no effect.
 pub(crate) fn unanswered(is_command: bool) -> Problem {
     match is_command {
         true => word::unknown(),
@@ -429,7 +440,7 @@ pub(crate) fn unanswered(is_command: bool) -> Problem {
     }
 }
 
-/// What a call is answered that comes while this member stops.
+/// The error for a call that arrives during shutdown.
 pub(crate) fn stopping() -> Problem {
     word::stopping(rand::random())
 }

@@ -1,7 +1,8 @@
-//! What namespaces allow: shown, and changed.
+//! Lists and changes namespace settings.
 //!
-//! An earlier version stored a namespace as it was typed. Its settings are copied to the composed name ([`crate::spelling`]), which is
-//! what everything is asked of now, and both are changed together: the old name's still count for leases that are stored under it.
+//! Earlier versions stored namespace names without normalizing them ([`crate::spelling`]). Such
+//! settings are copied to the normalized name, which all calls use. Both copies are changed
+//! together, because the old one still governs leases stored under the old name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use super::settings::{Changing, show};
 use super::{Done, Service, parse};
 use crate::spelling::{composed, is_same};
 
-/// Every member reads them from the first day.
+/// Every cluster version supports namespace settings.
 const SINCE: u32 = 0;
 
 impl Service {
@@ -40,7 +41,7 @@ impl Service {
 }
 
 impl Service {
-    /// Copies what an earlier version stored under other spellings, where this member leads and any is missing.
+    /// On the leader, copies settings from legacy spellings to normalized names that have none.
     pub(super) fn copy_namespaces(&self) {
         let mut is_any = false;
         self.backend.look(&mut |table, _| is_any = !missing(table.settings()).is_empty());
@@ -60,7 +61,7 @@ impl Service {
     }
 }
 
-/// The settings that are stored under another spelling alone, under the composed one.
+/// The changes that add the missing copies under normalized names.
 fn missing(settings: &Settings) -> Vec<Change> {
     let spelt = settings.namespaces.iter().filter(|(namespace, _)| !namespace.as_str().is_ascii());
     let composed =
@@ -69,7 +70,7 @@ fn missing(settings: &Settings) -> Vec<Change> {
     composed.map(|(namespace, it)| Change::Namespace(namespace, Some(it))).collect()
 }
 
-/// The changes that it takes, under each spelling that is stored; none where it is so already.
+/// The changes needed for each stored spelling; `None` if nothing would change.
 fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange) -> Option<Vec<Change>> {
     let stored = |other: &&Namespace| is_same(other.as_str(), namespace.as_str());
     let mut spellings: BTreeSet<&Namespace> = settings.namespaces.keys().filter(stored).collect();
@@ -84,7 +85,7 @@ fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange)
     Some(changes).filter(|changes| !changes.is_empty())
 }
 
-/// The table refuses what is out of bounds.
+/// Applies a change without validating it. The table checks the bounds.
 fn changed(before: NamespaceSettings, change: &NamespaceChange) -> NamespaceSettings {
     let before = if change.from_defaults { NamespaceSettings::default() } else { before };
     NamespaceSettings {
@@ -96,7 +97,7 @@ fn changed(before: NamespaceSettings, change: &NamespaceChange) -> NamespaceSett
     }
 }
 
-/// In words.
+/// Converts namespace settings to their API form.
 pub(super) fn worded(namespaces: &BTreeMap<Namespace, NamespaceSettings>) -> Namespaces {
     let view = |(namespace, it): (&Namespace, &NamespaceSettings)| NamespaceView {
         namespace: namespace.to_string(),
@@ -106,7 +107,7 @@ pub(super) fn worded(namespaces: &BTreeMap<Namespace, NamespaceSettings>) -> Nam
         leases_max: it.leases_max,
         history_max: it.history_max,
     };
-    // A copy under another spelling is not shown beside it.
+    // Hide a legacy spelling if its normalized copy exists.
     let is_shown = |(namespace, _): &(&Namespace, _)| {
         let namespace = namespace.as_str();
         let composed = composed(namespace);

@@ -1,12 +1,12 @@
-//! What a wait or an acquire is told that lasted as long as it might.
+//! The errors for a wait or an acquire that timed out.
 //!
-//! | what is known | answer | kind |
+//! | state | code | kind |
 //! |---|---|---|
-//! | another has the lease | `still_held`, and who | refused |
-//! | the lease is free, or nobody leads who could tell | `no_leader` and its like | unavailable |
-//! | this member's state is older than the wait asks for | `behind` | unavailable |
+//! | the lease is held | `still_held`, with the holder | refused |
+//! | the lease is free, or there is no leader | `no_leader` or similar | unavailable |
+//! | this member is behind the requested revision | `behind` | unavailable |
 //!
-//! A caller that is refused leaves the work to the holder. So a free lease must never be told as held.
+//! A refused caller leaves the work to the holder, so a free lease must never be reported as held.
 
 use std::sync::Arc;
 
@@ -17,10 +17,11 @@ use replica::{Read, Reading, Unavailable};
 use super::word::{lease_named, unavailable};
 use super::{Done, Echo, Service, retry_after_ms};
 
-/// How long the lease may take to be read for an acquire that is overdue already.
+/// The deadline for reading the lease after an acquire has timed out.
 const READ_WITHIN: Ttl = Ttl::from_millis(500);
 
-/// A wait, with the revision that it names and why this member does not serve, if it does not.
+/// The error for a timed-out wait. `trouble` is the reason why this member is unavailable, if it
+/// is.
 pub(super) fn wait(
     key: &Key,
     after: Option<Revision>,
@@ -42,7 +43,7 @@ pub(super) fn wait(
     })
 }
 
-/// An acquire whose place in line is given up.
+/// The error for a timed-out acquire.
 fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
     if is_free(view.as_ref()) {
         return undecided(key, at);
@@ -53,8 +54,8 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 }
 
 impl Service {
-    /// Tells an acquire that it was not its turn, as the leader said of its state `at`. Where this member's own state is
-    /// older, the lease is read behind a barrier: it might show a holder too few, or too many.
+    /// Responds to an acquire that the leader gave up in state `at`. If the local state is older,
+    /// it may show the wrong holder, so the lease is read after a barrier.
     pub(super) fn tell_not_its_turn(&self, key: Key, at: Reading, sink: impl FnOnce(Done) + Send + 'static) {
         let mut problem = None;
         self.backend.look(&mut |table, own| {
@@ -81,12 +82,12 @@ fn is_free(view: Option<&LeaseView>) -> bool {
     view.is_none_or(|view| view.grant.is_none() && view.cooldown.is_none())
 }
 
-/// Nobody has the lease, and nobody could say in time who gets it.
+/// The error for a free lease that the cluster could not grant in time.
 fn undecided(key: &Key, at: Reading) -> Problem {
     let lease = lease_named(key.name.as_str(), key.namespace.as_str());
     let message = format!(
-        "nobody holds {lease}, and the cluster could not grant it in time, as just after a start or a change of leader: \
-         not done; try again, or allow more time"
+        "{lease} is free, but the cluster could not grant it in time, which can happen just after a \
+         start or a leader change. Nothing was done; retry, or allow more time"
     );
     let after = retry_after_ms(Ttl::from_millis(300), rand::random());
     let problem = Problem::new(Code::NoLeader, message).retry_after_ms(after);
@@ -111,11 +112,13 @@ fn still_held(
     }
 }
 
-/// This member's state is older than the wait asks for. Whether there is such a state yet, nobody could tell.
+/// The error for a member that has not reached the requested revision. That revision may or may not
+/// exist elsewhere.
 fn not_so_far(after: Revision, at: Reading) -> Problem {
     let (wanted, own) = (after.0, at.revision.0);
     let message = format!(
-        "this member is at revision {own}, and the wait is for {wanted}: wait again, or at another member"
+        "this member is at revision {own}, and the wait is for {wanted}: wait again, or use another \
+         member"
     );
     let problem = Problem::new(Code::Behind, message);
     let problem = problem.retry_after_ms(retry_after_ms(Ttl::from_millis(300), rand::random()));

@@ -1,14 +1,14 @@
-//! The cursor between two pages of a list: opaque to callers, the last key of the page to us.
+//! The pagination cursor. It is opaque to clients and encodes the last key of a page.
 //!
-//! It is the namespace's length in hexadecimal, and both texts in hexadecimal behind it, so that it stands in a URL
-//! without escapes.
+//! The format is the namespace's length, the namespace and the name, all in hexadecimal, so that it
+//! needs no escaping in a URL.
 
 use api::{Code, Problem};
 use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX};
 
 use super::echo::Echo;
 
-/// What to give as `after` for the page behind `key`.
+/// The cursor for the page after `key`.
 pub(super) fn cursor(key: &Key) -> String {
     let (namespace, name) = (key.namespace.as_str().as_bytes(), key.name.as_str().as_bytes());
     let mut cursor = format!("{:02x}", namespace.len());
@@ -18,11 +18,13 @@ pub(super) fn cursor(key: &Key) -> String {
     cursor
 }
 
-/// The key that a cursor stands for.
+/// Decodes a cursor.
 pub(super) fn parse(cursor: &str) -> Result<Key, Problem> {
     decode(cursor).ok_or_else(|| {
-        let message =
-            format!("after {} is no page's `next`: give one as it was answered, or none", Echo(cursor));
+        let message = format!(
+            "after {} is not a valid cursor: pass the `next` of a page unchanged, or omit it",
+            Echo(cursor)
+        );
         Problem::new(Code::BadRequest, message).in_field("after")
     })
 }
@@ -45,12 +47,12 @@ fn byte(digits: &[u8]) -> Option<u8> {
     digits.iter().try_fold(0, |byte, digit| Some(byte << 4 | char::from(*digit).to_digit(16)? as u8))
 }
 
-/// How many leases a page holds.
+/// Validates the page size of a list.
 pub(super) fn limit(limit: Option<u64>) -> Result<usize, Problem> {
     bounded(limit, ", and follow `next`")
 }
 
-/// How many of the newest ends are told: there is no page behind them.
+/// Validates the limit of a history call, which is not paginated.
 pub(super) fn newest(limit: Option<u64>) -> Result<usize, Problem> {
     bounded(limit, "")
 }
@@ -71,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cursor_leads_back_to_its_key() {
+    fn cursor_round_trips() {
         for (namespace, name) in [("default", "db/primary"), ("n", "é"), (&"x".repeat(64), &"y".repeat(256))]
         {
             let key = super::super::parse::key(namespace, name).unwrap();
@@ -82,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_cursor_is_refused_by_name() {
+    fn invalid_cursor_is_rejected() {
         for text in ["", "0", "zz", "ff00", "01", "0161", "é", "0100ff", "04616263"] {
             let problem = parse(text).unwrap_err();
             assert_eq!((problem.code, problem.field.as_deref()), (Code::BadRequest, Some("after")), "{text}");
@@ -90,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_has_bounds() {
+    fn page_size_is_bounded() {
         assert_eq!(limit(None), Ok(100));
         assert_eq!(limit(Some(1_000)), Ok(1_000));
         for wrong in [0, 1_001, u64::MAX] {

@@ -1,5 +1,5 @@
-//! From what a caller wrote to the rules' types: here, once, and trusted from there on. Names are composed here
-//! ([`crate::spelling`]), whichever door they came by.
+//! Validates client input and converts it to the types of `lease`, which are trusted from then on.
+//! Names from all protocols are normalized here ([`crate::spelling`]).
 
 use std::time::Duration;
 
@@ -30,12 +30,12 @@ pub(super) fn holder(text: &str) -> Result<Holder, Problem> {
     holder_in("holder", text)
 }
 
-/// The same, from a field of another name.
+/// Parses a holder, and reports errors under `field`.
 pub(super) fn holder_in(field: &str, text: &str) -> Result<Holder, Problem> {
     Holder::parse(&composed(text)).map_err(|why| bad_name(field, text, &why, NAME_BYTES_MAX))
 }
 
-/// Which leases are looked for.
+/// The filter of a list or count.
 pub(super) fn filter(
     namespace: Option<&str>,
     prefix: Option<&str>,
@@ -63,7 +63,7 @@ pub(super) fn reason(text: &str) -> Result<Reason, Problem> {
     })
 }
 
-/// What names shall start with: any text no longer than a name.
+/// A name prefix: any text that is no longer than a name.
 pub(super) fn prefix(text: &str) -> Result<String, Problem> {
     let text = composed(text);
     match text.len() <= NAME_BYTES_MAX {
@@ -96,7 +96,7 @@ fn bad_name(field: &str, text: &str, why: &InvalidName, limit: usize) -> Problem
     Problem::new(Code::BadName, message).in_field(field)
 }
 
-/// A claim's ttl; the default where none is named. The namespace's own range is the table's to check.
+/// A claim's ttl, or the default. The table checks the namespace's own range.
 pub(super) fn ttl_or_default(ttl_ms: Option<u64>) -> Result<Ttl, Problem> {
     ttl_ms.map_or(Ok(TTL_DEFAULT), ttl)
 }
@@ -120,14 +120,14 @@ pub(super) fn ttl(ttl_ms: u64) -> Result<Ttl, Problem> {
 pub(super) fn token(token: u64) -> Result<Token, Problem> {
     match token {
         0 => {
-            let message = "token 0 is no grant's: tokens start at 1; give the one that the claim returned";
+            let message = "token 0 is invalid: tokens start at 1; use the token that the claim returned";
             Err(Problem::new(Code::BadRequest, message).in_field("token"))
         }
         token => Ok(Token::from_u64(token)),
     }
 }
 
-/// What to give in a field of that name, where its value is no number at all, or one that no field takes.
+/// The valid range of a numeric field, as a remedy for a value that could not be parsed.
 pub(crate) fn bounds(field: &str) -> Option<String> {
     let millis = |least: Ttl, most: Ttl| {
         let (least, most) = (least.as_millis(), most.as_millis());
@@ -143,7 +143,7 @@ pub(crate) fn bounds(field: &str) -> Option<String> {
     }
 }
 
-/// How long a caller waits for an answer.
+/// How long the caller waits for a response.
 pub(super) fn deadline(deadline_ms: Option<u64>) -> Result<Ttl, Problem> {
     let most = DEADLINE_MAX.as_millis();
     match deadline_ms {
@@ -159,7 +159,7 @@ pub(super) fn deadline(deadline_ms: Option<u64>) -> Result<Ttl, Problem> {
     }
 }
 
-/// How long a wait may last; none is for ever.
+/// The timeout of a wait; `None` means no timeout.
 pub(super) fn timeout(timeout_ms: Option<u64>) -> Result<Option<Duration>, Problem> {
     let most = WAIT_MAX.as_millis();
     match timeout_ms {
@@ -175,7 +175,8 @@ pub(super) fn timeout(timeout_ms: Option<u64>) -> Result<Option<Duration>, Probl
     }
 }
 
-/// Which life of the holder claims, and its number there. `chance` is the instance of a claim that names none.
+/// The incarnation of the claiming holder and the claim's sequence number. `chance` generates an
+/// instance if the claim has none.
 pub(super) fn instance(
     instance: Option<u64>,
     seq: Option<u64>,
@@ -183,7 +184,7 @@ pub(super) fn instance(
 ) -> Result<(Instance, Seq), Problem> {
     match (instance, seq) {
         (Some(0), _) => {
-            let message = "instance 0 is kept for forced grants: give a random number from 1";
+            let message = "instance 0 is reserved for forced grants: use a random nonzero number";
             Err(Problem::new(Code::BadRequest, message).in_field("instance"))
         }
         (Some(instance), Some(seq)) => Ok((Instance(instance), Seq(seq))),
@@ -204,7 +205,7 @@ pub(super) fn instance(
 mod tests {
     use super::*;
 
-    /// Each names the field, and the byte or the limit.
+    /// Each error names the field, and the position or the limit.
     #[test]
     fn bad_names_say_which_byte_or_limit() {
         let long = "n".repeat(257);
@@ -275,10 +276,10 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_goes_with_a_seq() {
+    fn instance_and_seq_require_each_other() {
         assert_eq!(instance(Some(7), Some(3), || 9), Ok((Instance(7), Seq(3))));
         assert_eq!(instance(None, None, || 9), Ok((Instance(9), Seq(1))));
-        assert_eq!(instance(None, None, || 0), Ok((Instance(1), Seq(1))), "0 is a forced grant's");
+        assert_eq!(instance(None, None, || 0), Ok((Instance(1), Seq(1))), "0 is reserved for forced grants");
         assert_eq!(instance(Some(7), None, || 9).unwrap_err().field.as_deref(), Some("seq"));
         assert_eq!(instance(None, Some(1), || 9).unwrap_err().field.as_deref(), Some("instance"));
         assert_eq!(instance(Some(0), Some(1), || 9).unwrap_err().field.as_deref(), Some("instance"));

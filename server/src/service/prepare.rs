@@ -1,4 +1,4 @@
-//! From a call as it was written to a proposal: what is asked of the table, of whose grant, and for how long its caller waits.
+//! Converts a call to a proposal: the command, the grant that it targets, and the deadline.
 
 use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
@@ -6,7 +6,7 @@ use replica::{Named, Proposal, TransferPolicy, Watched};
 
 use super::{Asked, Done, Verb, parse};
 
-/// A proposal that does not yet know where its answer goes.
+/// A proposal without a responder.
 pub(super) struct Draft {
     command: Command,
     named: Option<Named>,
@@ -26,7 +26,7 @@ impl Draft {
         })
     }
 
-    /// Of a grant that the call names by its token.
+    /// A draft for a command that identifies its grant by token.
     fn of(
         asked: &Asked,
         instance: Option<u64>,
@@ -38,7 +38,7 @@ impl Draft {
         Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
     }
 
-    /// The same, of a caller who may act for that holder alone.
+    /// Restricts the command to grants of `holder`, if that is set.
     pub(super) fn only_for(mut self, holder: Option<Holder>) -> Draft {
         self.named.iter_mut().for_each(|named| named.holder.clone_from(&holder));
         self
@@ -51,12 +51,12 @@ impl Draft {
     }
 }
 
-/// From a step.
+/// Prepares a claim, extend or release.
 pub(super) fn step(step: Step) -> Prepared<Draft> {
     match step {
         Step::Claim(claim) => self::claim(claim),
         Step::Extend(extend) => {
-            // Where none is named, the leader finds the grant's own.
+            // Zero makes the leader use the grant's current ttl.
             let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
             let token = parse::token(extend.token)?;
             let asked = Asked::of(extend.namespace, extend.name, Verb::Extend(token));
@@ -150,11 +150,11 @@ pub(super) fn unpin(unpin: api::Unpin) -> Prepared<Draft> {
     Ok((asked, draft))
 }
 
-/// What a watch is about.
+/// The lease or prefix of a watch.
 pub(super) fn watched(watch: &api::Watch) -> Result<Watched, Problem> {
     match (&watch.name, &watch.prefix) {
         (Some(_), Some(_)) => {
-            let message = "a watch is of one name or of a prefix: give one of the two";
+            let message = "a watch takes either a name or a prefix: omit one of them";
             Err(Problem::new(Code::BadRequest, message).in_field("prefix"))
         }
         (Some(name), None) => Ok(Watched::Lease(parse::key(&watch.namespace, name)?)),
@@ -165,7 +165,7 @@ pub(super) fn watched(watch: &api::Watch) -> Result<Watched, Problem> {
     }
 }
 
-/// The leader finds its instance, and its ttl where none is named; how long it has to confirm follows from that.
+/// The leader fills in the successor's instance, its default ttl and its confirmation timeout.
 fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Problem> {
     let holder = parse::holder_in(field, holder)?;
     let ttl = ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;

@@ -1,22 +1,22 @@
-//! Asks about leases whose names have more than one spelling.
+//! Proposes commands for leases that may be stored under a legacy key ([`super::stored`]).
 //!
 //! ```text
-//! proposal ─▶ plain names? ──yes──────────────────────────────────────▶ replica
+//! proposal ─▶ only one spelling? ──yes────────────────────────────────▶ replica
 //!               │ no                                                       ▲
 //!               ▼                                                          │
-//!       stored in another spelling? ──no───────────────────────────────────┤
+//!       in force under a legacy key? ──no──────────────────────────────────┤
 //!               │ yes                                                      │
 //!               ▼                                                          │
-//!          read barrier ─▶ held under it: refused, or the holder's own ────┘
-//!                          else: the composed name is claimed, and takes the pins over
+//!          read barrier ─▶ held: refuse, or extend the caller's grant ─────┤
+//!                          free: claim the normalized key, move the pins ──┘
 //! ```
 //!
-//! Two holders never have one lease in two spellings, because
-//! * what is claimed is the composed name, so no grant is ever made anew under another spelling, and those that an earlier version
-//!   made only become fewer;
-//! * the composed name is claimed only where this member's state, once it has been level with the leader, has no such grant.
+//! Two holders never hold one lease under different spellings:
+//! * Claims use the normalized key, so no new grant has a legacy key.
+//! * A member claims the normalized key only if it has caught up with the leader and sees no grant
+//!   under a legacy key.
 //!
-//! Both hold as long as every member does this. A member of version 0.1.0 as first released passes names on as they were typed.
+//! This requires all members to normalize. The first release of version 0.1.0 does not.
 
 #[cfg(test)]
 mod tests;
@@ -29,21 +29,21 @@ use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
 use super::stored::{self, Stored};
 use super::{Backend, Service};
 
-const VALUE: &str = "this lease is stored under an older spelling of its name, where its value cannot be changed: nothing was done; release \
-                     it and claim it again";
-const HEIR: &str = "this lease is stored under an older spelling of its name, where it cannot be handed on: nothing was done; release or \
-                    revoke it without an heir, and have the other claim it";
+const VALUE: &str = "this lease is stored under an older spelling of its name, so its value cannot be changed. Nothing \
+     was done; release it and claim it again";
+const HEIR: &str = "this lease is stored under an older spelling of its name, so it cannot be transferred. Nothing was \
+     done; release or revoke it without an heir, then let the successor claim it";
 
-/// What becomes of a proposal.
+/// What to do with a proposal.
 enum Verdict {
-    /// These are proposed.
+    /// Propose these commands.
     Ask(Vec<Proposal>),
-    /// It is answered.
+    /// Respond without proposing.
     Answer(ReplyFn<Answer>, Answer),
 }
 
 impl Service {
-    /// Proposes what was asked for, of a lease under the name that it is stored by.
+    /// Proposes a command, using the spelling under which its lease is stored.
     pub(super) fn ask_one(&self, proposal: Proposal) {
         match is_plain(&self.stored, &proposal) {
             true => self.backend.propose(proposal),
@@ -51,7 +51,7 @@ impl Service {
         }
     }
 
-    /// The same of many.
+    /// Like [`Service::ask_one`], for several commands.
     pub(super) fn ask(&self, proposals: Vec<Proposal>) {
         let (plain, spelt): (Vec<_>, Vec<_>) =
             proposals.into_iter().partition(|proposal| is_plain(&self.stored, proposal));
@@ -104,7 +104,7 @@ impl Service {
         self.backend.read(Read { stale: false, deadline, reply });
     }
 
-    /// Notes once that this member's state has been level with the leader: from then on it has every grant of another spelling.
+    /// Loads the legacy keys after a read barrier, unless they are already loaded.
     pub(super) fn look_whether_level(&self) {
         if self.stored.is_level() || !self.status().serving {
             return;
@@ -119,7 +119,7 @@ impl Service {
     }
 }
 
-/// Whether all its names have one spelling for sure.
+/// Whether each name in the proposal has only one possible spelling.
 fn is_plain(known: &Stored, proposal: &Proposal) -> bool {
     let of = |key: &Key| known.is_plain(key.namespace.as_str()) && known.is_plain(key.name.as_str());
     let is_named_plainly = proposal.named.as_ref().is_none_or(|named| {
@@ -135,7 +135,8 @@ fn is_plain(known: &Stored, proposal: &Proposal) -> bool {
         }
 }
 
-/// Puts the stored spellings into a proposal. False where more than that has to be decided: its lease is in force under another key.
+/// Substitutes the stored spellings in a proposal. Returns false if that is not enough, because the
+/// lease is in force under a legacy key.
 fn respell(known: &Stored, table: &Table, proposal: &mut Proposal) -> bool {
     let (token, has_heir) = match &mut proposal.command {
         Command::Claim(claim) => {
@@ -153,11 +154,11 @@ fn respell(known: &Stored, table: &Table, proposal: &mut Proposal) -> bool {
     };
     let Some(named) = &mut proposal.named else { return true };
     stored::respell(table, named, token);
-    // An heir waits in line for the composed name.
+    // A successor queues under the normalized key.
     !has_heir || stored::is_composed(&named.key)
 }
 
-/// Decides in a state that has all that was answered before.
+/// Decides what to do with a proposal. `table` must come from a linearizable read.
 fn judge(
     (backend, known): (&Arc<dyn Backend>, &Stored),
     table: &Table,
@@ -185,7 +186,7 @@ fn judge(
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
             let stored = known.in_force(table, key);
             let mut asked = taking_over(backend, key, &stored);
-            // A pin belongs where the grant is that it keeps.
+            // A pin must be under the same key as the grant that it protects.
             if let Some(held) = stored.iter().find(|lease| lease.grant.is_some()) {
                 *key = held.key.clone();
                 *entity = stored::entity(Some(held), entity);
@@ -197,8 +198,8 @@ fn judge(
     }
 }
 
-/// What a claim comes to whose lease is in force under another key: the extend of the claimer's own grant; none where the composed name
-/// is free to be claimed.
+/// Decides a claim of a lease that is in force under a legacy key. Returns an extend if the caller
+/// holds it, or `None` if the normalized key can be claimed.
 fn judge_claim(known: &Stored, table: &Table, claim: &Claim) -> Result<Option<Command>, Refusal> {
     let mut stored = known.in_force(table, &claim.key);
     stored.extend(table.get(&claim.key));
@@ -210,13 +211,14 @@ fn judge_claim(known: &Stored, table: &Table, claim: &Claim) -> Result<Option<Co
         let holder = stored::holder(Some(lease), &claim.holder);
         Command::Claim(Claim { key: lease.key.clone(), holder, ..claim.clone() })
     };
-    // Its own is kept, also where an earlier version has let another in under the other spelling.
+    // The caller keeps its grant, even if an earlier version granted another spelling to another
+    // holder.
     let own = stored.iter().find(is_own);
     for lease in own.map_or(&stored[..], std::slice::from_ref) {
         if let Some(refusal) = table.refusal(table.now(), &under(lease)) {
             return Err(refusal);
         }
-        // It is over, and ends with the next batch.
+        // The grant is past its deadline and ends with the next batch.
         if lease.grant.is_some() && table.is_open(table.now(), &lease.key) {
             return Err(Refusal::Retry);
         }
@@ -228,7 +230,8 @@ fn judge_claim(known: &Stored, table: &Table, claim: &Claim) -> Result<Option<Co
     }
 }
 
-/// An extend that stands for a claim: where the grant has ended meanwhile, the lease is to be claimed anew.
+/// Converts the result of an extend that replaced a claim. If the grant has ended, the client must
+/// retry the claim.
 fn as_of_a_claim(answer: Answer) -> Answer {
     match answer {
         Answer::Decided {
@@ -239,7 +242,7 @@ fn as_of_a_claim(answer: Answer) -> Answer {
     }
 }
 
-/// Moves the pins of what is no longer held to the composed name: they keep its next holder.
+/// Moves the pins of free legacy keys to the normalized key, where they protect the next holder.
 pub(super) fn taking_over(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseView]) -> Vec<Proposal> {
     let free = stored.iter().filter(|lease| lease.grant.is_none());
     let pins = free.flat_map(|lease| lease.pins.iter().map(|pin| (&lease.key, pin)));

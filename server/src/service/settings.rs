@@ -1,10 +1,10 @@
-//! Changes of the settings that all members agree on: of tokens, and of what namespaces allow.
+//! Changes the replicated settings (tokens and namespaces) by compare-and-set.
 //!
 //! ```text
-//! read the settings ─▶ every member knows them? ─▶ set, against the version that was read ─▶ read them again: answer
-//!        ▲             (asked before the first        │ somebody was faster
-//!        │              of a newer cluster version)   │
-//!        └────────────────────────────────────────────┘
+//! read ─▶ do all members support it? ─▶ set if the version is unchanged ─▶ read again, respond
+//!   ▲     (only if the change needs a        │ version conflict
+//!   │      newer cluster version)            │
+//!   └────────────────────────────────────────┘
 //! ```
 
 use std::sync::Arc;
@@ -15,21 +15,21 @@ use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
 
 use super::{Backend, Done, word};
 
-/// So often a change that others came before is made anew.
+/// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
 
-/// Told what came of it.
+/// Receives the result.
 pub(crate) type Sink = Box<dyn FnOnce(Done) + Send>;
-/// The changes that it takes, as the settings stand; none where it is so already.
+/// Computes the changes from the current settings; `None` if nothing would change.
 type Changes = Box<dyn Fn(&Settings) -> Result<Option<Vec<Change>>, Problem> + Send>;
-/// What is shown of the settings.
+/// Selects the part of the settings to return.
 type Shown = fn(&Settings) -> Done;
 
-/// A change under way.
+/// A settings change in progress.
 pub(super) struct Changing {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) changes: Changes,
-    /// From which cluster version on every member reads such a change.
+    /// The cluster version that the change requires.
     pub(super) since: u32,
     pub(super) shown: Shown,
     pub(super) deadline: Ttl,
@@ -37,7 +37,7 @@ pub(super) struct Changing {
 }
 
 impl Changing {
-    /// Makes the change, and shows the settings after it.
+    /// Applies the change and responds with the new settings.
     pub(super) fn begin(self) {
         self.read(TRIES);
     }
@@ -51,7 +51,7 @@ impl Changing {
                 match (self.changes)(settings) {
                     Ok(Some(changes)) if known => self.set(version, changes, tries),
                     Ok(Some(changes)) => self.ask(version, changes, tries),
-                    // Read behind a barrier: nothing newer could be shown.
+                    // The read was linearizable, so these settings are current.
                     Ok(None) => (self.sink)((self.shown)(settings)),
                     Err(problem) => (self.sink)(Done::refused(problem)),
                 }
@@ -71,8 +71,8 @@ impl Changing {
             Err(Unchanged::Refused(why)) => (self.sink)(Done::refused(Problem::new(Code::Members, why))),
             Err(Unchanged::NoLeader) => (self.sink)(Done::Unavailable(replica::Unavailable::NoLeader)),
             Err(Unchanged::Unknown) => {
-                let message = "the leader does not say whether every member reads this change: see that all are of this member's version, \
-                               and ask again; nothing was changed";
+                let message = "the leader did not confirm that all members support this change. Nothing was \
+                     changed; check that all members run this member's version, then retry";
                 (self.sink)(Done::refused(Problem::new(Code::Members, message)));
             }
         });
@@ -84,7 +84,8 @@ impl Changing {
         let reply = Box::new(move |answer| match answer {
             Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
                 let (shown, sink) = (self.shown, self.sink);
-                // It is done, and must not be said not to be: who hears "unknown" looks, or asks again.
+                // The change is applied, so a failed read must be reported as unknown, not as a
+                // failure.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
                     Ok((table, _)) => sink(shown(table.settings())),
                     Err(_) => sink(Done::refused(word::unknown())),
@@ -100,7 +101,7 @@ impl Changing {
             Answer::Unavailable(why) | Answer::NotBegun(why) => (self.sink)(Done::Unavailable(why)),
             Answer::Decided { .. } => (self.sink)(Done::refused(Problem::new(
                 Code::Version,
-                "the settings are changed by others all the time: try again",
+                "the change kept conflicting with other changes of the settings: try again",
             ))),
             _ => (self.sink)(Done::refused(word::unknown())),
         });
@@ -109,7 +110,7 @@ impl Changing {
     }
 }
 
-/// Answers with the settings, as they are when everything that was answered before is in them.
+/// Responds with the settings from a linearizable read.
 pub(super) fn show(backend: &Arc<dyn Backend>, shown: Shown, deadline: Ttl, sink: Sink) {
     let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
         Ok((table, _)) => sink(shown(table.settings())),

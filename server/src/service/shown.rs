@@ -1,4 +1,4 @@
-//! What the state is shown as: leases, pages, ends and events, as they cross the network.
+//! Converts leases, pages, history, events and settings to their API types.
 
 use api::{
     Checked, Cooldown, End, EndOf, Ends, Event, EventEnding, EventGrant, EventPin, EventToken, EventValue,
@@ -9,7 +9,7 @@ use replica::Reading;
 
 use super::{Asked, Verb, page};
 
-/// A page of at most `limit` leases, or of fewer where these are so large that more might not fit into a frame.
+/// A page of at most `limit` leases. It has fewer if more might not fit into a frame.
 pub(super) fn page_of(mut views: Vec<LeaseView>, limit: usize, at: Reading) -> Page {
     let mut bytes = 0;
     let fitting = views.iter().take(limit).take_while(|view| {
@@ -29,8 +29,8 @@ pub(super) fn page_of(mut views: Vec<LeaseView>, limit: usize, at: Reading) -> P
     }
 }
 
-/// Bytes that a lease takes at the most: its keys and numbers, and its texts as JSON may write them, a byte of a value as six and one
-/// of another text as two.
+/// An upper bound on the JSON size of a lease. Escaping expands a byte of the value to at most six
+/// bytes, and a byte of other text to at most two.
 fn json_bytes_max(view: &LeaseView) -> usize {
     const FIXED: usize = 1_000;
     let pins = view.pins.iter().map(|(entity, why)| 32 + entity.as_str().len() + why.as_str().len());
@@ -113,7 +113,7 @@ pub(super) fn checked(asked: &Asked, grant: &lease::GrantView, at: Reading) -> C
     }
 }
 
-/// An event as watches are told of it; none where it is about no lease.
+/// Converts an event for a watch. Returns `None` if it does not concern a lease.
 pub(super) fn event_of(event: &lease::Event) -> Option<Event> {
     let key = event.what.key()?;
     let text = |text: &str| text.to_owned();
@@ -129,7 +129,7 @@ pub(super) fn event_of(event: &lease::Event) -> Option<Event> {
             What::Valued(EventValue { token: token.as_u64(), value: text(value.as_str()) })
         }
         lease::What::Ended { end, .. } => {
-            // Told as it happens: at its own instant on the lease clock.
+            // Times in an event are relative to the moment of the event.
             What::Ended(end_of(end.clone(), Reading { revision: event.revision, now: end.at }))
         }
         lease::What::Ending { token, why, heir, .. } => What::Ending(EventEnding {

@@ -1,10 +1,11 @@
-//! Leases that an earlier version stored under another spelling of their names than the composed one ([`crate::spelling`]).
+//! Finds leases under *legacy keys*: keys that an earlier version stored without normalizing them
+//! ([`crate::spelling`]).
 //!
-//! A living grant cannot be renamed: a token never changes its key. So such a lease stays under its old key until it ends, and is
-//! found here by any spelling. Every function takes composed names and looks under the others too; for a name with one spelling that
-//! costs nothing.
+//! A token never changes its key, so a grant keeps its legacy key until it ends. The functions here
+//! take normalized names and also search the other spellings. For a name with only one spelling,
+//! that costs nothing.
 //!
-//! A lease is *in force* while it is held, pinned or cooling down.
+//! A lease is *in force* while it is held, pinned or in cooldown.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -15,32 +16,33 @@ use replica::Named;
 use super::parse;
 use crate::spelling::{composed, is_odd_ascii, is_same, others};
 
-/// The keys that are stored in another spelling than the composed one. They are looked for once, in a state that is level with the
-/// leader's: from then on only a member of an earlier version can add one, of the usual spellings, which are always looked for.
+/// An index of the legacy keys. It is built once, after this member has caught up with the leader.
+/// After that, only a member of an earlier version can add a legacy key; the common spellings are
+/// always searched for that reason.
 #[derive(Debug, Default)]
 pub(super) struct Stored(OnceLock<Known>);
 
 #[derive(Debug)]
 struct Known {
-    /// By the composed key.
+    /// The legacy keys of each normalized key.
     keys: BTreeMap<Key, Vec<Key>>,
-    /// Whether the composed key of any is ASCII.
+    /// Whether any of the normalized keys is ASCII.
     has_ascii: bool,
 }
 
 impl Stored {
-    /// Whether the keys are known.
+    /// Whether the index is built.
     pub(super) fn is_level(&self) -> bool {
         self.0.get().is_some()
     }
 
-    /// Looks for the keys in a state that is level with the leader's.
+    /// Builds the index, once. `table` must come from a linearizable read.
     pub(super) fn learn(&self, table: &Table) {
         self.0.get_or_init(|| {
             let mut keys: BTreeMap<Key, Vec<Key>> = BTreeMap::new();
             for key in table.keys(|text| !text.is_ascii()) {
                 let (namespace, name) = (key.namespace.as_str(), key.name.as_str());
-                // One whose composed name is too long cannot be asked for.
+                // Skip keys that are too long once normalized, because no call can name them.
                 if let Some(composed) = parse::key(namespace, name).ok().filter(|composed| *composed != key) {
                     keys.entry(composed).or_default().push(key);
                 }
@@ -51,7 +53,7 @@ impl Stored {
         });
     }
 
-    /// Whether nothing but `text` itself can stand for it.
+    /// Whether `text` cannot be stored under any other spelling.
     pub(super) fn is_plain(&self, text: &str) -> bool {
         text.is_ascii() && (self.0.get().is_some_and(|known| !known.has_ascii) || !is_odd_ascii(text))
     }
@@ -65,7 +67,7 @@ impl Stored {
         others
     }
 
-    /// The lease of `key` under its other spellings, where it is in force there; those that are held first.
+    /// The lease under each legacy key at which it is in force, held ones first.
     pub(super) fn in_force(&self, table: &Table, key: &Key) -> Vec<LeaseView> {
         let stored = self.other_keys(key).into_iter().filter_map(|key| table.get(&key));
         let mut stored: Vec<_> = stored.filter(is_in_force).collect();
@@ -73,7 +75,7 @@ impl Stored {
         stored
     }
 
-    /// What is known of a lease, under whichever spelling it is in force; of several, under the composed one.
+    /// The lease under the spelling at which it is in force, preferring the normalized one.
     pub(super) fn get(&self, table: &Table, key: &Key) -> Option<LeaseView> {
         let own = table.get(key);
         if own.as_ref().is_some_and(is_in_force) {
@@ -83,7 +85,7 @@ impl Stored {
             self.other_keys(key).into_iter().filter_map(|key| table.get(&key)).collect::<Vec<_>>();
         stored.sort_by_key(|lease| !is_in_force(lease));
         let other = stored.into_iter().next();
-        // Of two that have ended, the one that ended last.
+        // If neither is in force, prefer the more recent grant.
         let ended = |lease: &Option<LeaseView>| {
             lease.as_ref().and_then(|lease| lease.last_end.as_ref()).map(|end| end.token)
         };
@@ -94,7 +96,7 @@ impl Stored {
         }
     }
 
-    /// Leases that match, under keys that no filter of [`filters`] finds.
+    /// Matching leases under uncommon spellings, which [`filters`] misses.
     fn unusual(&self, table: &Table, filter: &Filter, filters: &[Filter]) -> Vec<LeaseView> {
         let is_wanted = |key: &Key, filter: &Filter| {
             filter.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)
@@ -111,7 +113,7 @@ impl Stored {
         unusual.filter_map(|key| table.get(key)).filter(|lease| is_in_force(lease) && is_by(lease)).collect()
     }
 
-    /// At most `limit` leases that match, in the order of their keys, after `after`.
+    /// At most `limit` matching leases after `after`, in key order.
     pub(super) fn list(
         &self,
         table: &Table,
@@ -130,7 +132,7 @@ impl Stored {
         leases
     }
 
-    /// How many leases are held that match.
+    /// The number of matching leases that are held.
     pub(super) fn count(&self, table: &Table, filter: &Filter) -> u64 {
         let filters = filters(filter);
         let unusual = self.unusual(table, filter, &filters);
@@ -139,7 +141,7 @@ impl Stored {
     }
 }
 
-/// The keys of the usual spellings.
+/// The keys for the other common spellings.
 fn usual_keys(key: &Key) -> Vec<Key> {
     let (namespace, name) = (key.namespace.as_str(), key.name.as_str());
     if namespace.is_ascii() && name.is_ascii() {
@@ -152,7 +154,7 @@ fn usual_keys(key: &Key) -> Vec<Key> {
     keys.filter(|other| other != key).collect()
 }
 
-/// `text` itself, and its other spellings, as far as they are good names.
+/// `text` and its other spellings, omitting invalid names.
 fn spelt<T, E>(text: &str, parse: fn(&str) -> Result<T, E>) -> Vec<T> {
     std::iter::once(text.to_owned()).chain(others(text)).filter_map(|text| parse(&text).ok()).collect()
 }
@@ -161,7 +163,7 @@ fn is_in_force(lease: &LeaseView) -> bool {
     lease.grant.is_some() || lease.cooldown.is_some() || !lease.pins.is_empty()
 }
 
-/// One filter for each spelling of what `filter` asks for.
+/// One filter for each spelling of the namespace and prefix.
 fn filters(filter: &Filter) -> Vec<Filter> {
     let holders = filter.holder.iter().flat_map(|holder| spelt(holder.as_str(), Holder::parse));
     let one = Filter { other_holders: holders.skip(1).collect(), ..filter.clone() };
@@ -179,7 +181,7 @@ fn filters(filter: &Filter) -> Vec<Filter> {
     each.map(|(namespace, prefix)| Filter { namespace, prefix, ..one.clone() }).collect()
 }
 
-/// The newest `limit` ends of a namespace, or of one name there, the newest first.
+/// The last `limit` ended grants of a namespace or of one name, newest first.
 pub(super) fn history(
     table: &Table,
     namespace: &Namespace,
@@ -202,7 +204,7 @@ pub(super) fn history(
     ends
 }
 
-/// The key of the grant that `token` is or was of, where that is `key` in another spelling.
+/// The stored key of the grant of `token`, if it is another spelling of `key`.
 pub(super) fn key_of(table: &Table, key: &Key, token: Token) -> Option<Key> {
     let grant = table.whose(token).filter(|grant| !grant.is_of(key))?;
     let is_ours =
@@ -211,7 +213,8 @@ pub(super) fn key_of(table: &Table, key: &Key, token: Token) -> Option<Key> {
     Some(Key { namespace: grant.namespace.clone(), name })
 }
 
-/// Names the grant of `token` as it is stored: the leader compares keys and holders by their bytes.
+/// Substitutes the stored key and holder of the grant of `token`, because the leader compares
+/// bytes.
 pub(super) fn respell(table: &Table, named: &mut Named, token: Token) {
     if let Some(key) = key_of(table, &named.key, token) {
         named.key = key;
@@ -223,7 +226,7 @@ pub(super) fn respell(table: &Table, named: &mut Named, token: Token) {
     }
 }
 
-/// `holder` as the lease has it, where that is held by them, or kept for them by a cooldown, in another spelling.
+/// The spelling of `holder` in the lease's grant or cooldown, or else `holder` itself.
 pub(super) fn holder(lease: Option<&LeaseView>, holder: &Holder) -> Holder {
     let granted = lease.and_then(|lease| lease.grant.as_ref()).map(|grant| &grant.holder);
     let admitted = lease.and_then(|lease| lease.cooldown.as_ref()?.admitted.as_ref());
@@ -231,13 +234,13 @@ pub(super) fn holder(lease: Option<&LeaseView>, holder: &Holder) -> Holder {
     stored.find(|stored| is_same(stored.as_str(), holder.as_str())).unwrap_or(holder).clone()
 }
 
-/// The same of who pins it.
+/// The spelling of `entity` in the lease's pins, or else `entity` itself.
 pub(super) fn entity(lease: Option<&LeaseView>, entity: &Entity) -> Entity {
     let mut stored = lease.into_iter().flat_map(|lease| &lease.pins).map(|(entity, _)| entity);
     stored.find(|stored| is_same(stored.as_str(), entity.as_str())).unwrap_or(entity).clone()
 }
 
-/// Whether a key's names are composed.
+/// Whether a key is normalized.
 pub(super) fn is_composed(key: &Key) -> bool {
     let is = |text: &str| composed(text) == text;
     is(key.namespace.as_str()) && is(key.name.as_str())

@@ -1,4 +1,4 @@
-//! The one path, over a replica that answers at once from a real table, or not at all.
+//! The service on a fake replica. `responses/messages.txt` covers the wording of errors.
 
 use std::sync::{Arc, mpsc};
 
@@ -22,7 +22,7 @@ impl Bench {
     fn call(&self, call: Call) -> Reply {
         let (told, heard) = mpsc::channel();
         self.service.submit(&Caller::anyone(), call, move |done| told.send(done).unwrap());
-        heard.try_recv().expect("the stand-in answers at once").reply(&mut || u32::MAX / 2)
+        heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
     pub(super) fn granted(&self, call: Call) -> Grant {
@@ -56,7 +56,7 @@ fn release(grant: &Grant, instance: u64) -> Release {
 }
 
 #[test]
-fn a_grant_says_how_long_to_believe_and_when_to_extend() {
+fn grant_reports_hold_and_extend_times() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     assert_eq!(
@@ -71,7 +71,7 @@ fn a_grant_says_how_long_to_believe_and_when_to_extend() {
 }
 
 #[test]
-fn an_extend_without_a_ttl_keeps_the_grants_own() {
+fn extend_without_a_ttl_keeps_the_current_ttl() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(Claim { ttl_ms: Some(30_000), ..claim("a", "h1", 1) }));
     assert_eq!(bench.granted(Call::Extend(extend(&grant, 1))).ttl_ms, 30_000);
@@ -80,7 +80,7 @@ fn an_extend_without_a_ttl_keeps_the_grants_own() {
 }
 
 #[test]
-fn a_held_lease_is_refused_with_everything_that_helps() {
+fn held_error_describes_the_current_grant() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     bench.fake.pass(Ttl::from_millis(5_000));
@@ -90,28 +90,28 @@ fn a_held_lease_is_refused_with_everything_that_helps() {
     assert_eq!(problem.remaining_ms, Some(10_000));
     assert!(problem.revision.is_some());
     assert!(problem.message.contains("\"a\"") && problem.message.contains("\"h1\""), "{}", problem.message);
-    assert!(problem.message.contains("for 10s more at least"), "{}", problem.message);
+    assert!(problem.message.contains("10s"), "{}", problem.message);
     let problem = bench.problem(Call::Claim(claim("a", "h1", 9)));
     assert_eq!(problem.by_you, Some(true));
-    assert!(problem.message.contains("another life of your own holder name"), "{}", problem.message);
+    assert!(problem.message.contains("another incarnation"), "{}", problem.message);
 }
 
 #[test]
-fn lost_and_stale_tokens_are_told_apart() {
+fn lost_and_stale_tokens_have_different_codes() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     bench.fake.pass(Ttl::from_millis(16_000));
     let problem = bench.problem(Call::Extend(extend(&grant, 1)));
     let end = problem.end.clone().unwrap();
     assert_eq!((problem.code, end.why.as_str(), end.token), (Code::Lost, "expired", grant.token));
-    assert!(problem.message.contains("has ended: expired"), "{}", problem.message);
+    assert!(problem.message.contains("expired"), "{}", problem.message);
     let newer = bench.granted(Call::Claim(Claim { seq: Some(2), ..claim("a", "h1", 1) }));
     let problem = bench.problem(Call::Extend(extend(&grant, 1)));
     assert_eq!((problem.code, problem.token), (Code::StaleToken, Some(newer.token)));
 }
 
 #[test]
-fn a_token_that_was_never_given_is_not_told_to_have_ended() {
+fn unissued_token_is_not_reported_as_ended() {
     let bench = Bench::new();
     let never = |token| {
         Call::Release(Release { name: "a".into(), namespace: "default".into(), token, ..Release::default() })
@@ -128,9 +128,9 @@ fn a_token_that_was_never_given_is_not_told_to_have_ended() {
     assert!(problem.message.contains("tokens start at 1"), "{problem}");
 }
 
-/// A resource that fences must refuse each of them; only one is another lease's.
+/// A fencing resource must reject all of these tokens, but the reasons differ.
 #[test]
-fn a_check_says_what_is_true_of_a_token_and_never_to_claim() {
+fn check_reports_why_a_token_is_not_current() {
     let bench = Bench::new();
     let check = |name: &str, token| {
         bench.problem(Call::Check(api::Check { namespace: "default".into(), name: name.into(), token }))
@@ -145,18 +145,15 @@ fn a_check_says_what_is_true_of_a_token_and_never_to_claim() {
         assert_eq!((problem.code, problem.message), (Code::NotYours, said));
     }
     bench.call(Call::Release(release(&one, 1)));
-    assert_eq!(check("two", one.token).code, Code::NotYours, "also once it has ended");
+    assert_eq!(check("two", one.token).code, Code::NotYours, "even after its grant has ended");
     let ended = check("one", one.token);
     assert!(ended.code == Code::Lost && ended.end.is_some(), "{ended}");
-    assert!(
-        ended.message.contains("has ended: released") && ended.message.ends_with("; refuse it"),
-        "{ended}"
-    );
+    assert!(ended.message.contains("released") && ended.message.ends_with("reject it"), "{ended}");
     let newer = bench.granted(Call::Claim(Claim { seq: Some(2), ..claim("one", "h1", 1) }));
     let stale = check("one", one.token);
     assert_eq!((stale.code, stale.token), (Code::StaleToken, Some(newer.token)));
-    assert!(stale.message.ends_with(&format!(", token {}: refuse it", newer.token)), "{stale}");
-    assert!(two.token < newer.token, "it is older than the lease's grant, and another's all the same");
+    assert!(stale.message.ends_with(&format!("{}: reject it", newer.token)), "{stale}");
+    assert!(two.token < newer.token, "the token of the other lease is also older");
     assert_eq!(check("one", two.token).code, Code::NotYours);
     let unknown = check("nosuch", 0);
     assert_eq!(unknown.code, Code::Lost);
@@ -164,11 +161,11 @@ fn a_check_says_what_is_true_of_a_token_and_never_to_claim() {
         ended: refuse it";
     assert_eq!(unknown.message, said);
     let never = check("one", 99);
-    assert!(never.code == Code::Lost && never.message.ends_with(": refuse it"), "{never}");
+    assert!(never.code == Code::Lost && never.message.ends_with("reject it"), "{never}");
 }
 
 #[test]
-fn a_release_of_anothers_lease_is_refused() {
+fn release_of_a_foreign_grant_is_refused() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     let held = Some((lease::Holder::parse("h1").unwrap(), lease::Token::from_u64(grant.token)));
@@ -176,7 +173,7 @@ fn a_release_of_anothers_lease_is_refused() {
     bench.fake.answer_next(not_yours(Whose::AnotherInstances));
     let problem = bench.problem(Call::Release(release(&grant, 2)));
     assert_eq!(problem.code, Code::NotYours);
-    assert!(problem.message.contains(&format!("the grant of token {}", grant.token)), "{}", problem.message);
+    assert!(problem.message.contains(&format!("token {}", grant.token)), "{}", problem.message);
     let (namespace, name) = (grant.namespace.clone(), grant.name.clone());
     let revoke = api::Revoke { namespace, name, token: 7, ..api::Revoke::default() };
     let release = Release { token: 7, ..release(&grant, 2) };
@@ -194,20 +191,19 @@ fn a_release_of_anothers_lease_is_refused() {
 }
 
 #[test]
-fn a_namespaces_own_range_is_named() {
+fn bad_ttl_names_the_range_of_the_namespace() {
     let bench = Bench::new();
     let problem = bench.problem(Call::Claim(Claim { ttl_ms: Some(500), ..claim("a", "h1", 1) }));
     assert_eq!((problem.code, problem.field.as_deref()), (Code::BadTtl, Some("ttl_ms")));
     assert!(
-        problem.message.contains("500")
-            && problem.message.contains("1000 to 86400000 milliseconds (1s to 24h0m0s)"),
+        problem.message.contains("500") && problem.message.contains("1000 to 86400000"),
         "{}",
         problem.message
     );
 }
 
 #[test]
-fn what_a_member_could_not_do_is_worth_another_try() {
+fn unavailable_errors_are_retryable() {
     let bench = Bench::new();
     let cases = [
         (Unavailable::Overloaded { retry_after: Ttl::from_millis(100) }, Code::Overloaded),
@@ -222,7 +218,7 @@ fn what_a_member_could_not_do_is_worth_another_try() {
         let problem = bench.problem(Call::Claim(claim("a", "h1", 1)));
         assert_eq!(problem.code, code);
         assert!(problem.retry_after_ms.is_some_and(|millis| millis > 0), "{problem}");
-        assert!(problem.message.contains("not done"), "{problem}");
+        assert!(problem.message.contains("Nothing was done"), "{problem}");
     }
     bench.fake.answer_next(Answer::Unknown);
     assert_eq!(bench.problem(Call::Claim(claim("a", "h1", 1))).code, Code::Unknown);
@@ -263,12 +259,12 @@ fn a_bulk_call_has_a_limit() {
     assert!(
         matches!(bench.call(Call::Get(Get { namespace: "default".into(), name: "a".into(), stale: false })),
         Reply::Lease(lease) if lease.held.is_none()),
-        "none of it was done"
+        "no step was applied"
     );
 }
 
 #[test]
-fn a_stale_answer_says_whose_state_it_is_and_how_old_that_may_be_and_no_other_answer_does() {
+fn only_stale_replies_report_member_and_age() {
     let bench = Bench::new();
     bench.granted(Call::Claim(claim("a", "h1", 1)));
     let said = |stale: bool| {
@@ -297,7 +293,7 @@ fn a_stale_answer_says_whose_state_it_is_and_how_old_that_may_be_and_no_other_an
 }
 
 #[test]
-fn pages_follow_each_other_to_the_end() {
+fn pagination_returns_every_lease() {
     let bench = Bench::new();
     for number in 0..5 {
         bench.granted(Call::Claim(claim(&format!("lease/{number}"), "h1", 1)));
@@ -319,7 +315,8 @@ fn pages_follow_each_other_to_the_end() {
     assert!(matches!(bench.call(Call::Count(count)), Reply::Counted(counted) if counted.held == 5));
 }
 
-/// Texts that JSON writes at their longest: a page of them ends before its frame is full, and the next goes on from there.
+/// Uses texts with the longest JSON escapes. The first page must end early, and the second must
+/// continue from there.
 #[test]
 fn a_page_of_the_largest_leases_fits_into_a_frame() {
     let bench = Bench::new();
@@ -347,11 +344,11 @@ fn a_page_of_the_largest_leases_fits_into_a_frame() {
             None => break,
         }
     }
-    assert_eq!((seen, pages), (leases, 2), "more would not have fitted into one");
+    assert_eq!((seen, pages), (leases, 2), "the leases need two pages");
 }
 
 #[test]
-fn a_wait_ends_when_the_lease_is_released_or_is_given_up() {
+fn wait_ends_on_release_or_timeout() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     let wait =
@@ -364,7 +361,7 @@ fn a_wait_ends_when_the_lease_is_released_or_is_given_up() {
     bench.call(Call::Release(release(&grant, 1)));
     assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
     waiting.cancel();
-    assert!(bench.fake.cancelled().is_empty(), "it was answered");
+    assert!(bench.fake.cancelled().is_empty(), "the wait had already completed");
 
     let grant = bench.granted(Call::Claim(Claim { seq: Some(2), ..claim("a", "h1", 1) }));
     let (waiting, _) = bench.service.wait(&Caller::anyone(), &wait, |_| panic!("given up")).unwrap();
@@ -375,7 +372,7 @@ fn a_wait_ends_when_the_lease_is_released_or_is_given_up() {
 }
 
 #[test]
-fn a_wait_for_a_revision_that_is_yet_to_come_is_told_so_at_once() {
+fn wait_for_a_future_revision_fails_at_once() {
     let bench = Bench::new();
     let wait = Wait { namespace: "default".into(), name: "a".into(), after: Some(99_999), ..Wait::default() };
     let (told, heard) = mpsc::channel();
@@ -383,11 +380,11 @@ fn a_wait_for_a_revision_that_is_yet_to_come_is_told_so_at_once() {
     let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.field.as_deref()), (Code::IndexAhead, Some("after")));
     assert_eq!(problem.revision, Some(0));
-    assert!(problem.message.starts_with("after 99999 is ahead of the newest revision, 0: "), "{problem}");
+    assert!(problem.message.starts_with("after 99999"), "{problem}");
 }
 
 #[test]
-fn a_stopping_member_says_so_to_whatever_comes() {
+fn stopping_member_rejects_new_calls() {
     let bench = Bench::new();
     bench.service.stop();
     assert_eq!(bench.problem(Call::Claim(claim("a", "h1", 1))).code, Code::Stopping);
@@ -399,7 +396,7 @@ fn a_stopping_member_says_so_to_whatever_comes() {
 }
 
 #[test]
-fn deadlines_go_with_the_proposal_and_bound_the_doors_patience() {
+fn deadline_applies_to_proposal_and_response_timeout() {
     let bench = Bench::new();
     bench.fake.fall_silent();
     let call = Call::Claim(Claim { deadline_ms: Some(750), ..claim("a", "h1", 1) });
@@ -416,18 +413,18 @@ fn deadlines_go_with_the_proposal_and_bound_the_doors_patience() {
 }
 
 #[test]
-fn a_greeting_in_another_version_is_told_which_is_spoken() {
+fn unsupported_hello_names_the_supported_version() {
     let bench = Bench::new();
     let hello = |version| Hello { version, agent: "test".into() };
     assert!(
         matches!(bench.service.hello(&hello(1)), Reply::Welcome(welcome) if welcome.cluster.ends_with("07"))
     );
     let Reply::Error(problem) = bench.service.hello(&hello(2)) else { panic!("welcomed") };
-    assert!(problem.message.contains("version 2 is not spoken here: speak version 1"), "{problem}");
+    assert!(problem.message.contains("use version 1"), "{problem}");
 }
 
 #[test]
-fn a_door_waits_for_a_bulk_call_as_long_as_for_its_most_patient_step() {
+fn bulk_timeout_follows_the_longest_step_deadline() {
     let step = |deadline_ms| Step::Claim(Claim { deadline_ms, ..claim("a", "h1", 1) });
     let millis = |steps: Vec<Step>| (patience(&Call::Bulk(steps)) - GUARD_SLACK).as_millis();
     assert_eq!(millis(vec![step(Some(100)), step(Some(300))]), 300);

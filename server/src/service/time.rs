@@ -1,24 +1,25 @@
-//! The two times of every grant: until when its holder may believe, and when it should extend.
+//! The times in replies: how long a holder may rely on a grant, when to extend, and when to retry.
 
 use lease::Ttl;
 
-/// How far an extend is spread around a third of the ttl, in per cent: without it, the holders that claimed together
-/// would extend together for ever.
+/// Jitter of the extend time, in percent. Without it, holders that claimed together would always
+/// extend together.
 const SPREAD_PERCENT: u64 = 10;
 
-/// How long the holder of a grant of `ttl` may believe, from before its call left, in whole milliseconds.
+/// How long the holder may rely on a grant of `ttl`, in milliseconds from just before it sent the
+/// request.
 pub(crate) fn hold_ms(ttl: Ttl) -> u64 {
     lease::surely_within(ttl).as_millis()
 }
 
-/// When to extend a grant of `ttl`, in milliseconds from the reply: a third of it, moved by up to 10 % either way as
-/// `chance` says (0 is the earliest, `u32::MAX` the latest).
+/// When to extend, in milliseconds from the reply: a third of `ttl`, with up to 10% jitter.
+/// `chance` ranges from 0 (earliest) to `u32::MAX` (latest).
 pub(crate) fn extend_after_ms(ttl: Ttl, chance: u32) -> u64 {
     spread(ttl.as_millis() / 3, SPREAD_PERCENT, chance)
 }
 
-/// When to try again, in milliseconds: `base`, moved by up to half either way, so that those turned away together do not
-/// come back together. At least 1.
+/// When to retry, in milliseconds: `base` with up to 50% jitter, and at least 1. The jitter keeps
+/// rejected clients from retrying together.
 pub(crate) fn retry_after_ms(base: Ttl, chance: u32) -> u64 {
     spread(base.as_millis(), 50, chance).max(1)
 }
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn extends_are_spread_by_a_tenth_around_a_third() {
+    fn extend_time_is_a_third_of_the_ttl_with_jitter() {
         let ttl = Ttl::from_millis(30_000);
         assert_eq!(extend_after_ms(ttl, 0), 9_000);
         assert_eq!(extend_after_ms(ttl, u32::MAX / 2), 9_999);
@@ -43,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_never_comes_at_once() {
+    fn retry_delay_is_never_zero() {
         assert_eq!(retry_after_ms(Ttl::ZERO, 0), 1);
         assert_eq!(retry_after_ms(Ttl::from_millis(100), 0), 50);
         assert_eq!(retry_after_ms(Ttl::from_millis(100), u32::MAX), 150);

@@ -1,4 +1,4 @@
-//! Watches: begun, and pulled from as their events come.
+//! Starts watches and pulls their events.
 
 use std::sync::Arc;
 
@@ -10,20 +10,21 @@ use super::{Done, Service, Ticket, prepare, rights, shown, stopping, word};
 use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
-/// A watch. Dropped, it ends.
+/// A handle to a watch. Dropping it ends the watch.
 pub(crate) struct Watching {
     service: Arc<Service>,
     caller: Arc<Caller>,
     ticket: Ticket,
-    /// What the caller watches, where the replica watches more.
+    /// Filters the events if the replica watches a wider prefix than the caller requested.
     only: Option<Watched>,
 }
 
 impl Service {
-    /// Begins a watch; `sink` is told whether it has begun. From then on `wake` is called when there is something to pull.
+    /// Starts a watch and reports to `sink` whether it started. After that, `wake` is called when
+    /// there are events to pull.
     ///
     /// # Errors
-    /// What is wrong with the call. Then `sink` is not called.
+    /// The call was rejected. `sink` gets nothing.
     pub(crate) fn watch(
         self: &Arc<Self>,
         caller: &Arc<Caller>,
@@ -45,8 +46,8 @@ impl Service {
         Ok(Watching { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
     }
 
-    /// What to watch so that leases which are stored under another spelling are seen too: what the spellings begin with alike. And what
-    /// of that was asked for, where it is more.
+    /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.
+    /// If it was widened, also returns the original as a filter.
     fn widened(&self, watched: Watched) -> (Watched, Option<Watched>) {
         let (namespace, start) = match &watched {
             Watched::Lease(key) => (&key.namespace, key.name.as_str()),
@@ -75,7 +76,7 @@ impl Service {
     }
 }
 
-/// What both texts begin with.
+/// The common prefix of two texts.
 fn alike<'a>(text: &'a str, other: &str) -> &'a str {
     let differs = text.char_indices().zip(other.chars()).find(|((_, one), other)| one != other);
     let end = differs.map_or(text.len().min(other.len()), |((at, _), _)| at);
@@ -90,7 +91,7 @@ fn is_of(watched: &Watched, key: &Key) -> bool {
 }
 
 impl Watching {
-    /// The next events, at most `limit`; whether to pull again, or to wait for the wake.
+    /// Returns up to `limit` events, and whether more are ready.
     ///
     /// # Errors
     /// The watch has ended.
@@ -117,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_are_watched_by_what_they_begin_with() {
+    fn common_prefix_covers_both_spellings() {
         assert_eq!(alike("b\u{fc}ro/1", "bu\u{308}ro/1"), "b");
         assert_eq!(alike("\u{fc}", "u\u{308}"), "");
         assert_eq!(alike("ab", "abc"), "ab");

@@ -1,4 +1,4 @@
-//! From the replica's answers to sentences: every message names the value, the limit and the remedy.
+//! Converts call results to replies. Each error message names the value, the limit and the remedy.
 
 use api::{Code, Counted, Ending, Free, Grant, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Refusal, Revision, Token, Ttl};
@@ -9,7 +9,7 @@ use super::time::{extend_after_ms, hold_ms, retry_after_ms};
 use super::{Asked, Done, Echo, Unfit, Verb, members, namespaces, tokens};
 
 impl Done {
-    /// Words it. `chance` spreads the times that callers are told, so that they do not all come at once.
+    /// Converts the result to a reply. `chance` supplies the jitter for extend and retry times.
     pub(crate) fn reply(self, chance: &mut dyn FnMut() -> u32) -> Reply {
         match self {
             Done::Reply(reply) => reply,
@@ -53,7 +53,7 @@ impl Done {
     }
 }
 
-/// A reply that says from whose state it is.
+/// Marks a reply as stale.
 fn marked(stale: Stale, mut reply: Reply) -> Reply {
     let mark = match &mut reply {
         Reply::Lease(lease) => &mut lease.stale,
@@ -70,7 +70,7 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
     let at_revision =
         |problem: Problem, at: Reading| Reply::Error(Problem { revision: Some(at.revision.0), ..problem });
     match answer {
-        // What its holder handed on has ended; the new grant is another's to hear of.
+        // For the caller, a transfer ends its grant. The new grant goes to the successor.
         Answer::Decided { outcome: Outcome::Granted(_), .. } if matches!(asked.verb, Verb::Transfer(_)) => {
             let Verb::Transfer(token) = asked.verb else { return Reply::Error(unknown()) };
             Reply::Released(Released { token: token.as_u64() })
@@ -90,7 +90,7 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
             at_revision(refused(&asked, refusal, at, chance), at)
         }
         Answer::Decided { outcome, .. } => {
-            debug_assert!(false, "no step's outcome is {outcome:?}");
+            debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
         Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if asked.is_narrow => {
@@ -99,7 +99,7 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
         Answer::NotYours { whose, held, at } => at_revision(not_yours(&asked, whose, held), at),
         Answer::Queued { at } => at_revision(queued(&asked, chance()), at),
         Answer::NotWaiting { at } => at_revision(not_waiting(&asked), at),
-        // Worded by the service, which sees the lease, unless that is gone.
+        // `overdue` normally handles this. It arrives here only if the service was dropped.
         Answer::NotItsTurn { .. } => Reply::Error(stopping(chance())),
         Answer::Replaced { at } => at_revision(replaced(&asked), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, chance())),
@@ -108,7 +108,8 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
 }
 
 fn grant(asked: Asked, granted: Granted, chance: u32) -> Grant {
-    // A grant that its holder did not see coming may not be believed before its first extend, which is due at once.
+    // The holder must not rely on an unconfirmed grant before its first extend, which is due at
+    // once.
     let (hold_ms, extend_after_ms) = match granted.confirmed {
         true => (hold_ms(granted.ttl), extend_after_ms(granted.ttl, chance)),
         false => (0, 0),
@@ -130,11 +131,12 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
         Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_narrow => unseen(asked),
         Refusal::Held { holder, token, remaining, by_you } => {
             let whom = match by_you {
-                true => "another life of your own holder name",
+                true => "another incarnation of your holder name",
                 false => "another holder",
             };
             let message = format!(
-                "{lease} is held by {whom}, {}, for {} more at least (token {token}): wait for it, then claim again",
+                "{lease} is held by {whom}, {}, for at least another {} (token {token}): wait for it, \
+                 then claim again",
                 Echo(holder.as_str()),
                 Span(remaining.as_millis()),
             );
@@ -149,12 +151,12 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
         Refusal::Cooldown { holder, remaining } => {
             let admitted = match &holder {
                 Some(holder) => format!("only {} may claim it", Echo(holder.as_str())),
-                None => "nobody may claim it".to_owned(),
+                None => "it cannot be claimed".to_owned(),
             };
             let remaining_ms = remaining.as_millis();
             let remaining = Span(remaining_ms);
             let message =
-                format!("{lease} cools down: {admitted} for {remaining} more; claim again after that");
+                format!("{lease} is in cooldown: {admitted} for another {remaining}; claim again after that");
             Problem {
                 holder: holder.map(|holder| holder.as_str().to_owned()),
                 remaining_ms: Some(remaining_ms),
@@ -163,10 +165,12 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
         }
         Refusal::StaleToken { current } => {
             let message = match asked.verb {
-                // It may have been of this lease or not, where history has rolled past it.
+                // If the token has left the history, it is not known whether it belonged to this
+                // lease.
                 Verb::Check(token) => {
                     format!(
-                        "token {token} is older than the living grant of {lease}, token {current}: refuse it"
+                        "token {token} is older than the current grant of {lease}, token {current}: \
+                         reject it"
                     )
                 }
                 _ => format!(
@@ -207,13 +211,12 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
                 Full::Pins => format!("pins on {lease}"),
                 Full::Namespaces => "namespaces".to_owned(),
             };
-            let message =
-                format!("there are {limit} {what}, as many as there may be: end some, or raise the limit");
+            let message = format!("the limit of {limit} {what} is reached: remove some, or raise the limit");
             Problem::new(Code::Full, message)
         }
         Refusal::Version { current } => Problem::new(
             Code::Version,
-            format!("the settings are at version {current} by now: read them again"),
+            format!("the settings have changed to version {current}: read them again"),
         ),
         Refusal::Settings(why) => Problem::new(Code::BadRequest, why),
     }
@@ -224,52 +227,50 @@ fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
     let end = end.map(|end| end_of(end, at));
     let message = match (&end, asked.verb) {
         (Some(end), verb) => format!(
-            "{grant} of {lease} has ended: {}, when {} remained at its last extend; {}",
+            "{grant} of {lease} has ended: {} ({} remained at its last extend); {}",
             end.why,
             Span(end.remained_ms),
-            // Who checks is a resource: it has claimed nothing.
-            if matches!(verb, Verb::Check(_)) { "refuse it" } else { "claim it again" }
+            // A check comes from a fencing resource, not from a holder.
+            if matches!(verb, Verb::Check(_)) { "reject it" } else { "claim it again" }
         ),
         (None, Verb::Check(token)) => format!(
-            "token {token} is not the living grant's of {lease}, and nothing is known of how it ended: refuse it"
+            "token {token} does not match a current grant of {lease}, and is not in the history: \
+             reject it"
         ),
-        (None, _) => format!("{grant} of {lease} has ended, and history has rolled past how; claim it again"),
+        (None, _) => format!("{grant} of {lease} has ended, and is no longer in the history; claim it again"),
     };
     Problem { end: end.map(Box::new), ..Problem::new(Code::Lost, message) }
 }
 
-/// What a resource is told of a token that is, or was, another lease's.
+/// The error for checking a token of another lease.
 fn another_leases(asked: &Asked, token: Token) -> Problem {
     let lease = Named(asked);
-    let message = format!("token {token} was never a grant of {lease}: it is another lease's; refuse it");
+    let message = format!("token {token} belongs to another lease, not to {lease}: reject it");
     Problem::new(Code::NotYours, message)
 }
 
-/// What a caller who may not see every lease is told of a token of which no grant of this lease is known: whether it was forgotten,
-/// is another lease's or was never given is not theirs to know.
+/// The error for a restricted caller when the token matches no known grant of this lease. It does
+/// not reveal whether the token was forgotten, never issued, or issued for another lease.
 fn unseen(asked: &Asked) -> Problem {
     let token = asked.verb.token().map_or("the token".to_owned(), |token| format!("token {token}"));
     let remedy = match asked.verb {
-        Verb::Check(_) => "refuse it",
-        Verb::Revoke(_) => "give that of the grant that it has",
-        _ => "give the one that the claim returned, or claim it again",
+        Verb::Check(_) => "reject it",
+        Verb::Revoke(_) => "use the token of the current grant",
+        _ => "use the token that the claim returned, or claim the lease again",
     };
     let lease = Named(asked);
-    Problem::new(
-        Code::Lost,
-        format!("{token} is of no living grant of {lease}, and no more is told of it: {remedy}"),
-    )
+    Problem::new(Code::Lost, format!("{token} does not match a current grant of {lease}: {remedy}"))
 }
 
 fn never_given(asked: &Asked, newest: Option<Token>) -> Problem {
     let token = asked.verb.token().map_or("the token".to_owned(), |token| format!("token {token}"));
     let newest =
-        newest.map_or("none has been given yet".to_owned(), |newest| format!("the newest is {newest}"));
+        newest.map_or("no token has been issued yet".to_owned(), |newest| format!("the newest is {newest}"));
     let remedy = match asked.verb {
-        Verb::Check(_) => "refuse it",
-        _ => "give the one that the claim returned",
+        Verb::Check(_) => "reject it",
+        _ => "use the token that the claim returned",
     };
-    Problem::new(Code::Lost, format!("{token} was never given; {newest}: {remedy}"))
+    Problem::new(Code::Lost, format!("{token} was never issued; {newest}: {remedy}"))
 }
 
 fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Problem {
@@ -280,11 +281,13 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
                 format!(", which {} holds under token {token}", Echo(holder.as_str()))
             });
             format!(
-                "token {wrong} belongs to another lease, and not to {lease}{by}: give the token's own lease"
+                "token {wrong} belongs to another lease, not to {lease}{by}: name the lease that the \
+                 token belongs to"
             )
         }
         _ => format!(
-            "{} of {lease} is not to the instance that the call names: use the token and the instance of your own claim",
+            "{} of {lease} belongs to another instance: use the token and the instance of your own \
+             claim",
             Of(asked)
         ),
     };
@@ -297,14 +300,17 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
 }
 
 fn queued(asked: &Asked, chance: u32) -> Problem {
-    let message =
-        format!("{} is free, and others wait in line for it: acquire it, to wait in line too", Named(asked));
+    let message = format!(
+        "{} is free, but other clients are queued for it: use acquire to join the queue",
+        Named(asked)
+    );
     Problem::new(Code::Queued, message).retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), chance))
 }
 
 fn not_waiting(asked: &Asked) -> Problem {
     let message = format!(
-        "{} was not handed on: nobody of that name waits in line for it; have it acquire the lease first, or force the transfer",
+        "{} was not transferred: the successor is not in its queue; let the successor call acquire \
+         first, or force the transfer",
         Named(asked)
     );
     Problem::new(Code::NotWaiting, message)
@@ -312,13 +318,13 @@ fn not_waiting(asked: &Asked) -> Problem {
 
 fn replaced(asked: &Asked) -> Problem {
     let message = format!(
-        "a newer call of this holder and instance waits in line for {} in this one's place",
+        "a newer call of this holder and instance replaced this call in the queue for {}",
         Named(asked)
     );
     Problem::new(Code::Queued, message)
 }
 
-/// Why a watch could not begin or go on.
+/// The error for a watch that cannot start or continue.
 pub(super) fn unwatchable(why: Unwatchable, chance: u32) -> Problem {
     match why {
         Unwatchable::Compacted { first } => {
@@ -339,26 +345,35 @@ pub(super) fn unwatchable(why: Unwatchable, chance: u32) -> Problem {
     }
 }
 
-/// This member could not.
+/// The error for a request that this member cannot serve now.
 pub(super) fn unavailable(why: Unavailable, chance: u32) -> Problem {
     let (code, message, base) = match why {
         Unavailable::Overloaded { retry_after } => return overloaded(retry_after, chance),
-        Unavailable::NoLeader => (Code::NoLeader, "no leader with a quorum: not done; try again", 300),
-        Unavailable::Behind => {
-            (Code::Behind, "this member has no contact with a quorum: not done; try another member", 300)
+        Unavailable::NoLeader => {
+            (Code::NoLeader, "no leader with a quorum. Nothing was done; try again", 300)
         }
+        Unavailable::Behind => (
+            Code::Behind,
+            "this member has no contact with a quorum. Nothing was done; try another member",
+            300,
+        ),
         Unavailable::Unanswered => (
             Code::NoLeader,
-            "this member hears the leader, and gets no answers from it: not done; try another member",
+            "this member hears the leader, but the leader does not respond to its requests. Nothing \
+             was done; try another member",
             300,
         ),
         Unavailable::Stopping => return stopping(chance),
-        Unavailable::DiskFull => {
-            (Code::DiskFull, "the member's disk is full: not done; free space on it, then try again", 2_000)
-        }
-        Unavailable::DiskStalled => {
-            (Code::DiskStalled, "the member's disk has not synced for 3 s: not done; look at the disk", 2_000)
-        }
+        Unavailable::DiskFull => (
+            Code::DiskFull,
+            "the member's disk is full. Nothing was done; free space on it, then try again",
+            2_000,
+        ),
+        Unavailable::DiskStalled => (
+            Code::DiskStalled,
+            "the member's disk has not synced for 3 s. Nothing was done; check the disk",
+            2_000,
+        ),
     };
     Problem::new(code, message).retry_after_ms(retry_after_ms(Ttl::from_millis(base), chance))
 }
@@ -368,8 +383,8 @@ pub(super) fn overloaded(retry_after: Ttl, chance: u32) -> Problem {
     Problem::new(
         Code::Overloaded,
         format!(
-            "as much waits here as can be done in time, or limits.commands lets in: not done; try again in {}, \
-             or at another member",
+            "the request queue is full (limits.commands) or too long to serve in time. Nothing was \
+             done; try again in {}, or use another member",
             Span(millis)
         ),
     )
@@ -379,34 +394,34 @@ pub(super) fn overloaded(retry_after: Ttl, chance: u32) -> Problem {
 pub(super) fn stopping(chance: u32) -> Problem {
     Problem::new(
         Code::Stopping,
-        "this member is stopping: not done; try another member, or this one again later",
+        "this member is stopping. Nothing was done; try another member, or this one again later",
     )
     .retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), chance))
 }
 
 fn late() -> Problem {
-    let message = "the command came after its deadline, or after a newer claim of its instance: not done; try again, with a \
-        longer deadline_ms or a higher seq";
+    let message = "the command arrived after its deadline, or after a newer claim of its instance. Nothing was \
+         done; try again with a longer deadline_ms or a higher seq";
     Problem::new(Code::Late, message)
 }
 
 pub(super) fn unknown() -> Problem {
-    let message = "no answer within the deadline: it may have been done, or may be yet; claim again with the same instance \
-        and seq, or look at the lease";
+    let message = "no response within the deadline: the command may have been applied, or may still be; claim again \
+         with the same instance and seq, or read the lease";
     Problem::new(Code::Unknown, message)
 }
 
-/// A wait names a revision that does not exist yet.
+/// The error for a wait on a revision that does not exist yet.
 fn index_ahead(after: Revision, newest: Revision) -> Problem {
     let message = format!(
-        "after {} is ahead of the newest revision, {}: give one that an answer carried, or leave it out",
+        "after {} is ahead of the newest revision, {}: use a revision from a response, or omit it",
         after.0, newest.0
     );
     let problem = Problem::new(Code::IndexAhead, message).in_field("after");
     Problem { revision: Some(newest.0), ..problem }
 }
 
-/// A lease as messages name it.
+/// Displays a lease in a message.
 struct Named<'a>(&'a Asked);
 
 impl std::fmt::Display for Named<'_> {
@@ -419,7 +434,7 @@ pub(super) fn lease_named(name: &str, namespace: &str) -> String {
     format!("lease {} in namespace {}", Echo(name), Echo(namespace))
 }
 
-/// A grant as messages name it.
+/// Displays a grant in a message.
 struct Of<'a>(&'a Asked);
 
 impl std::fmt::Display for Of<'_> {

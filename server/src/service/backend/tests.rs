@@ -1,4 +1,4 @@
-//! A replica whose disk is full.
+//! Reads on a replica with a full disk.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ async fn asked(service: &Service, call: Call) -> Reply {
 }
 
 #[tokio::test]
-async fn reads_held_up_by_a_full_disk_name_it() {
+async fn blocked_reads_report_the_full_disk() {
     let log = MemoryDisk::new();
     let options = Options {
         cluster: 7,
@@ -62,12 +62,12 @@ async fn reads_held_up_by_a_full_disk_name_it() {
         asked(&service, Call::Claim(Claim { namespace, name, holder, deadline_ms, ..Claim::default() }))
             .await;
     }
-    // The first ones may still pass: a tick has to wait for room before them.
+    // Reads succeed until a tick ahead of them blocks on the disk.
     loop {
         let (namespace, name, _) = names(0);
         let began = Instant::now();
         let read = asked(&service, Call::Get(Get { namespace, name, stale: false })).await;
-        assert!(began.elapsed() < Duration::from_secs(4), "its caller would have gone by then");
+        assert!(began.elapsed() < Duration::from_secs(4), "the client would have timed out");
         match read {
             Reply::Error(Problem { code: Code::DiskFull, .. }) => break,
             Reply::Lease(_) => {}
@@ -76,7 +76,7 @@ async fn reads_held_up_by_a_full_disk_name_it() {
     }
     let (told, passed) = oneshot::channel();
     service.barrier(move |passed| _ = told.send(passed));
-    assert_eq!(passed.await.unwrap(), Err(Unavailable::DiskFull), "nor does a backup begin");
+    assert_eq!(passed.await.unwrap(), Err(Unavailable::DiskFull), "a backup fails too");
     log.set_room(None);
     member.stop().await;
 }

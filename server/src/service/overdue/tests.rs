@@ -1,4 +1,4 @@
-//! What whoever waited for too long is told, and that a free lease is never told as held.
+//! Timed-out waits and acquires. A free lease is never reported as held.
 
 use std::sync::mpsc;
 
@@ -10,7 +10,7 @@ use crate::identity::Caller;
 use crate::service::tests::{Bench, claim};
 
 #[test]
-fn an_acquire_that_lasts_too_long_is_answered_by_the_replica_or_not_at_all() {
+fn timed_out_acquire_leaves_its_result_to_the_replica() {
     let bench = Bench::new();
     bench.fake.fall_silent();
     let acquire = api::Acquire {
@@ -21,11 +21,11 @@ fn an_acquire_that_lasts_too_long_is_answered_by_the_replica_or_not_at_all() {
     };
     let (waiting, timeout) = bench.service.acquire(&Caller::anyone(), acquire, |_| {}).unwrap();
     assert_eq!(timeout, None);
-    assert_eq!(waiting.time_out(), None, "a grant may be on its way");
+    assert_eq!(waiting.time_out(), None, "a grant may be in flight");
 }
 
 #[test]
-fn a_wait_and_an_acquire_that_last_too_long_name_the_lease_as_other_messages_do() {
+fn timeout_errors_name_the_lease() {
     let bench = Bench::new();
     bench.granted(Call::Claim(claim("a", "h1", 1)));
     let named = "lease \"a\" in namespace \"default\"";
@@ -47,9 +47,9 @@ fn a_wait_and_an_acquire_that_last_too_long_name_the_lease_as_other_messages_do(
     assert!(problem.message.contains(&format!("turn for {named} within")), "{problem}");
 }
 
-/// As in the first moments of a leader, in which nobody is granted anything by waiting.
+/// This happens during a new leader's grace period, when waiters get no grants.
 #[test]
-fn what_was_free_and_not_granted_in_time_is_unavailable_and_not_held() {
+fn timeout_on_a_free_lease_is_unavailable_not_held() {
     let bench = Bench::new();
     bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
     let (told, heard) = mpsc::channel();
@@ -62,21 +62,21 @@ fn what_was_free_and_not_granted_in_time_is_unavailable_and_not_held() {
     bench.service.acquire(&Caller::anyone(), acquire, move |done| told.send(done).unwrap()).unwrap();
     let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.holder), (Code::NoLeader, None));
-    // A wait for it is not even answered by a mute replica.
+    // The same holds for a wait that the replica never answers.
     bench.fake.fall_silent();
     let wait = Wait { namespace: "default".into(), name: "a".into(), ..Wait::default() };
     let (waiting, _) = bench.service.wait(&Caller::anyone(), &wait, |_| panic!("given up")).unwrap();
     assert_eq!(waiting.time_out().map(|problem| problem.code), Some(Code::NoLeader));
 }
 
-/// It may be that another member has such a state: only a barrier could tell.
+/// Another member may have the revision. Only a read barrier could decide that.
 #[test]
-fn a_wait_that_lasts_too_long_at_a_member_that_lags_is_told_so_and_not_that_the_lease_is_held() {
+fn timeout_at_a_lagging_member_reports_behind() {
     let bench = Bench::new();
     let wait = Wait { namespace: "default".into(), name: "a".into(), after: Some(9), ..Wait::default() };
     bench.fake.fall_silent();
     let (waiting, _) =
-        bench.service.wait(&Caller::anyone(), &wait, |_| panic!("no state is so new")).unwrap();
+        bench.service.wait(&Caller::anyone(), &wait, |_| panic!("the revision does not exist")).unwrap();
     let problem = waiting.time_out().unwrap();
     assert_eq!((problem.code, problem.revision), (Code::Behind, Some(0)));
     assert!(

@@ -1,4 +1,4 @@
-//! Names in two spellings, and leases that an earlier version stored as they were typed.
+//! Names with several spellings, and leases stored under legacy keys.
 
 use std::sync::{Arc, mpsc};
 
@@ -33,7 +33,7 @@ impl Bench {
     fn call(&self, call: Call) -> Reply {
         let (told, heard) = mpsc::channel();
         self.service.submit(&Caller::anyone(), call, move |done| told.send(done).unwrap());
-        heard.try_recv().expect("the stand-in answers at once").reply(&mut || u32::MAX / 2)
+        heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
     fn claim(&self, name: &str, holder: &str) -> Reply {
@@ -47,7 +47,7 @@ impl Bench {
         }
     }
 
-    /// What an earlier version stored: the name as it was typed.
+    /// Applies a command without normalization, as an earlier version did.
     fn stored(&self, command: Command) -> Answer {
         let (told, heard) = mpsc::channel();
         self.fake.propose(Proposal {
@@ -70,7 +70,7 @@ impl Bench {
         }
     }
 
-    /// Which leases are held, as they are stored.
+    /// The stored names of the held leases.
     fn held(&self) -> Vec<String> {
         let mut held = Vec::new();
         self.fake.look(&mut |table, _| {
@@ -114,8 +114,8 @@ fn release(name: &str, token: u64) -> Call {
 fn two_spellings_are_one_lease() {
     for (first, second) in [(COMPOSED, DECOMPOSED), (DECOMPOSED, COMPOSED)] {
         let bench = Bench::new();
-        let Reply::Granted(grant) = bench.claim(first, "h1") else { panic!("nobody holds it") };
-        assert_eq!(grant.name, first, "clients find their call by the name that they wrote");
+        let Reply::Granted(grant) = bench.claim(first, "h1") else { panic!("the lease is free") };
+        assert_eq!(grant.name, first, "the reply repeats the client's spelling");
         assert!(matches!(bench.claim(second, "h2"), Reply::Error(Problem { code: Code::Held, .. })));
         assert_eq!(bench.held(), [COMPOSED]);
         assert!(matches!(bench.call(release(second, grant.token)), Reply::Released(_)));
@@ -126,7 +126,7 @@ fn two_spellings_are_one_lease() {
 fn two_spellings_are_one_holder() {
     let bench = Bench::new();
     let claim = |holder| Claim { instance: Some(5), ..claim("a", holder) };
-    let Reply::Granted(grant) = bench.call(Call::Claim(claim(COMPOSED))) else { panic!("nobody holds it") };
+    let Reply::Granted(grant) = bench.call(Call::Claim(claim(COMPOSED))) else { panic!("the lease is free") };
     let again = bench.call(Call::Claim(claim(DECOMPOSED)));
     assert!(matches!(again, Reply::Granted(same) if same.token == grant.token));
 }
@@ -150,12 +150,12 @@ fn stored_spelling_is_held_found_and_ended_by_either() {
         let history = api::History { namespace: text("n"), name: Some(text(spelling)), limit: None };
         assert!(matches!(bench.call(Call::History(history)), Reply::Ends(it) if it.ends.len() == 1));
         assert!(matches!(bench.claim(spelling, "h2"), Reply::Granted(_)));
-        assert_eq!(bench.held(), [COMPOSED], "an old spelling is not granted anew");
+        assert_eq!(bench.held(), [COMPOSED], "a legacy key is not granted again");
     }
 }
 
 #[test]
-fn holder_of_a_stored_spelling_keeps_its_grant_by_claiming_it_again() {
+fn repeated_claim_keeps_a_legacy_grant() {
     for spelling in SPELLINGS {
         let bench = Bench::new();
         let token = bench.stored_claim(DECOMPOSED, DECOMPOSED);
@@ -184,7 +184,7 @@ fn revoke_by_either_spelling_ends_a_stored_grant() {
 }
 
 #[test]
-fn pins_of_a_stored_spelling_are_kept_and_go_on_to_the_next_holder() {
+fn legacy_pins_carry_over_to_the_next_holder() {
     for spelling in SPELLINGS {
         let bench = Bench::new();
         let token = bench.stored_claim(DECOMPOSED, "h1");
@@ -236,7 +236,8 @@ fn wait_and_acquire_begin_once_the_stored_spelling_is_free() {
     }
 }
 
-/// Forms that no keyboard gives twice alike: a mark within a composed letter, and characters that stand for others.
+/// Unusual spellings: a combining mark on a precomposed letter, and characters that normalize to
+/// other characters.
 #[test]
 fn every_spelling_that_is_stored_is_found() {
     for (stored, composed) in [
@@ -259,7 +260,7 @@ fn every_spelling_that_is_stored_is_found() {
 }
 
 #[test]
-fn acquire_takes_the_pins_of_a_stored_spelling_over() {
+fn acquire_moves_legacy_pins() {
     let bench = Bench::new();
     let (entity, why) = (lease::Entity::parse("m").unwrap(), lease::Reason::parse("").unwrap());
     bench.stored(Command::Pin { key: key(DECOMPOSED), entity, why });
@@ -279,7 +280,7 @@ fn acquire_takes_the_pins_of_a_stored_spelling_over() {
 }
 
 #[test]
-fn acquire_behind_a_stored_spelling_is_answered_when_given_up() {
+fn cancelled_deferred_acquire_gets_a_response() {
     let bench = Bench::new();
     bench.stored_claim(DECOMPOSED, "h1");
     let (namespace, name, holder) = (text("n"), text(COMPOSED), text("h2"));
@@ -293,7 +294,7 @@ fn acquire_behind_a_stored_spelling_is_answered_when_given_up() {
     assert_eq!(bench.fake.cancelled().len(), 1);
 }
 
-/// Claims, releases and time, by either spelling, over what an earlier version left.
+/// Random claims, releases and expiries under both spellings, starting from a legacy grant.
 #[test]
 fn two_spellings_are_never_held_at_once() {
     let mut state = 7_u64;
