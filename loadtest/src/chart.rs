@@ -10,7 +10,8 @@
 //!            1k     10k   100k   leases
 //! ```
 //!
-//! Small code of our own: a plotting library would bring fonts, or draw in colours that do not turn with the page.
+//! Small code of our own: a plotting library would bring fonts, or draw in colours that do not turn
+//! with the page.
 
 use std::fmt::{self, Write};
 
@@ -42,7 +43,8 @@ pub struct Chart {
 pub struct Line {
     /// What the legend calls it; nothing where there is one line alone.
     pub name: String,
-    /// Its points, from the left to the right. What is not above zero in x has no place on the axis, and is left out.
+    /// Its points, from the left to the right. What is not above zero in x has no place on the
+    /// axis, and is left out.
     pub points: Vec<(f64, f64)>,
 }
 

@@ -1,21 +1,21 @@
-//! The token that holders are known by.
+//! The bearer token that holders authenticate with.
 
 use std::fmt;
 
 use client::{Bearer, InvalidToken};
 use serde::{Deserialize, Serialize};
 
-/// A token's text. It goes to the processes of a run, over their stdin, and to the servers; `Debug`
-/// does not show it.
+/// A bearer token. It is sent to the servers, and to worker processes over their stdin. `Debug`
+/// hides it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Credential(pub String);
 
 impl Credential {
-    /// As sessions take it.
+    /// Parses the token for a client session.
     ///
     /// # Errors
-    /// It is no token.
+    /// The token is malformed.
     pub fn bearer(&self) -> Result<Bearer, InvalidToken> {
         Bearer::parse(&self.0)
     }

@@ -1,13 +1,14 @@
-//! Who does the work: this process, or children of it, each with its share of the holders.
+//! Starts and stops workers. A *worker* is a thread or child process that runs a share of the
+//! holders.
 //!
 //! ```text
-//!   parent ── share (one JSON line) ──▶ stdin  ┐
-//!          ◀── events (a JSON line each) ─ stdout │  tenure claimer --child
-//!          ── end of file: stop ──▶ stdin      ┘
+//!   parent ── share (one JSON line) ────▶ stdin  ┐
+//!          ◀─ events (a JSON line each) ─ stdout │  tenure claimer --child
+//!          ── end of file: stop ────────▶ stdin  ┘
 //! ```
 //!
-//! A child stops when its stdin ends. So it also stops when its parent is killed, and nothing is left behind. It has
-//! a process group of its own, so that Ctrl-C reaches the parent alone, which then stops the children in order.
+//! A child stops when its stdin closes, so it never outlives a killed parent. It has its own
+//! process group. Ctrl-C therefore reaches only the parent, which stops the children gracefully.
 
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::os::unix::process::CommandExt;
@@ -24,20 +25,20 @@ use crate::targets;
 use crate::worker::work;
 use crate::workload::Share;
 
-/// The flag that makes `tenure claimer` a child. Not for people.
+/// The internal flag that runs `tenure claimer` as a worker.
 pub const CHILD_FLAG: &str = "--child";
 
-/// What members of the crew send.
+/// A message from a worker.
 pub(crate) enum Message {
-    /// A holder saw something.
+    /// A holder's event.
     Saw(Event),
-    /// A member has ended, or could not work.
+    /// The worker has stopped or failed.
     Ended(Result<(), String>),
 }
 
-/// The members, and what they send.
+/// The running workers.
 pub(crate) struct Crew {
-    /// What they send; it ends when all have.
+    /// Their messages. The channel closes when all workers have stopped.
     pub(crate) inbox: Receiver<Message>,
     members: Vec<Member>,
 }
@@ -48,10 +49,11 @@ enum Member {
 }
 
 impl Crew {
-    /// Sets a crew to work: one share in this process, more in children that run `program claimer --child`.
+    /// Starts a worker for each share. A single share runs on a thread. Several shares run as
+    /// `program claimer --child`.
     ///
     /// # Errors
-    /// Where a child cannot be started.
+    /// A child cannot be started.
     pub(crate) fn start(shares: Vec<Share>, program: &Path) -> io::Result<Crew> {
         let (out, inbox) = mpsc::channel();
         let mut crew = Crew { inbox, members: Vec::new() };
@@ -66,7 +68,7 @@ impl Crew {
         Ok(crew)
     }
 
-    /// Stops every member and waits for it. Then the inbox holds what they sent last.
+    /// Stops all workers and waits for them. Their last messages remain in the inbox.
     pub(crate) fn stop(&mut self) {
         for member in &mut self.members {
             if let Member::Child { child, .. } = member {
@@ -129,7 +131,7 @@ impl Member {
     }
 }
 
-/// Works against the service that the share names.
+/// Runs a share against its service.
 fn begin(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
     let worked = match (share.service, &share.juju) {
         (Contender::Tenure, None) => work(share, targets::session::Sessions::new(share), out, stop),
@@ -141,12 +143,12 @@ fn begin(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Re
     worked.map_err(|error| error.to_string())
 }
 
-/// Passes a child's events on, until its stdout ends.
+/// Forwards a child's events until its stdout closes.
 fn forward(stdout: impl BufRead, out: &Sender<Message>) -> Result<(), String> {
     for line in stdout.lines() {
-        let line = line.map_err(|error| format!("a child's report broke off: {error}"))?;
-        let event =
-            serde_json::from_str(&line).map_err(|error| format!("a child's report is no event: {error}"))?;
+        let line = line.map_err(|error| format!("cannot read a worker's output: {error}"))?;
+        let event = serde_json::from_str(&line)
+            .map_err(|error| format!("a worker sent an invalid event: {error}"))?;
         if out.send(Message::Saw(event)).is_err() {
             break;
         }
@@ -154,15 +156,19 @@ fn forward(stdout: impl BufRead, out: &Sender<Message>) -> Result<(), String> {
     Ok(())
 }
 
-/// The life of a child: reads its share from stdin, works until stdin ends, and writes what it sees to stdout.
+/// The main function of a worker process. Reads a share from stdin, runs it until stdin closes, and
+/// writes events to stdout.
 ///
 /// # Errors
-/// In words, where the share cannot be read or the work not be done.
+/// The share cannot be read or run.
 pub fn child() -> Result<(), String> {
     let mut line = String::new();
-    io::stdin().lock().read_line(&mut line).map_err(|error| format!("the share cannot be read: {error}"))?;
+    io::stdin()
+        .lock()
+        .read_line(&mut line)
+        .map_err(|error| format!("cannot read the worker's share: {error}"))?;
     let share: Share =
-        serde_json::from_str(&line).map_err(|error| format!("the share is not one: {error}"))?;
+        serde_json::from_str(&line).map_err(|error| format!("the worker's share is invalid: {error}"))?;
     let (stop, stopped) = oneshot::channel();
     thread::spawn(move || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());

@@ -1,4 +1,5 @@
-//! A node of our own: a child process in a temporary folder, on a port that the system picks, gone with the run.
+//! The embedded server of a run: a child process with a temporary data folder and a port chosen by
+//! the system.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -10,27 +11,28 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use tempfile::TempDir;
 
-/// The flag that ends `tenure serve` when its stdin does: a node must not outlive the run that started it.
+/// The flag that stops `tenure serve` when its stdin closes, so that a server cannot outlive its
+/// parent.
 pub const TIED_FLAG: &str = "--until-stdin-ends";
 
-/// How long an orderly stop may take before the node is killed.
+/// Time allowed for a graceful stop before the server is killed.
 const STOP_MAX: Duration = Duration::from_secs(5);
-/// Lines of the node's log that are shown where it does not start.
+/// Number of log lines shown if a server fails to start.
 const LOG_LINES_SHOWN: usize = 10;
 
-/// By which door our servers are measured.
+/// The protocol over which Tenure is measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Door {
-    /// The session's.
+    /// Tenure's session protocol.
     #[default]
     Session,
-    /// Juju's.
+    /// Juju's protocol.
     Juju,
 }
 
 impl Door {
-    /// What opens it, of a server's command line and of a cluster's.
+    /// The flags that enable the protocol in `serve` and `dev-cluster`.
     pub(crate) fn flags(self) -> &'static [&'static str] {
         match self {
             Door::Session => &[],
@@ -43,7 +45,7 @@ impl Door {
     }
 }
 
-/// A node that runs until this is dropped.
+/// A server that runs until this is dropped.
 pub(crate) struct Embedded {
     child: Child,
     /// Where it listens.
@@ -52,11 +54,12 @@ pub(crate) struct Embedded {
 }
 
 impl Embedded {
-    /// Starts `program serve --dev` and waits until it listens; with Juju's door, which then lets any agent claim for any holder, and
-    /// as many log in as come.
+    /// Starts `program serve --dev` and waits until it listens. With the Juju protocol, any agent
+    /// may claim for any holder, and logins have no rate limit.
     ///
     /// # Errors
-    /// Where it cannot be started, or ends before it listens: with the end of its log.
+    /// The server cannot be started, or exits before it listens. The error includes the end of its
+    /// log.
     pub(crate) fn start(program: &Path, door: Door) -> io::Result<Embedded> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
@@ -65,12 +68,13 @@ impl Embedded {
             .arg(folder.path().join("data"))
             .args(door.flags())
             .envs(door.settings())
-            // The run measures a plain node, whatever this shell has set for others.
+            // Measure the default configuration, whatever file the environment names.
             .env_remove("TENURE_CONFIG")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
-            // Ctrl-C is for us: the node stops after the last figure is taken.
+            // Ctrl-C must reach only this process, which stops the server after the last
+            // measurement.
             .process_group(0)
             .spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the node has no stdout"))?;
@@ -82,13 +86,13 @@ impl Embedded {
                 let lines: Vec<&str> = log.lines().collect();
                 let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
                 Err(io::Error::other(format!(
-                    "the embedded node ended before it listened ({status}):\n{tail}"
+                    "the embedded server exited before it listened ({status}):\n{tail}"
                 )))
             }
         }
     }
 
-    /// The node's process.
+    /// The server's process id.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -101,13 +105,13 @@ impl Drop for Embedded {
         while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < patience {
             std::thread::sleep(Duration::from_millis(10));
         }
-        // Its data go with it: there is nothing left to be careful about.
+        // The data is temporary, so a kill is harmless.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// The address in the line that a node prints on stdout once it serves.
+/// Parses the address from a server's startup line.
 fn listening(line: &str) -> Option<String> {
     line.strip_prefix("listening on ").map(str::to_owned)
 }
@@ -115,7 +119,7 @@ fn listening(line: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_address_is_read_from_the_nodes_first_words() {
+    fn address_is_parsed_from_the_startup_line() {
         assert_eq!(super::listening("listening on 127.0.0.1:41234").as_deref(), Some("127.0.0.1:41234"));
         assert_eq!(super::listening("hello"), None);
     }

@@ -1,121 +1,121 @@
-//! What the holders of a run saw, each on its own clock: the one record from which lines, latencies and the verdict
-//! are made.
+//! The events that holders observe. Output lines, latencies and the verdict are all derived from
+//! them.
 //!
-//! All processes of a run share one machine, and so one clock: CLOCK_BOOTTIME, in nanoseconds since the machine
-//! started. Events of different processes can therefore be put side by side without any agreement between them.
+//! All processes of a run are on one machine and read `CLOCK_BOOTTIME`. Timestamps of different
+//! processes are therefore directly comparable.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A reading of the machine's clock, in nanoseconds since it started.
+/// A timestamp, in nanoseconds since boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Nanos(pub u64);
 
 impl Nanos {
-    /// How long from `earlier` until this reading; zero where it is not later.
+    /// The time since `earlier`, or zero if that is later.
     pub fn since(self, earlier: Nanos) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 
-    /// The reading `length` later.
+    /// The timestamp `length` later.
     pub fn plus(self, length: Duration) -> Nanos {
         Nanos(self.0.saturating_add(u64::try_from(length.as_nanos()).unwrap_or(u64::MAX)))
     }
 }
 
-/// What one holder saw, and when.
+/// One observation of a holder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Event {
-    /// When the holder knew it.
+    /// When the holder observed it.
     pub at: Nanos,
-    /// Which holder: its place in the workload.
+    /// The holder's index in the workload.
     pub holder: u32,
-    /// What it saw.
+    /// What happened.
     pub what: What,
 }
 
-/// What a holder can see. `took` is always from right before the call was sent until its answer was read.
+/// The kinds of events. `took` runs from just before a request is sent until its response is read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
-    /// Its connection stands.
+    /// The holder has connected.
     Connected {
-        /// How long that took.
+        /// How long connecting took.
         took: Duration,
-        /// The process that it belongs to.
+        /// The holder's process.
         pid: u32,
-        /// Which connection of that process it is, from 1.
+        /// The connection's number in that process, starting at 1.
         number: u32,
     },
-    /// There is no connection yet, and another try will be made.
+    /// A connection attempt failed and will be retried.
     ConnectFailed {
-        /// Where to.
+        /// The endpoint.
         to: String,
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// Its connection broke: it connects again.
+    /// The connection broke. The holder will reconnect.
     Disconnected,
-    /// It has a new grant.
+    /// A claim was granted.
     Claimed {
         /// The grant's token.
         token: u64,
-        /// Until when it believes.
+        /// When the holder's belief ends.
         until: Nanos,
         /// How long the call took.
         took: Duration,
     },
-    /// Its grant goes on.
+    /// An extend succeeded.
     Extended {
         /// The grant's token.
         token: u64,
-        /// Until when it believes.
+        /// When the holder's belief ends.
         until: Nanos,
-        /// Since when it has held the lease.
+        /// How long it has held the lease.
         held: Duration,
         /// How long the call took.
         took: Duration,
     },
-    /// Its grant has ended: it learnt so from an extend.
+    /// An extend found that the grant had ended.
     Lost {
         /// How long it had held the lease.
         held: Duration,
         /// How long the call took.
         took: Duration,
     },
-    /// Another has the lease.
+    /// A claim was denied because the lease is held.
     Denied {
         /// How long the call took.
         took: Duration,
     },
-    /// Its wait was answered: the lease was free.
+    /// A wait returned because the lease was free.
     Waited {
         /// How long it waited.
         took: Duration,
     },
-    /// A call was surely not done; it will be made again.
+    /// A call failed without effect and will be retried.
     Failed {
         /// Which call.
         call: Call,
-        /// How long until that was known.
+        /// How long the call took.
         took: Duration,
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// A call can never be right: the run is over.
+    /// A call is invalid, which ends the run.
     Wrong {
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// A call has no answer and may have happened; it will be repeated.
+    /// A call has an unknown outcome and will be retried.
     TimedOut {
         /// Which call.
         call: Call,
-        /// How long it was waited for.
+        /// How long the holder waited.
         took: Duration,
-        /// Why.
+        /// The error message.
         why: String,
     },
 }

@@ -1,17 +1,17 @@
-//! One holder's life: claim, extend for ever, and wait where another has the lease.
+//! The loop of one holder: claim the lease and keep extending it, or wait while it is held.
 //!
 //! ```text
 //!            granted                 renewtime
 //!   claim ────────────▶ hold ─────────────────────▶ extend ──┐
-//!    ▲ │ held            ▲                            │  │   │
-//!    │ ▼                 └────────────────────────────┘  │ lost
-//!    │ wait ── free ─▶ claim                             ▼   │
+//!    ▲ │ held            ▲                            │      │
+//!    │ ▼                 └────────────────────────────┘      │ lost
+//!    │ wait ── free ─▶ claim                                 │
 //!    └───────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Nothing is fatal but a call that can never be right. What was surely not done is tried again when the server says,
-//! or after a back-off; what may have happened is repeated under its number; a connection that breaks is opened again,
-//! and the grant is extended over it as if nothing had been.
+//! Only an invalid call is fatal. A failed call is retried after the delay that the server
+//! requests, or after a backoff. A call with an unknown outcome is retried with the same sequence
+//! number. After a broken connection, the holder reconnects and continues to extend its grant.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -22,22 +22,23 @@ use crate::history::{Call, Event, Nanos, What};
 use crate::target::{Attempt, Granted, No, Seat, Session, Target};
 use crate::workload::{Pace, backoff};
 
-/// How long after a failed connection the next is tried, at most.
+/// Maximum delay between connection attempts.
 const RECONNECT_MAX: Duration = Duration::from_secs(1);
 
-/// What the holders of a process share.
+/// State shared by the holders of a process.
 pub(crate) struct Room<T> {
-    /// What is claimed against.
+    /// The service under test.
     pub(crate) target: T,
-    /// The times.
+    /// The timing parameters.
     pub(crate) pace: Pace,
-    /// How many may connect at once: a few, as a process that opened one after another did.
+    /// Limits concurrent connection attempts. The original tool opened its connections one at a
+    /// time.
     pub(crate) connecting: Semaphore,
     /// The clock.
     pub(crate) now: fn() -> Nanos,
-    /// Takes what the holders see.
+    /// Receives the holders' events.
     pub(crate) sink: Box<dyn Fn(Event)>,
-    /// This process.
+    /// The id of this process.
     pub(crate) pid: u32,
     /// Connections opened so far.
     pub(crate) opened: std::cell::Cell<u32>,
@@ -50,7 +51,7 @@ struct Hold {
     since: Nanos,
 }
 
-/// What comes next.
+/// The next call to make.
 #[derive(Clone, Copy)]
 enum Next {
     Claim(Attempt),
@@ -62,17 +63,17 @@ pub(crate) struct Holder<T> {
     seat: Seat,
     room: Rc<Room<T>>,
     next: Next,
-    /// Tries of the next call so far that came to nothing.
+    /// Consecutive failures of that call.
     tries: u32,
 }
 
 impl<T: Target> Holder<T> {
-    /// A holder that has nothing yet.
+    /// Creates a holder without a grant.
     pub(crate) fn new(seat: Seat, room: Rc<Room<T>>) -> Holder<T> {
         Holder { seat, room, next: Next::Claim(Attempt::New), tries: 0 }
     }
 
-    /// Lives until it is dropped or a call turns out to be wrong.
+    /// Runs until it is dropped or a call is rejected as invalid.
     pub(crate) async fn live(mut self) {
         loop {
             let mut session = self.connect().await;
@@ -87,7 +88,7 @@ impl<T: Target> Holder<T> {
         let mut tries = 0;
         loop {
             let error = {
-                // A semaphore's queue is fair: holders connect in their order.
+                // The semaphore is fair, so holders connect in order.
                 let _turn = self.room.connecting.acquire().await;
                 let began = (self.room.now)();
                 match self.room.target.connect(&self.seat).await {
@@ -110,7 +111,7 @@ impl<T: Target> Holder<T> {
         self.tell(What::Connected { took: (self.room.now)().since(began), pid: self.room.pid, number });
     }
 
-    /// Makes calls until the connection is gone.
+    /// Makes calls until the connection breaks or a call is invalid.
     async fn converse(&mut self, session: &mut T::Session) -> Over {
         loop {
             let sent = (self.room.now)();
@@ -157,7 +158,7 @@ impl<T: Target> Holder<T> {
         Duration::ZERO
     }
 
-    /// What to do after a no: how long to pause, or that this conversation is over.
+    /// Handles an error. Returns the delay before the next call, or the reason to end the session.
     fn refused(&mut self, call: Call, no: No, took: Duration) -> Result<Duration, Over> {
         match no {
             No::Held { after } => {
@@ -192,7 +193,7 @@ impl<T: Target> Holder<T> {
         }
     }
 
-    /// A claim that may have happened is repeated as itself; extends and waits are the same each time.
+    /// Marks a claim with an unknown outcome as a retry. Extends and waits are idempotent.
     fn repeat(&mut self) {
         if let Next::Claim(_) = self.next {
             self.next = Next::Claim(Attempt::Repeat);
@@ -210,11 +211,11 @@ impl<T: Target> Holder<T> {
     }
 }
 
-/// Why a conversation is over.
+/// Why a session ended.
 enum Over {
-    /// The connection is gone.
+    /// The connection broke.
     Gone,
-    /// A call can never be right.
+    /// A call is invalid.
     Wrong(String),
 }
 

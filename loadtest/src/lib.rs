@@ -1,20 +1,23 @@
-//! The load tool: a fleet of holders that compete for leases, and a judge that says whether the service kept its word.
+//! The load test: a fleet of holders competes for leases, and a checker verifies the service's
+//! guarantees.
 //!
 //! ```text
-//!   workload ──▶ shares ──▶ crew: worker threads or child processes ──▶ recorder ──▶ lines, report
-//!                             │ holder: claim, extend, wait                 │
-//!                             ▼                                             ▼
-//!                           target: Tenure's session                     verdict
+//!   workload ──▶ shares ──▶ workers: a thread or child processes ──▶ recorder ──▶ lines, report
+//!                             │ holder: claim, extend, wait             │
+//!                             ▼                                         ▼
+//!                           target: Tenure, Juju or etcd             checker
 //! ```
 //!
-//! It descends from the tool that "Lease Scale testing (2.5.0 vs 2.5.1)" measured Juju's leases with, "the article" in what
-//! follows: the same flags, the same lines, one connection a holder. Unlike that tool it retries what can be retried, and it verifies its result before it prints a
-//! number: see [`verdict`].
+//! It is modelled on the tool that measured Juju's leases in "Lease Scale testing (2.5.0 vs
+//! 2.5.1)", called *the article* in this crate. It has the same flags and output lines, and one
+//! connection per holder. Unlike that tool, it retries failed calls and verifies the run before it
+//! reports results: see [`verdict`].
 //!
-//! The module `bench` has measurements of one property each, at a node or a cluster of their own.
+//! The module `bench` has benchmarks of one property each.
 //!
-//! What decides is pure (`workload`, `lines`, `verdict`, `report`, and `holder` but for sleeping); what touches
-//! processes, clocks and sockets stands apart (`crew`, `worker`, `embedded`, `clock`, `process`, `targets`).
+//! The logic is pure: `workload`, `lines`, `verdict`, `report`, and `holder` apart from its sleeps.
+//! Processes, clocks and sockets are in `crew`, `worker`, `embedded`, `clock`, `process` and
+//! `targets`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -55,32 +58,32 @@ use crate::embedded::{Door, Embedded};
 use crate::report::{Report, Tally};
 use crate::workload::{InvalidWorkload, Workload};
 
-/// A run, as the user asked for it.
+/// The options of a load test.
 pub struct Run {
-    /// What to do.
+    /// The holders and their timing.
     pub workload: Workload,
-    /// From how many processes; none is as many as needed.
+    /// Number of worker processes. `None` means as many as needed.
     pub processes: Option<usize>,
-    /// Whether to start a node of our own; the workload's endpoints are then replaced by its address.
+    /// Whether to start an embedded server. Its address replaces the workload's endpoints.
     pub embedded: bool,
-    /// How much the lines say.
+    /// The verbosity of the output lines.
     pub style: Style,
-    /// Where they go.
+    /// The destination of the output lines.
     pub lines_to: LinesTo,
-    /// This binary: children and the embedded node are started from it.
+    /// This binary, used to start workers and the embedded server.
     pub program: PathBuf,
-    /// Raised to end the run early, in order.
+    /// Set this to stop the run gracefully.
     pub stop: Arc<AtomicBool>,
 }
 
-/// Why a run came to no report.
+/// Why a run produced no report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunError {
-    /// What was asked for can never be right.
+    /// The options are invalid.
     Wrong(String),
-    /// This machine or a process of the run could not do its part.
+    /// The machine, a process or a check failed.
     Broken(String),
-    /// Whoever read our lines has seen enough. A run cut short by that has nothing to judge, and is no failure.
+    /// The reader closed the output. This is not a failure, but the partial run is not checked.
     Unread,
 }
 
@@ -96,13 +99,13 @@ impl From<io::Error> for RunError {
     }
 }
 
-/// Runs a workload to its end, and judges it.
+/// Runs a workload and checks its history.
 ///
 /// # Errors
-/// [`RunError`], where there is nothing to judge.
+/// The run could not be completed.
 pub fn run(mut run: Run) -> Result<Report, RunError> {
     let processes = run.processes.unwrap_or_else(|| run.workload.processes_default());
-    // Checked before anything is started, so that a wrong number leaves nothing behind.
+    // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
     let door = if run.workload.juju.is_some() { Door::Juju } else { Door::Session };
     let node = if run.embedded { Some(Embedded::start(&run.program, door)?) } else { None };

@@ -1,4 +1,4 @@
-//! The lines of a run, as the article's tool printed them. Pure.
+//! Formats events as the article's tool printed them. Pure.
 //!
 //! ```text
 //!     3.058s claimed  a1601/0 in 1.652s
@@ -6,9 +6,8 @@
 //!   703.082s lost     a2801/1 after 11m39s in 1m31.99s
 //! ```
 //!
-//! The first column is the time since the run's start. How long a lease was held is rounded to seconds, how long a
-//! call took to milliseconds. Quiet lines are short and say nothing of what was denied or waited for. Trouble goes to
-//! stderr; what timed out goes to both.
+//! The first column is the time since the start of the run. Hold times are rounded to seconds, and
+//! latencies to milliseconds. Errors go to stderr. Timeouts go to both stdout and stderr.
 
 use std::time::Duration;
 
@@ -16,16 +15,16 @@ use crate::duration::GoDuration;
 use crate::history::{Call, Event, Nanos, What};
 use crate::workload::{Pace, lease_of, millis};
 
-/// How much the lines say.
+/// The verbosity of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
-    /// Short lines, nothing of what was denied or waited for.
+    /// Short lines, without denials and waits.
     Quiet,
-    /// A sentence for everything.
+    /// A sentence for every event.
     Verbose,
 }
 
-/// Where a line belongs.
+/// A line of output and its destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Line {
     /// On stdout.
@@ -38,18 +37,18 @@ pub(crate) enum Line {
 
 /// Turns events into lines.
 pub(crate) struct Writer {
-    /// How much they say.
+    /// The verbosity.
     pub(crate) style: Style,
-    /// Every holder by its number.
+    /// The holders' names, by number.
     pub(crate) holders: Vec<String>,
-    /// The run's times.
+    /// The timing parameters.
     pub(crate) pace: Pace,
     /// When the run started.
     pub(crate) start: Nanos,
 }
 
 impl Writer {
-    /// The line of an event, where it has one.
+    /// Formats an event, unless the style omits it.
     pub(crate) fn line(&self, event: &Event) -> Option<Line> {
         let holder = self.holders.get(event.holder as usize)?;
         let since = self.pace.told(event.at.since(self.start));
@@ -113,7 +112,7 @@ impl Writer {
     }
 }
 
-/// The first column: seconds with three decimals, in nine places, and an `s`.
+/// Formats the first column: seconds with three decimals, padded to nine characters.
 fn stamp(since: Duration) -> String {
     let millis = millis(since).as_nanos() / 1_000_000;
     format!("{:>9}s", format!("{}.{:03}", millis / 1_000, millis % 1_000))

@@ -1,7 +1,7 @@
-//! Lines out: data to stdout, trouble to stderr, and on a terminal a bar below them.
+//! Prints data to stdout and errors to stderr. On a terminal, it also shows a progress bar.
 //!
-//! When a server dies, each of ten thousand holders has something to say of it several times a second. So trouble is
-//! told up to a number of lines a second, and beyond that counted.
+//! Error lines are rate-limited, and the excess is counted. Otherwise a server crash would make
+//! each of ten thousand holders print several lines a second.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::lines::Line;
 
-/// Lines of trouble told in a second; the rest are counted.
+/// Maximum error lines per second.
 const TROUBLE_PER_SECOND: u32 = 20;
 
 /// Where the lines of a run go.
@@ -29,12 +29,12 @@ pub(crate) struct Printer {
     err: String,
     told: u32,
     untold: u64,
-    /// Whether whoever read our lines has gone.
+    /// Whether the reader has closed stdout.
     pub(crate) closed: bool,
 }
 
 impl Printer {
-    /// A printer, with a bar of `leases` where stderr is a terminal.
+    /// Creates a printer. If stderr is a terminal, its bar shows how many of `leases` are held.
     pub(crate) fn new(to: LinesTo, leases: usize) -> Printer {
         let bar = ProgressBar::new(u64::try_from(leases).unwrap_or(u64::MAX));
         if let Ok(style) = ProgressStyle::with_template("{elapsed:>6} [{wide_bar}] {pos}/{len} held{msg}") {
@@ -43,7 +43,7 @@ impl Printer {
         Printer { to, bar, out: String::new(), err: String::new(), told: 0, untold: 0, closed: false }
     }
 
-    /// Takes a line; it is written at the next [`Printer::flush`].
+    /// Buffers a line until the next [`Printer::flush`].
     pub(crate) fn take(&mut self, line: Line) {
         match (line, self.to) {
             (Line::Out(text), LinesTo::Stdout) => push(&mut self.out, &text),
@@ -64,7 +64,7 @@ impl Printer {
         self.told = self.told.saturating_add(1);
     }
 
-    /// Writes what was taken.
+    /// Writes the buffered lines.
     pub(crate) fn flush(&mut self) {
         if self.out.is_empty() && self.err.is_empty() {
             return;
@@ -78,10 +78,10 @@ impl Printer {
         self.closed |= written.is_err();
     }
 
-    /// A second has passed: `held` leases are held, `lost` were lost so far, `errors` went wrong.
+    /// Updates the bar and resets the rate limit. Called once a second.
     pub(crate) fn second(&mut self, held: usize, lost: u64, errors: u64) {
         if self.untold > 0 {
-            push(&mut self.err, &format!("… and {} more lines of trouble in this second", self.untold));
+            push(&mut self.err, &format!("… and {} more error lines in this second", self.untold));
         }
         (self.told, self.untold) = (0, 0);
         self.flush();
@@ -89,14 +89,14 @@ impl Printer {
         self.bar.set_position(u64::try_from(held).unwrap_or(u64::MAX));
     }
 
-    /// The run is over: the bar goes.
+    /// Flushes the output and removes the bar.
     pub(crate) fn finish(&mut self) {
         self.flush();
         self.bar.finish_and_clear();
     }
 }
 
-/// How often the bar and the count of held leases move.
+/// Interval at which held leases are counted and the bar is updated.
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
 fn push(buffer: &mut String, text: &str) {
@@ -110,7 +110,7 @@ mod tests {
     use crate::lines::Line;
 
     #[test]
-    fn trouble_beyond_the_limit_is_counted() {
+    fn errors_over_the_limit_are_counted() {
         let mut printer = Printer::new(LinesTo::Stdout, 1);
         for _ in 0..TROUBLE_PER_SECOND + 5 {
             printer.take(Line::Err("no".into()));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn with_json_on_stdout_no_line_goes_there() {
+    fn json_mode_keeps_lines_off_stdout() {
         let mut printer = Printer::new(LinesTo::Stderr, 1);
         printer.take(Line::Out("claimed".into()));
         printer.take(Line::Both("timed out".into()));

@@ -1,14 +1,15 @@
-//! What a process costs, read from `/proc`: memory and processor time.
+//! Reads the memory and CPU time of a process from `/proc`.
 
 use serde::Serialize;
 
-/// Clock ticks a second in `/proc/PID/stat`: 100 for every Linux program, whatever the kernel's own rate.
+/// Clock ticks per second in `/proc/PID/stat`. Linux reports 100 regardless of the kernel's tick
+/// rate.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What a server's process has used.
+/// The resource usage of a server process.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Usage {
-    /// Which process.
+    /// The process id.
     pub pid: u32,
     /// Its resident memory, in bytes.
     pub rss_bytes: u64,
@@ -16,7 +17,7 @@ pub struct Usage {
     pub cpu_seconds: f64,
 }
 
-/// Reads what process `pid` has used; none where it is gone.
+/// Returns the usage of process `pid`, or `None` if it has exited.
 pub(crate) fn usage(pid: u32) -> Option<Usage> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
@@ -30,7 +31,8 @@ fn rss_bytes(status: &str) -> Option<u64> {
 }
 
 fn cpu_seconds(stat: &str) -> Option<f64> {
-    // The program's name stands in parentheses and may hold spaces and parentheses itself: count from the last one.
+    // The program name is in parentheses and may contain spaces and parentheses. Count fields from
+    // the last `)`.
     let mut behind_name = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
     let user: f64 = behind_name.next()?.parse().ok()?;
     let system: f64 = behind_name.next()?.parse().ok()?;
@@ -48,14 +50,14 @@ mod tests {
     }
 
     #[test]
-    fn processor_time_is_read_behind_any_name() {
+    fn cpu_time_is_parsed_after_any_program_name() {
         let stat = "42 (odd ) name) S 1 42 42 0 -1 4194304 100 0 0 0 150 50 0 0 20 0 1 0 100 1000 10";
         assert_eq!(cpu_seconds(stat), Some(2.0));
         assert_eq!(cpu_seconds("42"), None);
     }
 
     #[test]
-    fn a_living_process_has_both_and_a_dead_one_neither() {
+    fn only_a_live_process_has_usage() {
         assert!(usage(std::process::id()).is_some_and(|usage| usage.rss_bytes > 0));
         assert_eq!(usage(u32::MAX), None);
     }

@@ -1,4 +1,4 @@
-//! Takes what the crew sees: prints it, counts it, and hands it to the judge.
+//! Receives the workers' events, prints and counts them, and passes them to the checker.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,10 +14,10 @@ use crate::printer::{Printer, SECOND};
 use crate::report::{Report, Tally};
 use crate::verdict::Judge;
 
-/// How soon a request to stop is seen.
+/// Interval at which the stop flag is polled.
 const STOP_SEEN_WITHIN: Duration = Duration::from_millis(100);
 
-/// Events taken before lines are written out.
+/// Maximum events processed between two flushes.
 const BURST_MAX: usize = 4_096;
 
 pub(crate) struct Recorder {
@@ -26,15 +26,15 @@ pub(crate) struct Recorder {
     pub(crate) judge: Judge,
     pub(crate) tally: Tally,
     pub(crate) held_over_time: Vec<(f64, usize)>,
-    /// Why there is no connection to each member, since one was made.
+    /// The latest connection error for each endpoint. A successful connection clears it.
     pub(crate) causes: BTreeMap<String, String>,
 }
 
 impl Recorder {
-    /// Records until the run's time is over or `stop` is raised.
+    /// Records events until the run's time is over or `stop` is set.
     ///
     /// # Errors
-    /// Where a member of the crew ends before its time, a call can never be right, or nobody reads our lines any more.
+    /// A worker stopped early, a call was invalid, or the output was closed.
     pub(crate) fn record(
         &mut self,
         crew: &mut Crew,
@@ -62,10 +62,10 @@ impl Recorder {
         }
     }
 
-    /// The members have stopped: takes what they sent last, and puts the figures together.
+    /// Processes the last events of the stopped workers, and builds the report.
     ///
     /// # Errors
-    /// Where no holder ever reached a member: there is nothing to judge.
+    /// No holder ever connected.
     pub(crate) fn finish(
         mut self,
         crew: &Crew,
@@ -92,7 +92,7 @@ impl Recorder {
     fn unreached(&self) -> String {
         match self.causes.values().last() {
             Some(why) => format!("no holder ever connected: {why}"),
-            None => "no holder connected before the run was over: give it a longer --duration".to_owned(),
+            None => "no holder connected before the run ended: use a longer --duration".to_owned(),
         }
     }
 
@@ -123,7 +123,7 @@ impl Recorder {
         self.judge.observe(event);
     }
 
-    /// Each holder tries again and again: why it cannot connect is said once, until that changes.
+    /// Suppresses repeated connection errors, because every holder keeps retrying.
     fn is_news(&mut self, what: &What) -> bool {
         match what {
             What::ConnectFailed { to, why } => {
@@ -146,5 +146,5 @@ impl Recorder {
 }
 
 fn ended_early() -> RunError {
-    RunError::Broken("a process of the run ended before its time; its stderr says why".to_owned())
+    RunError::Broken("a worker process exited early; see its stderr".to_owned())
 }

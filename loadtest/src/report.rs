@@ -1,4 +1,4 @@
-//! What a run came to: the figures, as JSON for programs and as a few lines for people.
+//! The report of a load test, as JSON or text.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::history::{Event, What};
 use crate::process::Usage;
 use crate::verdict::Verdict;
 
-/// The longest latency that is told apart from longer ones: a day, in microseconds.
+/// Latencies are capped at one day, in microseconds.
 const LATENCY_MICROS_MAX: u64 = 24 * 60 * 60 * 1_000_000;
 
 /// Latencies of one kind of call.
@@ -19,7 +19,8 @@ pub struct Latencies(Histogram<u64>);
 
 impl Default for Latencies {
     fn default() -> Latencies {
-        // Three digits of 1 us to a day: the bounds are constants, so that this cannot fail at run time.
+        // Three significant digits from 1 µs to a day. The bounds are constant, so this cannot
+        // fail.
         match Histogram::new_with_bounds(1, LATENCY_MICROS_MAX, 3) {
             Ok(histogram) => Latencies(histogram),
             Err(error) => unreachable!("the histogram's bounds are wrong: {error}"),
@@ -28,17 +29,17 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    /// Takes one.
+    /// Records a latency.
     pub fn record(&mut self, took: Duration) {
         self.0.saturating_record(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
     }
 
-    /// How many there are.
+    /// Number of recorded latencies.
     pub fn count(&self) -> u64 {
         self.0.len()
     }
 
-    /// The figures that are told; zeros where there is none.
+    /// The reported percentiles, or zeros if nothing was recorded.
     pub fn quantiles(&self) -> Quantiles {
         let at = |quantile| self.0.value_at_quantile(quantile) as f64 / 1_000.0;
         match self.0.is_empty() {
@@ -50,16 +51,16 @@ impl Latencies {
     }
 }
 
-/// Latencies in milliseconds, to three digits.
+/// Latencies in milliseconds, to three significant digits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct Quantiles {
-    /// Half were at most this.
+    /// The median.
     pub p50: f64,
-    /// 99 % were at most this.
+    /// The 99th percentile.
     pub p99: f64,
-    /// 99.9 % were at most this.
+    /// The 99.9th percentile.
     pub p999: f64,
-    /// The longest.
+    /// The maximum.
     pub max: f64,
 }
 
@@ -69,18 +70,18 @@ impl fmt::Display for Quantiles {
     }
 }
 
-/// Counts what happens while a run goes on.
+/// The counters of a running load test.
 #[derive(Default)]
 pub struct Tally {
-    /// Connections that stand.
+    /// Open connections.
     pub connections: u64,
-    /// Whether one ever stood.
+    /// Whether any holder has ever connected.
     pub reached: bool,
-    /// Grants that ended without their holder's will.
+    /// Grants that their holders lost.
     pub lost: u64,
-    /// Calls and connections that were surely not made, and were tried again.
+    /// Calls and connection attempts that failed without effect and were retried.
     pub errors: u64,
-    /// Calls without an answer: they may have happened, and were repeated.
+    /// Calls that had an unknown outcome and were retried.
     pub timeouts: u64,
     /// Latencies of granted and denied claims.
     pub claim: Latencies,
@@ -91,7 +92,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Takes one event.
+    /// Counts an event.
     pub fn observe(&mut self, event: &Event) {
         match &event.what {
             What::Connected { .. } => {
@@ -113,24 +114,24 @@ impl Tally {
     }
 }
 
-/// The figures of a run.
+/// The results of a run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Report {
     /// Leases competed for.
     pub leases: usize,
     /// Holders that competed.
     pub holders: usize,
-    /// Connections that stood at the end.
+    /// Connections open at the end.
     pub connections: u64,
     /// Leases held at the end.
     pub held: usize,
-    /// Grants that ended without their holder's will.
+    /// Grants that their holders lost.
     pub lost: u64,
-    /// Calls and connections that were surely not made, and were tried again.
+    /// Calls and connection attempts that failed without effect and were retried.
     pub errors: u64,
     /// Calls without an answer.
     pub timeouts: u64,
-    /// `"clean"`, or the reasons why it is not.
+    /// `"clean"`, or a list of violations.
     #[serde(serialize_with = "clean_or_reasons")]
     pub verdict: Verdict,
     /// Claims, granted and denied.
@@ -139,19 +140,19 @@ pub struct Report {
     pub extend_ms: Quantiles,
     /// Waits that were answered.
     pub wait_ms: Quantiles,
-    /// Seconds since the start, scaled times as told, and how many leases were held then.
+    /// Pairs of nominal seconds since the start and leases held at that time.
     pub held_over_time: Vec<(f64, usize)>,
-    /// What the servers that we started have used.
+    /// Resource usage of the embedded server.
     pub servers: Vec<Usage>,
-    /// How long the run lasted, and how many calls each figure rests on: for people.
+    /// The duration and call counts, for the text report only.
     #[serde(skip)]
     pub footing: Footing,
 }
 
-/// What the figures rest on.
+/// The sample size behind the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Footing {
-    /// How long the run really lasted.
+    /// The real duration of the run.
     pub lasted: Duration,
     /// How many claims were answered.
     pub claims: u64,
@@ -169,7 +170,7 @@ fn clean_or_reasons<S: Serializer>(verdict: &Verdict, serializer: S) -> Result<S
 }
 
 impl Report {
-    /// Puts a run's figures together.
+    /// Builds the report.
     pub fn new(
         holders: usize,
         lasted: Duration,
@@ -227,7 +228,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// How many calls of a kind there were, and how long they took: of none, nothing can be said.
+/// Displays the count of a kind of call, and its latencies if there are any.
 struct Series(u64, Quantiles);
 
 impl fmt::Display for Series {

@@ -1,7 +1,8 @@
-//! What is claimed against: one trait, so that every figure compares like with like.
+//! The interface to a service under test. All services use the same traits, so their results are
+//! comparable.
 //!
-//! A target opens a holder's session, and a session makes the three calls of the loop in `holder`. A target
-//! keeps no time and no counts, prints nothing and retries nothing: it only says what came of a call.
+//! A [`Target`] opens a [`Session`] for each holder, and the session makes the three calls of the
+//! holder's loop. A target only reports outcomes. It does not time, count, print or retry calls.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,19 +11,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::Nanos;
 
-/// Which service is claimed against.
+/// A service under test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Contender {
-    /// Ours.
+    /// Tenure.
     #[default]
     Tenure,
-    /// etcd's.
+    /// etcd, for comparison.
     Etcd,
 }
 
 impl Contender {
-    /// As figures and messages call it.
+    /// The service's name in reports and messages.
     pub fn name(self) -> &'static str {
         match self {
             Contender::Tenure => "tenure",
@@ -37,26 +38,26 @@ impl fmt::Display for Contender {
     }
 }
 
-/// A service that can be claimed against.
+/// Connects holders to a service.
 pub trait Target: 'static {
     /// One holder's connection.
     type Session: Session;
 
-    /// Opens a session for a seat.
+    /// Opens a holder's session.
     ///
     /// # Errors
-    /// In words, where there is no connection.
+    /// The connection failed.
     fn connect(&self, seat: &Seat) -> impl Future<Output = Result<Self::Session, String>>;
 }
 
-/// Whose session it is.
+/// The identity and parameters of a holder.
 #[derive(Clone, Debug)]
 pub struct Seat {
     /// The holder's number in the workload.
     pub number: u32,
     /// The holder: `a0000/0`.
     pub holder: String,
-    /// The endpoint that it starts at.
+    /// The endpoint that it tries first.
     pub endpoint: String,
     /// The lease that it wants: `a0000`.
     pub lease: String,
@@ -66,73 +67,73 @@ pub struct Seat {
 
 /// The calls of one holder.
 pub trait Session {
-    /// Asks for the lease.
+    /// Claims the lease.
     ///
     /// # Errors
-    /// [`No`], in its kinds.
+    /// See [`No`].
     fn claim(&mut self, which: Attempt) -> impl Future<Output = Result<Granted, No>>;
 
     /// Extends the grant of `token`.
     ///
     /// # Errors
-    /// [`No`], in its kinds.
+    /// See [`No`].
     fn extend(&mut self, token: u64) -> impl Future<Output = Result<Granted, No>>;
 
-    /// Waits until the lease is free in a state not older than `after`.
+    /// Waits until the lease is free at revision `after` or later.
     ///
     /// # Errors
-    /// [`No`], in its kinds.
+    /// See [`No`].
     fn wait(&mut self, after: Option<u64>) -> impl Future<Output = Result<(), No>>;
 }
 
-/// Whether a claim repeats one whose outcome is unknown.
+/// Whether a claim is a retry after an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Attempt {
-    /// A claim of its own.
+    /// A new claim.
     New,
-    /// The last claim once more, under the same number: so that it takes effect at most once.
+    /// A retry with the same sequence number, so that the claim takes effect at most once.
     Repeat,
 }
 
-/// A grant, as its holder is told of it.
+/// The result of a successful claim or extend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Granted {
     /// Its token.
     pub token: u64,
-    /// Until when the holder may believe, counted from before the call was sent.
+    /// When the holder's belief ends, counted from before the call was sent.
     pub until: Nanos,
 }
 
-/// Why a call did not do what was asked.
+/// Why a call did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum No {
-    /// Another has the lease: wait until it is free.
+    /// Another holder has the lease. Wait until it is free.
     Held {
-        /// The revision at which this was so: what the wait starts from.
+        /// The revision of the refusal, where the wait starts.
         after: Option<u64>,
     },
     /// The grant has ended.
     Lost,
-    /// Surely not done: worth another try.
+    /// The call had no effect and can be retried.
     Again {
-        /// When, where the server says.
+        /// The delay that the server requested, if any.
         after: Option<Duration>,
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// It may have happened.
+    /// The call may have taken effect.
     Unknown {
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// The connection is gone, and whether the call was done is not known.
+    /// The connection broke. The call may have taken effect.
     Gone {
-        /// Why.
+        /// The error message.
         why: String,
     },
-    /// The call is wrong, and always will be: the run cannot go on.
+    /// The call is invalid, so the run cannot continue.
     Wrong {
-        /// Why.
+        /// The error message.
         why: String,
     },
 }

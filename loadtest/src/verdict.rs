@@ -1,20 +1,24 @@
-//! The verdict: whether what the holders saw can have happened to a lease service that keeps its word.
+//! Checks whether a correct lease service could have produced the holders' history.
+//!
+//! A *belief* is an interval in which a holder may act on its grant. It ends at `safe_until`, or
+//! when the holder learns that the grant has ended.
 //!
 //! ```text
-//!   a0000/0   ├───── token 7 ─────┤                              believes, until its safe_until or until told
+//!   a0000/0   ├───── token 7 ─────┤
 //!   a0000/1                            ├──── token 12 ────▶
 //!                                  gap
 //! ```
 //!
-//! Three promises are checked, from the holders' own beliefs and nothing that the server says of itself:
-//! * **One believer**: the beliefs of two holders of one lease never overlap.
-//! * **Tokens rise**: a later grant of a lease has a higher token; none is given to two holders; extends keep it.
-//! * **Every lease is held**: at the end, and without a gap since it was first claimed.
+//! Three guarantees are checked, using only the holders' beliefs:
+//! * **Mutual exclusion**: the beliefs of two holders of one lease never overlap.
+//! * **Tokens increase**: a later grant of a lease has a higher token. No two grants share a token,
+//!   and an extend keeps it.
+//! * **Every lease is held**, without a gap from its first claim to the end of the run.
 //!
-//! A service that tells no tokens (Juju's wire has none) is judged by the first and the third alone, and the verdict says so. Then an
-//! extend that came too late, and won the lease anew where nobody had taken it meanwhile, is seen as a gap and not as lost.
+//! Juju's protocol has no tokens, so the second check is skipped there, and the verdict says so. A
+//! late extend that wins a free lease again then counts as a gap, not as a loss.
 //!
-//! Events of one holder come in order; those of different holders in any order, since several processes report.
+//! The events of one holder arrive in order. Events of different holders may arrive in any order.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,17 +27,17 @@ use std::time::Duration;
 use crate::duration::GoDuration;
 use crate::history::{Event, Nanos, What};
 
-/// How many reasons of one kind are told; the rest are counted.
+/// Maximum examples shown for each kind of violation.
 const EXAMPLES_MAX: usize = 3;
 
-/// A holder's belief in one grant: from when it was told until it had to stop.
+/// The interval in which a holder believed in one grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Belief {
     holder: u32,
     token: u64,
     from: Nanos,
     until: Nanos,
-    /// Whether the holder was told that the grant has ended: after that the grant must not come back.
+    /// Whether the server reported the end of the grant. The grant must not reappear after that.
     ended: bool,
 }
 
@@ -42,21 +46,21 @@ struct Belief {
 enum Told {
     /// The server said that the grant has ended.
     Ended,
-    /// Time ran out, or a new answer took its place.
+    /// The belief ran out, or a newer response replaced it.
     Nothing,
 }
 
-/// Whether the service tells its grants' tokens.
+/// Whether the protocol reports tokens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tokens {
-    /// It does, and they are judged.
+    /// Tokens are reported and checked.
     #[default]
     Told,
-    /// It does not: all that is seen of one stands for nothing.
+    /// Tokens in events are placeholders.
     Untold,
 }
 
-/// Collects beliefs while a run goes on, and judges them at its end.
+/// Collects beliefs during a run, and checks them at its end.
 pub struct Judge {
     /// For each holder, its lease.
     lease_of: Vec<u32>,
@@ -71,7 +75,7 @@ pub struct Judge {
 }
 
 impl Judge {
-    /// A judge of these holders, each `app/N`, whose lease is `app`.
+    /// Creates a checker. A holder named `app/N` competes for the lease `app`.
     pub fn new(holders: &[String], tokens: Tokens) -> Judge {
         let mut numbers = BTreeMap::new();
         let mut leases = Vec::new();
@@ -95,7 +99,7 @@ impl Judge {
         }
     }
 
-    /// How many leases somebody believes to hold at `now`.
+    /// Counts the leases that have a believer at `now`.
     pub fn held(&self, now: Nanos) -> usize {
         let mut held = vec![false; self.leases.len()];
         for belief in self.open.iter().flatten().filter(|belief| belief.until >= now) {
@@ -104,7 +108,7 @@ impl Judge {
         held.into_iter().filter(|held| *held).count()
     }
 
-    /// Takes one event. A holder that is not of this run is a defect of the reporter, and is passed over.
+    /// Records an event. Events of unknown holders are ignored.
     pub fn observe(&mut self, event: &Event) {
         if event.holder as usize >= self.open.len() {
             return;
@@ -120,7 +124,7 @@ impl Judge {
         }
     }
 
-    /// Judges the run that ended at `end`.
+    /// Checks the history up to `end`.
     pub fn finish(mut self, end: Nanos) -> Verdict {
         for holder in 0..self.open.len() {
             self.close(u32::try_from(holder).unwrap_or(u32::MAX), Nanos(u64::MAX), Told::Nothing);
@@ -148,7 +152,7 @@ impl Judge {
             Some(belief) if belief.token == token && event.at <= belief.until => {
                 belief.until = belief.until.max(until);
             }
-            // The belief had run out before this answer came: a new one starts, and the time between is a gap.
+            // The belief ran out before this response arrived. The time in between is a gap.
             Some(belief) if belief.token == token => {
                 self.close(event.holder, event.at, Told::Nothing);
                 self.begin(event, token, until);
@@ -156,7 +160,7 @@ impl Judge {
             other => {
                 let before = other.map_or("none".to_owned(), |belief| belief.token.to_string());
                 let holder = &self.holders[event.holder as usize];
-                self.changed_tokens.push(format!("{holder} extended token {token} where it held {before}"));
+                self.changed_tokens.push(format!("{holder} extended token {token} but held {before}"));
                 self.close(event.holder, event.at, Told::Nothing);
                 self.begin(event, token, until);
             }
@@ -183,9 +187,9 @@ struct Findings {
 }
 
 impl Findings {
-    /// Judges one lease by its beliefs, ordered by their start.
+    /// Checks the beliefs in one lease, which must be sorted by start time.
     fn judge(&mut self, lease: &str, beliefs: &[Belief], holders: &[String], end: Nanos) {
-        // An answer that was read only after its own end gave nobody anything to believe.
+        // A grant that arrived after its own deadline was never believed.
         let was_believed = |belief: &&Belief| belief.from <= end && belief.from < belief.until;
         let beliefs: Vec<Belief> = beliefs.iter().filter(was_believed).copied().collect();
         let Some(mut last) = beliefs.first().copied() else {
@@ -219,7 +223,7 @@ impl Findings {
         }
     }
 
-    /// A token names one grant of the whole cluster: no two leases may share one.
+    /// Checks that no two leases share a token. Tokens are unique in the whole cluster.
     fn check_reuse(&mut self, closed: &[Vec<Belief>], leases: &[String]) {
         let mut owners = BTreeMap::new();
         for (lease, beliefs) in closed.iter().enumerate() {
@@ -241,8 +245,8 @@ impl Findings {
         tell(&mut reasons, "two holders believed in one lease at once", &self.overlaps);
         tell(&mut reasons, "a token did not rise", &self.tokens);
         tell(&mut reasons, "a lease was never held", &self.never);
-        tell(&mut reasons, "a lease was held by nobody at the end", &self.free);
-        tell(&mut reasons, "a lease was held by nobody after its first claim", &gaps);
+        tell(&mut reasons, "a lease had no holder at the end", &self.free);
+        tell(&mut reasons, "a lease had no holder after its first claim", &gaps);
         Verdict {
             leases,
             tokens,
@@ -268,25 +272,25 @@ fn tell(reasons: &mut Vec<String>, what: &str, cases: &[String]) {
     reasons.push(format!("{what}, {} times: {examples}{more}", cases.len()));
 }
 
-/// What came of the judgement.
+/// The result of the check.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Verdict {
     /// How many leases were competed for.
     pub leases: usize,
-    /// Whether tokens were judged.
+    /// Whether tokens were checked.
     pub tokens: Tokens,
-    /// How many somebody believed to hold at the end.
+    /// Number of leases with a believer at the end.
     pub held: usize,
-    /// How often a lease was held by nobody after its first claim.
+    /// How often a lease had no holder after its first claim.
     pub gaps: usize,
-    /// The longest such time.
+    /// The longest gap.
     pub gap_longest: Option<Duration>,
-    /// Why the run is not clean: none where it is.
+    /// The violations. Empty for a clean run.
     pub reasons: Vec<String>,
 }
 
 impl Verdict {
-    /// Whether every promise was kept.
+    /// Whether every guarantee held.
     pub fn is_clean(&self) -> bool {
         self.reasons.is_empty()
     }
@@ -297,7 +301,8 @@ impl fmt::Display for Verdict {
         match self.is_clean() {
             true if self.tokens == Tokens::Untold => write!(
                 f,
-                "clean: one believer at a time, all {} leases held; there are no tokens on Juju's wire to judge",
+                "clean: one believer at a time, all {} leases held; the Juju protocol has no tokens \
+                 to check",
                 self.leases
             ),
             true => write!(f, "clean: one believer at a time, tokens rise, all {} leases held", self.leases),

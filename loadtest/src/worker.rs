@@ -1,6 +1,7 @@
-//! One process's holders, all on one thread: each has a connection and a task of its own.
+//! Runs one share of the holders on one thread. Each holder has its own task and connection.
 //!
-//! One thread is enough and costs least: between two calls a holder sleeps, and the server needs the other core.
+//! One thread is enough because holders sleep between calls. It also leaves the other cores to the
+//! server.
 
 use std::cell::Cell;
 use std::io;
@@ -17,13 +18,14 @@ use crate::holder::{Holder, Room};
 use crate::target::{Seat, Target};
 use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
 
-/// Connections that a process opens at once. More would only queue at the server, and would be measured as slow.
+/// Connections that a process opens at once. More would only queue at the server, and would be
+/// measured as slow.
 const CONNECTING_MAX: usize = 32;
 
-/// Lets the holders of `share` live until `stop` fires or its sender is dropped.
+/// Runs the holders of `share` until `stop` fires or its sender is dropped.
 ///
 /// # Errors
-/// Where the process may not open enough descriptors, or has no runtime.
+/// The limit of open files is too low, or the runtime cannot start.
 pub(crate) fn work<T: Target>(
     share: &Share,
     target: T,
@@ -37,7 +39,7 @@ pub(crate) fn work<T: Target>(
         pace: share.pace,
         connecting: Semaphore::new(CONNECTING_MAX),
         now: clock::now,
-        // A recorder that is gone has all that it wanted.
+        // Sending fails only after the recorder has finished.
         sink: Box::new(move |event| drop(out.send(Message::Saw(event)))),
         pid: std::process::id(),
         opened: Cell::new(0),
@@ -52,7 +54,7 @@ pub(crate) fn work<T: Target>(
     Ok(())
 }
 
-/// Begins the holders' lives in their order, each at its time, and then only keeps them going.
+/// Starts each holder at its scheduled time. Never returns.
 async fn begin_lives<T: Target>(share: &Share, room: &Rc<Room<T>>) {
     for (number, holder) in &share.holders {
         let wait = share.connects_at(*number).since(clock::now());

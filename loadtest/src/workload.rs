@@ -1,11 +1,12 @@
-//! What is to be done: which holders compete for which leases, at what pace, from how many processes. Pure.
+//! Describes a load test: its holders, their timing, and their split over processes. Pure.
 //!
-//! A holder is written `app/N`, and the lease it wants is `app`: `a0000/0`, `a0000/1` and `a0000/2` compete for the
-//! lease `a0000`. `--leases N --units U` makes such names up; arguments name them one by one, as in the article.
+//! A holder named `app/N` competes for the lease `app`. For example, `a0000/0` and `a0000/1`
+//! compete for `a0000`. `--leases N --units U` generates such names. They can also be listed as
+//! arguments, as in the article.
 //!
-//! `--scale-time F` divides every time that the tool chooses (claimtime, renewtime, sleep, ramp, duration) by F. What
-//! is printed of those times is multiplied by F again, so that the lines of a run at F = 10 read like those of one
-//! that lasted ten times as long. What the server took for a call is never scaled: it is printed as measured.
+//! `--scale-time F` divides the *nominal* times (claimtime, renewtime, sleep, ramp, duration) by F
+//! to get *real* times. The output shows nominal times, so a run at F = 10 reads like a run ten
+//! times as long. Latencies are never scaled.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,43 +21,43 @@ use crate::juju::Login;
 use crate::target::Contender;
 use crate::verdict::Tokens;
 
-/// Files that one process may have open, of which each holder's connection is one.
+/// Maximum open files per process. Each holder needs one.
 pub const DESCRIPTORS_MAX: usize = 20_000;
-/// Descriptors left for everything that is no connection.
+/// File descriptors reserved for other uses than connections.
 pub const DESCRIPTORS_SPARE: usize = 200;
-/// Holders that one process takes where the user names no number of processes.
+/// Default number of holders per process.
 pub const HOLDERS_PER_PROCESS: usize = 8_000;
-/// Processes of one run.
+/// Maximum processes in a run.
 pub const PROCESSES_MAX: usize = 64;
-/// Leases that names are made up for.
+/// Maximum number of generated leases.
 pub const LEASES_MAX: usize = 1_000_000;
 
 const _: () = assert!(HOLDERS_PER_PROCESS <= DESCRIPTORS_MAX - DESCRIPTORS_SPARE);
 
-/// The times that the tool chooses, as the user wrote them.
+/// The nominal timing parameters of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Pace {
     /// The ttl of a claim and of an extend.
     pub claim_time: Duration,
-    /// How long after each success the next extend goes out.
+    /// Delay between a successful call and the next extend.
     pub renew_time: Duration,
     /// How long to wait before the start, so that processes start together.
     pub sleep: Duration,
-    /// Over how long the first connections are spread.
+    /// The period over which the first connections are spread.
     pub ramp: Duration,
-    /// How long to go on; none is until interrupted.
+    /// Duration of the run. `None` means until interrupted.
     pub duration: Option<Duration>,
-    /// By what each of these is divided.
+    /// The divisor that converts these times to real times.
     pub scale: f64,
 }
 
 impl Pace {
-    /// How long `time` really takes.
+    /// Converts a nominal time to a real time.
     pub fn real(&self, time: Duration) -> Duration {
         time.div_f64(self.scale)
     }
 
-    /// How long a `real` time is said to be.
+    /// Converts a real time to a nominal time.
     pub fn told(&self, real: Duration) -> Duration {
         real.mul_f64(self.scale)
     }
@@ -67,7 +68,7 @@ impl Pace {
     }
 }
 
-/// What holders know servers by, and what they are known by: the files, for each process to read.
+/// The paths of the TLS files, which each worker loads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trust {
     /// The CA that issued the servers' certificates.
@@ -76,29 +77,29 @@ pub struct Trust {
     pub own: Option<(PathBuf, PathBuf)>,
 }
 
-/// All of a run's work.
+/// The complete workload of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Workload {
-    /// Where the servers are: holder number N starts at number `N mod len`.
+    /// The servers. Holder N first tries endpoint `N mod len`.
     pub endpoints: Vec<String>,
-    /// For servers that are reached by TLS.
+    /// TLS files, if the servers use TLS.
     pub trust: Option<Trust>,
-    /// The token that holders are known by; without it, the certificate, or nothing.
+    /// The holders' bearer token. Without one, they use the certificate or are anonymous.
     pub token: Option<Credential>,
-    /// Over Juju's wire, logged in so; else over Tenure's own session.
+    /// If set, holders use the Juju protocol with this login. Otherwise they use sessions.
     pub juju: Option<Login>,
     /// The leases' namespace.
     pub namespace: String,
     /// Every holder, in the order in which they connect.
     pub holders: Vec<String>,
-    /// The times.
+    /// The timing parameters.
     pub pace: Pace,
 }
 
 /// One process's part of a workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Share {
-    /// Which service is claimed against.
+    /// The service under test.
     #[serde(default)]
     pub service: Contender,
     /// As in the workload.
@@ -115,15 +116,15 @@ pub struct Share {
     pub namespace: String,
     /// Its holders, each with its number in the workload.
     pub holders: Vec<(u32, String)>,
-    /// How many holders all processes have together: the ramp spreads over them all.
+    /// Number of holders in all shares, which the ramp covers.
     pub of: u32,
-    /// The times.
+    /// The timing parameters.
     pub pace: Pace,
     /// When the first of all holders connects.
     pub start: Nanos,
 }
 
-/// The lease that a holder wants: what stands before the last `/`.
+/// The lease that a holder competes for: its name up to the last `/`.
 pub fn lease_of(holder: &str) -> &str {
     holder.rsplit_once('/').map_or(holder, |(lease, _)| lease)
 }
@@ -140,12 +141,12 @@ impl std::fmt::Display for InvalidWorkload {
 
 impl std::error::Error for InvalidWorkload {}
 
-/// Checks a holder that was given as an argument.
+/// Validates a holder name from the command line.
 ///
 /// # Errors
-/// Where it is not `app/N` with a name before the last `/` and a number behind it.
+/// The name does not have the form `app/N`.
 pub fn check_holder(holder: &str) -> Result<(), InvalidWorkload> {
-    let form = "a holder is written app/N, such as a0000/0, and the lease it wants is app";
+    let form = "a holder is written app/N, such as a0000/0, where app is the lease";
     let shown = api::rules::Quoted(holder);
     match holder.rsplit_once('/') {
         Some((lease, unit)) if !unit.is_empty() && unit.bytes().all(|byte| byte.is_ascii_digit()) => {
@@ -153,14 +154,14 @@ pub fn check_holder(holder: &str) -> Result<(), InvalidWorkload> {
                 InvalidWorkload(format!("the holder {shown} cannot be used: {error}; {form}"))
             })
         }
-        _ => Err(InvalidWorkload(format!("{shown} is no holder: {form}"))),
+        _ => Err(InvalidWorkload(format!("{shown} is not a valid holder: {form}"))),
     }
 }
 
-/// Makes up `leases` leases with `units` holders each: `a0000/0`, `a0000/1`, ….
+/// Generates `units` holder names for each of `leases` leases: `a0000/0`, `a0000/1`, ….
 ///
 /// # Errors
-/// Where there would be none, or more than [`LEASES_MAX`].
+/// A count is zero or over its limit, such as [`LEASES_MAX`].
 pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, InvalidWorkload> {
     if !(1..=LEASES_MAX).contains(&leases) {
         return Err(InvalidWorkload(format!("--leases {leases} is out of bounds: 1 to {LEASES_MAX}")));
@@ -169,8 +170,8 @@ pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, InvalidW
         return Err(InvalidWorkload(format!("--units {units} is out of bounds: 1 to 100")));
     }
     let digits = (leases - 1).checked_ilog10().map_or(1, |log| log as usize + 1).max(4);
-    // The unit that connects first wins its lease. The order turns from lease to lease, so that unit 0 does not win
-    // them all: the article shuffled them.
+    // The first unit to connect wins its lease. Rotate the order so that unit 0 does not win them
+    // all. The article's tool shuffled it.
     let holders = (0..leases).flat_map(|lease| {
         (0..units).map(move |turn| format!("a{lease:0digits$}/{}", (lease + turn) % units))
     });
@@ -178,7 +179,7 @@ pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, InvalidW
 }
 
 impl Workload {
-    /// Whether grants have tokens, as this service tells them.
+    /// Whether the protocol in use reports tokens.
     pub fn tokens(&self) -> Tokens {
         if self.juju.is_some() { Tokens::Untold } else { Tokens::Told }
     }
@@ -188,15 +189,16 @@ impl Workload {
         self.holders.iter().map(|holder| lease_of(holder)).collect::<BTreeSet<_>>().len()
     }
 
-    /// How many processes are needed where the user names no number.
+    /// The default number of processes.
     pub fn processes_default(&self) -> usize {
         self.holders.len().div_ceil(HOLDERS_PER_PROCESS).clamp(1, PROCESSES_MAX)
     }
 
-    /// Splits the holders over `processes`: those of one lease stay together, as in the article.
+    /// Splits the holders over `processes`. Holders of the same lease stay together, as in the
+    /// article.
     ///
     /// # Errors
-    /// Where a process would need more than [`DESCRIPTORS_MAX`] descriptors.
+    /// A process would need more than [`DESCRIPTORS_MAX`] file descriptors.
     pub fn split(&self, processes: usize, start: Nanos) -> Result<Vec<Share>, InvalidWorkload> {
         if !(1..=PROCESSES_MAX).contains(&processes) {
             return Err(InvalidWorkload(format!(
@@ -221,7 +223,8 @@ impl Workload {
         let most = shares.iter().map(|share| share.holders.len()).max().unwrap_or(0);
         if most > DESCRIPTORS_MAX - DESCRIPTORS_SPARE {
             return Err(InvalidWorkload(format!(
-                "one process would open {most} connections, and it may have {} open files; use --processes {} or more",
+                "one process would open {most} connections, but the limit is {} open files; use \
+                 --processes {} or more",
                 DESCRIPTORS_MAX,
                 self.processes_default()
             )));
@@ -247,24 +250,25 @@ impl Workload {
 }
 
 impl Share {
-    /// When the holder of this number connects, at the earliest.
+    /// The earliest time at which a holder connects.
     pub fn connects_at(&self, holder: u32) -> Nanos {
         let part = f64::from(holder) / f64::from(self.of.max(1));
         self.start.plus(self.pace.real(self.pace.ramp).mul_f64(part))
     }
 }
 
-/// How long to wait before try number `attempt` (from 0) of a call, where the server named no time: from 50 ms,
-/// doubled each time, up to a second or an eighth of the ttl. `holder` spreads them over half to all of it.
+/// The delay before retry number `attempt` (from 0), if the server requested none. It doubles from
+/// 50 ms up to one second or an eighth of the ttl, whichever is less. Jitter derived from `holder`
+/// reduces it by up to half.
 pub fn backoff(attempt: u32, holder: u32, ttl: Duration) -> Duration {
     let longest = (ttl / 8).min(Duration::from_secs(1));
     let full = Duration::from_millis(50).saturating_mul(1 << attempt.min(10)).min(longest);
-    // A multiplicative hash: neighbours land far apart, and the same run spreads the same way again.
+    // A multiplicative hash gives reproducible jitter that separates consecutive holders.
     let spread = (holder.wrapping_add(attempt)).wrapping_mul(2_654_435_769) >> 16;
     full / 2 + (full / 2).mul_f64(f64::from(spread) / 65_536.0)
 }
 
-/// A time as the lines show it, rounded to milliseconds.
+/// Rounds a duration to milliseconds for display.
 pub fn millis(time: Duration) -> GoDuration {
     GoDuration::from(time).to_millis()
 }

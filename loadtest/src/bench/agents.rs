@@ -1,5 +1,5 @@
-//! Agents of Juju that do nothing but be there, as most of a model's do most of the time: each logged in on a connection of its own, which
-//! it pings each minute.
+//! Idle Juju agents. Each logs in on its own connection and pings once a minute, as most agents of
+//! a real model do most of the time.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ use crate::juju::link::Link;
 use crate::juju::tls::connector;
 use crate::juju::wire::Ask;
 
-/// The model that benches log in to; a server of theirs takes any.
+/// The model that benchmarks log in to. Their servers accept any model.
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
-/// How long the answer to a ping may take, where very many are sent.
+/// Timeout of a ping. It is long because thousands of pings are sent together.
 const PONG_WITHIN: Duration = Duration::from_secs(60);
 
-/// As whom benches log in; their servers ask for no password.
+/// The login of benchmarks. Their servers require no password.
 pub(super) fn login() -> Login {
     Login { model: MODEL.to_owned(), unit: "bench/0".to_owned(), password: String::new() }
 }
@@ -31,16 +31,16 @@ pub(super) struct Agents {
 }
 
 impl Agents {
-    /// None yet.
+    /// Creates an empty set of agents.
     ///
     /// # Errors
-    /// The CA's file cannot be used.
+    /// The CA file is unusable.
     pub(super) fn new(reach: &Reach) -> Result<Agents, RunError> {
         let ca = reach.trust.as_ref().map(|trust| trust.ca.as_path());
         Ok(Agents { connector: connector(ca).map_err(RunError::Wrong)?, links: Vec::new() })
     }
 
-    /// So many more log in, at the members in turn; within a `LocalSet`.
+    /// Logs in `count` more agents, spread over the members. Must run in a `LocalSet`.
     pub(super) async fn come(&mut self, reach: &Reach, count: usize) -> Result<(), RunError> {
         let numbers = self.links.len()..self.links.len() + count;
         let come = stream::iter(numbers).map(|number| self.one(reach, number)).buffer_unordered(AT_ONCE);
@@ -57,13 +57,12 @@ impl Agents {
         Ok(link)
     }
 
-    /// Each of them is still logged in: a server answers pings of nobody else.
+    /// Checks that every agent is still logged in. A server answers pings only after a login.
     pub(super) async fn check(&self) -> Result<(), RunError> {
         let pings = stream::iter(&self.links).map(|link| link.ask(Ask::Ping, Some(PONG_WITHIN)));
         let mut pings = pings.buffer_unordered(AT_ONCE);
         while let Some(pong) = pings.next().await {
-            let gone =
-                |why: String| RunError::Broken(format!("an agent that was logged in is not any more: {why}"));
+            let gone = |why: String| RunError::Broken(format!("an agent is no longer logged in: {why}"));
             pong.map_err(|no| gone(format!("{no:?}")))?.done().map_err(|fault| gone(fault.to_string()))?;
         }
         Ok(())

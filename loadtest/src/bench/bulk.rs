@@ -1,12 +1,13 @@
-//! How many extends a second a cluster does of very many leases that come in bulk frames, as an agent has that holds leases for a whole
-//! machine.
+//! Measures the throughput of extends in bulk frames. An agent that holds the leases of a whole
+//! machine sends such frames.
 //!
 //! ```text
-//!     session   ── extend 1 … 1000 ──▶ member   an outcome for each   then the next thousand of its own
+//!     session ── extend 1 … 1000 ──▶ member ── one outcome each ──▶ the next thousand
 //! ```
 //!
-//! Each session has its part of the leases, and one frame on its way; the time is of a frame. It is checked that each outcome is of the
-//! token that was asked for, and at the end, of the service, that each lease is held under it.
+//! Each session holds a share of the leases and has one frame in flight. Latency is measured per
+//! frame. The benchmark checks that each outcome has the requested token, and at the end that the
+//! service lists each lease under that token.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,20 +22,20 @@ use super::tenure::{OneSession, Tenure};
 use super::{At, Contender, Place, Report, check_holders, on_one_thread};
 use crate::RunError;
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Bulk {
     /// How many leases are held.
     pub leases: usize,
-    /// By how many holders, each with a session of its own and one frame on its way.
+    /// Number of holders. Each has its own session and one frame in flight.
     pub holders: usize,
     /// How many leases a frame extends.
     pub frame: usize,
     /// How long each round is measured, in seconds.
     pub seconds: u64,
-    /// How many rounds.
+    /// Number of rounds.
     pub runs: u32,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
 }
 
@@ -45,10 +46,10 @@ impl fmt::Display for Bulk {
     }
 }
 
-/// Measures at this place, or at members of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunError> {
     check_holders(bulk.holders)?;
     let mut setting = None;
@@ -62,7 +63,7 @@ pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunE
         run: bulk,
         setting: setting.unwrap_or_else(super::Setting::unknown),
         ratio: None,
-        checked: rounds.checked("each extend was answered for its own token"),
+        checked: rounds.checked("each extend returned its own token"),
         results: rounds.results,
     })
 }
@@ -75,7 +76,7 @@ async fn round(bulk: Bulk, service: Framed, pids: &[u32]) -> Result<Round, RunEr
     closed_loop::round(&service, holders, Act::Extend, &prefix, lasts, pids).await
 }
 
-/// Ours, where each call is a frame.
+/// Tenure, with a bulk frame for each request.
 struct Framed {
     tenure: Tenure,
     frame: usize,

@@ -1,9 +1,11 @@
-//! How many new leases a service grants, and what each costs its servers: a closed loop of holders that claim leases nobody has had.
+//! Measures the throughput and server cost of claims. Holders claim new leases in a closed loop.
 //!
-//! A claim of Tenure's is one call. etcd's is two: a LeaseGrant, and a transaction that creates the key with that lease where it is absent.
-//! Both are in the log, synced on a majority, when they are acknowledged.
+//! A claim in Tenure is one request. In etcd it is two: a LeaseGrant, and a transaction that
+//! creates the key with that lease if the key is absent. Both services acknowledge a claim after a
+//! majority has synced it.
 //!
-//! It is checked at the end, of the service, that each lease is held under the token that its holder was told.
+//! At the end, the benchmark checks that the service lists each lease under the token that its
+//! holder received.
 
 use std::fmt;
 use std::path::Path;
@@ -17,34 +19,34 @@ use super::rounds::Round;
 use super::{At, Contender, Report, check_holders};
 use crate::RunError;
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Claim {
-    /// How many leases are claimed in each round at most.
+    /// Maximum number of claims in a round.
     pub leases: usize,
-    /// By how many holders, each on a connection of its own with one claim on its way.
+    /// Number of holders. Each has its own connection and one claim in flight.
     pub holders: usize,
     /// How long each round is measured, in seconds.
     pub seconds: u64,
-    /// How many rounds.
+    /// Number of rounds.
     pub runs: u32,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
-    /// What is measured beside.
+    /// The service to compare with.
     pub vs: Option<Contender>,
 }
 
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Claim { holders, seconds, runs, .. } = self;
-        write!(f, "new leases, claimed by {holders} holders one after the other; {runs} x {seconds} s")
+        write!(f, "new leases, claimed by {holders} holders in a closed loop; {runs} x {seconds} s")
     }
 }
 
-/// Measures at this place, or at members of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(claim: Claim, at: &At, program: &Path) -> Result<Report<Claim>, RunError> {
     check_holders(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);

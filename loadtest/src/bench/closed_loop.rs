@@ -1,14 +1,15 @@
-//! The closed loop: each holder has a connection of its own and one call on its way, and makes the next when that is answered.
+//! A closed-loop load generator: each holder has its own connection, and sends its next request
+//! when the previous one is answered.
 //!
 //! ```text
 //!     holder 1   call ─✓ call ──✓ call ─✓ …
 //!     holder 2   call ──✓ call ─✓ …
 //!                ├ warm-up ┤├──────── window ────────┤
-//!                          └ cost of the servers ────┘   answers in the window are counted, and their times taken
+//!                           responses, latencies and server cost are measured here
 //! ```
 //!
-//! The same loop drives every service, through the traits below: so that what is compared differs in the service alone. All holders
-//! are on one thread, which leaves the most of the machine to the servers; each service pays alike for it.
+//! The same loop drives every service through the traits below, so a comparison differs only in the
+//! service. All holders run on one thread, which leaves most of the machine to the servers.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -27,9 +28,9 @@ use crate::RunError;
 
 /// How long the loop runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(1);
-/// After a call that failed.
+/// Delay after a failed request.
 const PAUSE: Duration = Duration::from_millis(10);
-/// How many holders connect, or take their leases, at a time.
+/// Number of holders that connect, or claim their leases, concurrently.
 const AT_ONCE: usize = 64;
 
 /// A service that can be measured.
@@ -37,35 +38,36 @@ pub(super) trait Service {
     /// One holder's connection.
     type Holder: Holder;
 
-    /// Connects the holder of that number.
+    /// Opens the connection of holder `number`.
     fn connect(&self, number: usize) -> impl Future<Output = Result<Self::Holder, RunError>>;
 
-    /// What the service says is held, of the leases whose names start so, and under which token.
+    /// Lists the held leases under `prefix`, with their tokens.
     fn held(&self, prefix: &str) -> impl Future<Output = Result<BTreeMap<String, u64>, RunError>>;
 }
 
-/// One connection to it, and the leases that were claimed over it.
+/// One connection to a service, and the leases claimed over it.
 pub(super) trait Holder: 'static {
-    /// Takes a lease that nobody has.
+    /// Claims a free lease.
     fn claim(&mut self, name: String) -> impl Future<Output = Result<(), Trouble>>;
 
-    /// Takes many, in whichever way is the quickest: to begin with, and not measured.
+    /// Claims many leases as fast as possible. This is setup, and is not measured.
     fn claim_all(&mut self, names: Vec<String>) -> impl Future<Output = Result<(), RunError>>;
 
-    /// How many calls it takes to extend all its leases once.
+    /// Number of requests needed to extend each of its leases once.
     fn turns(&self) -> usize;
 
-    /// Makes the call of that number among these, under the tokens that the leases were claimed with, and says how many it extended.
+    /// Sends extend request number `turn`, and returns how many leases it extended.
     fn extend(&mut self, turn: usize) -> impl Future<Output = Result<usize, Trouble>>;
 
-    /// What this holder believes to hold, each under its token.
+    /// The leases that this holder believes it holds, with their tokens.
     fn believes(&self) -> Vec<(String, u64)>;
 
-    /// Leaves, and leaves nothing behind.
+    /// Cleans up and disconnects.
     fn leave(self) -> impl Future<Output = ()>;
 }
 
-/// Why a call did not do what was asked: refused, not done, or nobody knows. Which leases are lost says the service in the end.
+/// A request was refused, failed, or has an unknown outcome. The final check determines which
+/// leases were lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Trouble(pub(super) String);
 
@@ -75,21 +77,21 @@ impl From<Trouble> for RunError {
     }
 }
 
-/// What holders do in turn.
+/// The operation that holders repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Act {
     /// Extend the leases that they have.
     Extend,
-    /// Claim new ones, up to so many each.
+    /// Claim new leases, at most this many per holder.
     Claim(usize),
 }
 
-/// Opens so many connections, in their order, some at a time.
+/// Opens a connection for each holder, in order and with bounded concurrency.
 pub(super) async fn connect<S: Service>(service: &S, holders: usize) -> Result<Vec<S::Holder>, RunError> {
     stream::iter(0..holders).map(|number| service.connect(number)).buffered(AT_ONCE).try_collect().await
 }
 
-/// Has each holder take its part of so many leases: as many as the others, or one more.
+/// Claims `leases` leases, spread evenly over the holders.
 pub(super) async fn claim_all<H: Holder>(
     holders: &mut [H],
     leases: usize,
@@ -105,7 +107,7 @@ pub(super) async fn claim_all<H: Holder>(
     Ok(())
 }
 
-/// Calls that were answered, and how much was done by them.
+/// Latencies of successful requests, and the number of operations in them.
 struct Answered {
     times: Times,
     done: u64,
@@ -122,9 +124,9 @@ impl Answered {
     }
 }
 
-/// What a loop came to, beside its holders.
+/// The counters of a running loop.
 struct Tally {
-    /// Of what was answered in the warm-up.
+    /// Responses during the warm-up.
     warming: Answered,
     answered: Answered,
     errors: u64,
@@ -148,7 +150,7 @@ impl Tally {
     }
 }
 
-/// A whole round: the loop for so long, what the service says of it in the end, and the holders' goodbye.
+/// Runs one round: the loop, the final check against the service, and the cleanup.
 pub(super) async fn round<S: Service>(
     service: &S,
     holders: Vec<S::Holder>,
@@ -165,8 +167,11 @@ pub(super) async fn round<S: Service>(
     Ok(round)
 }
 
-/// Runs the loop for so long behind its warm-up, within a `LocalSet`; gives the holders back, and what came of it. `pids` are the
-/// servers'. Where all is done sooner, it is measured until then, and where it is done within the warm-up, that is what is measured.
+/// Runs the warm-up and then the measured window. Must run in a `LocalSet`. `pids` are the server
+/// processes.
+///
+/// If the work ends early, so does the window. If it ends during the warm-up, the warm-up is
+/// reported.
 async fn run<H: Holder>(
     holders: Vec<H>,
     act: Act,
@@ -192,7 +197,7 @@ async fn run<H: Holder>(
         stretch = Stretch { begun: Instant::now(), before: Cost::of(pids) };
         back = done_by(&mut all_back, until).await;
     }
-    // Before the last answers are waited for.
+    // Sample the cost before waiting for the last responses.
     let (ended, after) = (Instant::now(), Cost::of(pids));
     let back = match back {
         Some(back) => back,
@@ -202,12 +207,12 @@ async fn run<H: Holder>(
     Ok((back, round))
 }
 
-/// What comes of it, where it is done by this time.
+/// Returns the future's output if it completes by `time`.
 async fn done_by<F: Future + Unpin>(future: F, time: Instant) -> Option<F::Output> {
     timeout_at(time.into(), future).await.ok()
 }
 
-/// When what is measured began, and what the servers had cost by then.
+/// The start of the measured window, and the servers' resource usage at that time.
 struct Stretch {
     begun: Instant,
     before: Option<Cost>,
@@ -223,8 +228,8 @@ impl Tally {
     ) -> Result<Round, RunError> {
         let Answered { times, done } = if warmed_up { &self.answered } else { &self.warming };
         if *done == 0 {
-            let why = self.why.as_deref().unwrap_or("no call was answered: give it more --seconds");
-            return Err(RunError::Broken(format!("nothing was done: {why}")));
+            let why = self.why.as_deref().unwrap_or("no request was answered: increase --seconds");
+            return Err(RunError::Broken(format!("no operation succeeded: {why}")));
         }
         let mut round = Round { errors: self.errors, why: self.why.clone(), ..Round::default() };
         round.add("ops_per_s", Figure::Number(*done as f64 / (ended - stretch.begun).as_secs_f64()));
@@ -264,7 +269,7 @@ async fn work<H: Holder>(mut holder: H, act: Act, prefix: String, tally: Rc<RefC
     holder
 }
 
-/// Counts the leases that the service does not say are held as their holders believe.
+/// Counts a lease as lost unless the service lists it under its holder's token.
 async fn check<S: Service>(
     service: &S,
     holders: &[S::Holder],

@@ -1,5 +1,5 @@
-//! A cluster of our own: `tenure dev-cluster` in a temporary folder, on free ports, gone with the bench. Its members may be killed: it
-//! starts them again.
+//! A temporary cluster for a benchmark: `tenure dev-cluster` on free ports, in a temporary folder.
+//! It restarts members that are killed, and stops when dropped.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -22,19 +22,19 @@ use crate::RunError;
 use crate::embedded::TIED_FLAG;
 use crate::workload::Trust;
 
-/// How long the cluster may take to start, a member to be in step again, and one of them to lead.
+/// Timeout for the cluster to start, for a member to catch up, and for an election.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long an orderly stop may take before it is killed.
+/// Time allowed for a graceful stop before the cluster is killed.
 const STOP_MAX: Duration = Duration::from_secs(15);
-/// How often a member is asked how it is.
+/// Interval between readiness probes.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// How long a member may take to say how it is, here on this machine. It is asked once, and again at the next look.
+/// Timeout of one readiness probe. The next poll retries it.
 const ANSWER_WITHIN: Duration = Duration::from_millis(250);
 
 /// The members' processes.
 pub(crate) struct Cluster {
     child: Child,
-    /// Each member that was started, as it was.
+    /// Receives a member each time it starts or restarts.
     started: Receiver<Member>,
     members: Vec<Member>,
     reach: Reach,
@@ -43,7 +43,7 @@ pub(crate) struct Cluster {
     _folder: TempDir,
 }
 
-/// One member, as it was started last.
+/// The latest process of a member.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
     pub(crate) id: u64,
@@ -51,7 +51,7 @@ pub(crate) struct Member {
     pid: i32,
 }
 
-/// What a member says of itself.
+/// The response of `/readyz`.
 #[derive(Deserialize)]
 struct Ready {
     #[serde(default)]
@@ -63,10 +63,11 @@ struct Ready {
 }
 
 impl Cluster {
-    /// Starts so many voters from `program`, and beside them what is asked for, and waits until all are in step.
+    /// Starts `members` voters and the requested observers from `program`, and waits until all are
+    /// ready.
     ///
     /// # Errors
-    /// Where they cannot be started, or one of them is not ready within a minute.
+    /// A member cannot be started, or is not ready within a minute.
     pub(crate) fn start(program: &Path, members: u64, at: &At) -> Result<Cluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-")?;
         let log = folder.path().join("log");
@@ -80,7 +81,7 @@ impl Cluster {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
-            // Ctrl-C is for us.
+            // Ctrl-C must reach only this process.
             .process_group(0)
             .spawn()?;
         let stdout = child.stdout.take();
@@ -106,17 +107,17 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Waits until every member says that it is in step.
+    /// Waits until every member is ready.
     pub(crate) fn until_in_step(&self) -> Result<(), RunError> {
         self.members.iter().try_for_each(|member| self.until_ready(member))
     }
 
-    /// How clients come to it.
+    /// Connects clients to the cluster.
     pub(crate) fn reach(&self) -> &Reach {
         &self.reach
     }
 
-    /// The folder that has each member's data folder.
+    /// The parent of the members' data folders.
     pub(crate) fn data(&self) -> &Path {
         &self.data
     }
@@ -126,7 +127,7 @@ impl Cluster {
         self.members.iter().map(|member| member.pid.cast_unsigned()).collect()
     }
 
-    /// Who leads, once somebody does.
+    /// Waits for a leader and returns it.
     pub(crate) fn leader(&self) -> Result<Member, RunError> {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
@@ -136,10 +137,10 @@ impl Cluster {
             }
             std::thread::sleep(LOOK_EVERY);
         }
-        Err(self.broken(&format!("nobody led within {PATIENCE:?}")))
+        Err(self.broken(&format!("no leader was elected within {PATIENCE:?}")))
     }
 
-    /// A member that does not lead; of one member, that one.
+    /// Returns a follower, or the leader if it is the only member.
     pub(crate) fn another_than_the_leader(&self) -> Result<Member, RunError> {
         let leader = self.leader()?;
         let other = self.members.iter().find(|member| member.id != leader.id);
@@ -149,17 +150,17 @@ impl Cluster {
     /// The newest term that a member knows of.
     pub(crate) fn term(&self) -> Result<u64, RunError> {
         let terms = self.members.iter().filter_map(|member| self.ready(member)?.term?.parse().ok());
-        terms.max().ok_or_else(|| self.broken("no member says its term"))
+        terms.max().ok_or_else(|| self.broken("no member reports its term"))
     }
 
-    /// Kills a member, and gives the instant right before.
+    /// Kills a member, and returns the time just before the signal.
     pub(crate) fn kill(&self, member: &Member) -> Result<Instant, RunError> {
         let at = Instant::now();
         kill(Pid::from_raw(member.pid), Signal::SIGKILL).map_err(std::io::Error::from)?;
         Ok(at)
     }
 
-    /// Waits until the member that was killed runs again and is in step.
+    /// Waits until the killed member has restarted and is ready.
     pub(crate) fn until_back(&mut self) -> Result<(), RunError> {
         let back = self.next()?;
         self.until_ready(&back)?;
@@ -188,8 +189,8 @@ impl Cluster {
         self.ready(member)?.leader?.parse().ok()
     }
 
-    /// What a member says of itself; nothing where it does not answer, or is not ready. On a thread of its own: the caller's may be one
-    /// that drives sessions.
+    /// Probes a member. Returns `None` if it does not answer or is not ready. The probe has its own
+    /// thread, because the caller's thread may be running an async runtime.
     fn ready(&self, member: &Member) -> Option<Ready> {
         let port = member.address.port();
         let endpoint = self.reach.endpoints.iter().find(|endpoint| endpoint.port() == port)?;
@@ -205,7 +206,7 @@ impl Cluster {
 
     fn broken(&self, why: &str) -> RunError {
         let said = std::fs::read_to_string(&self.log).unwrap_or_default();
-        RunError::Broken(format!("{why}; the cluster said:\n{}", said.trim_end()))
+        RunError::Broken(format!("{why}; cluster log:\n{}", said.trim_end()))
     }
 }
 
@@ -222,14 +223,15 @@ impl Drop for Cluster {
     }
 }
 
-/// A row of what `dev-cluster` prints: member, clients, peers, pid, data.
+/// Parses a row of `dev-cluster`'s output: member, clients, peers, pid, data.
 fn member(row: &str) -> Option<Member> {
     let mut cells = row.split('\t');
     let (id, address) = (cells.next()?.parse().ok()?, cells.next()?.parse().ok()?);
     Some(Member { id, address, pid: cells.nth(1)?.parse().ok()? })
 }
 
-/// The members' addresses, and where they have certificates what they are known by: `dev-cluster` has put that into its folder.
+/// Builds the connector. With TLS, it uses the certificates that `dev-cluster` wrote to the folder
+/// `secured`.
 fn reach(members: &[Member], secured: Option<&PathBuf>) -> Result<Reach, RunError> {
     let scheme = if secured.is_some() { "https" } else { "http" };
     let parse = |member: &Member| format!("{scheme}://{}", member.address).parse();
@@ -243,7 +245,7 @@ fn reach(members: &[Member], secured: Option<&PathBuf>) -> Result<Reach, RunErro
     Reach::new(endpoints.map_err(|_| RunError::Broken("a member has no address".into()))?, trust, None)
 }
 
-/// What a member says of itself.
+/// Fetches `/readyz`.
 async fn readiness(endpoint: &Endpoint, tls: Option<&Tls>) -> Option<Ready> {
     let mut answer =
         fetch(std::slice::from_ref(endpoint), (tls, None), "/readyz", ANSWER_WITHIN).await.ok()?;
@@ -257,7 +259,7 @@ async fn readiness(endpoint: &Endpoint, tls: Option<&Tls>) -> Option<Ready> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_member_is_read_from_its_row() {
+    fn member_row_is_parsed() {
         let member = super::member("2\t127.0.0.1:41234\t127.0.0.1:41235\t77\t/tmp/c/2").unwrap();
         assert_eq!((member.id, member.address.port(), member.pid), (2, 41234, 77));
         assert!(super::member("hello").is_none());

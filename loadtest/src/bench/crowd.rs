@@ -1,4 +1,5 @@
-//! Those who wait in line for leases that others hold: each on a connection of its own, as a fleet's other members are.
+//! Waiters that queue for held leases. Each has its own connection, like the standby instances of a
+//! real fleet.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,14 +14,14 @@ use super::broken;
 use super::reach::Reach;
 use crate::RunError;
 
-/// A session goes back to its first member so soon after that is there again, or in twice the time.
+/// A session returns to its preferred member one to two times this long after that member is back.
 pub(super) const HOME_AFTER: Duration = Duration::from_secs(1);
-/// How many connect at a time.
+/// Number of waiters that connect concurrently.
 const AT_ONCE: usize = 256;
-/// Of so many, one is in each wave.
+/// One in this many waiters reconnects in each wave.
 const WAVE: usize = 3;
 
-/// Waiters, and what they were granted.
+/// The waiters, and the number of grants that they received.
 pub(super) struct Crowd {
     reach: Reach,
     patience: Duration,
@@ -28,7 +29,6 @@ pub(super) struct Crowd {
     granted: Arc<AtomicU64>,
 }
 
-/// One who waits.
 struct Waiter {
     number: usize,
     lease: String,
@@ -37,7 +37,7 @@ struct Waiter {
 }
 
 impl Crowd {
-    /// Brings `each` to every one of these leases, as many of them at each member.
+    /// Queues `each` waiters for every lease, spread evenly over the members.
     pub(super) async fn gather(
         leases: Range<usize>,
         each: usize,
@@ -52,7 +52,7 @@ impl Crowd {
         Ok(crowd)
     }
 
-    /// One in three goes away without a word, and comes again at once.
+    /// Drops the connections of a third of the waiters, and reconnects them immediately.
     pub(super) async fn stir(&mut self, wave: usize) -> Result<(), RunError> {
         let (gone, stay): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.waiters).into_iter().partition(|it| it.number % WAVE == wave % WAVE);
@@ -67,12 +67,12 @@ impl Crowd {
         Ok(())
     }
 
-    /// How many connections it has.
+    /// Number of connections.
     pub(super) fn len(&self) -> usize {
         self.waiters.len()
     }
 
-    /// How many leases came to those who wait, since they began; and sends them home.
+    /// Disconnects all waiters, and returns how many grants they received.
     pub(super) async fn disperse(self) -> u64 {
         stream::iter(self.waiters)
             .for_each_concurrent(AT_ONCE, async |waiter| {

@@ -1,4 +1,5 @@
-//! etcd under load: a gRPC connection a holder, with the calls that its own libraries make.
+//! etcd as a closed-loop service. Each holder has a gRPC connection and makes the same calls as
+//! etcd's client libraries.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +11,10 @@ use crate::RunError;
 use crate::etcd::client::{Claimed, Client, KeepAlive};
 use crate::etcd::servers::Servers;
 
-/// As of ours.
+/// The same ttl as for Tenure.
 const TTL_S: i64 = tenure::TTL.as_secs().cast_signed();
 
-/// The service, at its members.
+/// The client URLs of an etcd cluster.
 pub(super) struct Etcd {
     urls: Vec<String>,
 }
@@ -56,7 +57,7 @@ impl Holder for OneClient {
                 self.leases.push((name, id));
                 Ok(())
             }
-            Claimed::Held(_) => Err(Trouble(format!("{name} is somebody else's"))),
+            Claimed::Held(_) => Err(Trouble(format!("{name} is already held"))),
         }
     }
 
@@ -75,7 +76,7 @@ impl Holder for OneClient {
         let (name, id) = &self.leases[turn];
         match self.keep_alive.extend(*id).await.map_err(failed)? {
             true => Ok(1),
-            false => Err(Trouble(format!("{name} has no lease {id} any more"))),
+            false => Err(Trouble(format!("{name} has lost lease {id}"))),
         }
     }
 

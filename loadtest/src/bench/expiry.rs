@@ -1,20 +1,22 @@
-//! How late leases end that nobody extends: one by one, and very many at once.
+//! Measures how late leases expire, both singly and many at once.
 //!
 //! ```text
-//!     many    claim all, extend each to one instant ────────── deadline ▼ ended … ended
-//!                                                                       └ first ─ last ┘  first_to_last
-//!             one waits for each ────────────────────────────────────── ▼ · · · · told    last_told
-//!     one     claim ─── ttl ─── deadline ▼ told                                           lateness
+//!     many    claim all, extend each to one instant ── deadline ▼ ended … ended
+//!                                                               └ first ─ last ┘  first_to_last
+//!             one wait for each ─────────────────────────────── ▼ · · · notified  last_told
+//!     one     claim ─── ttl ─── deadline ▼ notified                               lateness
 //! ```
 //!
-//! What is measured: a watch tells of each end and how long ago it was on the lease clock, so that `first_to_last` is the time that
-//! ends took in the table; the extends that gave all leases one deadline are spread over several batches, and that spread is
-//! in it. `last_told` is from that deadline to the last answer of those who wait, one for each lease. `lateness` is of leases
-//! that end alone: from the deadline as their holder reckons it, from before its claim was sent, to the answer of one who waits. So two
-//! ways through the client crate and a commit are in it.
+//! * `first_to_last` is the time from the first expiry to the last on the lease clock, as a watch
+//!   reports them. It includes the spread of the extends that set the common deadline, which span
+//!   several batches.
+//! * `last_told` runs from the common deadline to the response to the last wait.
+//! * `lateness` is measured on leases that expire singly. It runs from the holder's deadline,
+//!   counted from before the claim was sent, to the response to a wait. It includes two passes
+//!   through the client and one commit.
 //!
-//! It is checked that every lease ends once, by expiry, that each wait is answered once, and that nothing is free before
-//! its holder's deadline.
+//! The benchmark checks that every lease expires exactly once, that each wait is answered once, and
+//! that no lease is free before its holder's deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -34,27 +36,28 @@ use super::reach::Reach;
 use super::{At, Place, Report, Times, broken};
 use crate::RunError;
 
-/// Leases of one session, and waits of another.
+/// Leases per holder session, and waits per waiter session.
 const SESSION_LEASES: usize = 1_000;
-/// Leases that end alone, in each run, and how long there is between two of them.
+/// Number of leases that expire singly in each run, and the interval between them.
 const ALONE: usize = 50;
 const ALONE_EVERY: Duration = Duration::from_millis(23);
-/// Their ttl: the shortest of a namespace without settings.
+/// The ttl of those leases: the default minimum of a namespace.
 const ALONE_TTL: Duration = Duration::from_secs(1);
 /// How long claims, waits and extends of a thousand leases may take.
 const A_THOUSAND_WITHIN: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(60);
-/// A leader's lease clock stands still at first: its holders have that time to be heard. No figure is to have that in it.
+/// A new leader pauses the lease clock for a grace period. Waiting this long keeps it out of the
+/// results.
 const GRACE_OVER: Duration = Duration::from_secs(1);
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Expiry {
     /// How many leases end at once.
     pub leases: usize,
-    /// How many times.
+    /// Number of runs.
     pub runs: u32,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
 }
 
@@ -65,10 +68,10 @@ impl fmt::Display for Expiry {
     }
 }
 
-/// Measures at these endpoints, or at a node or cluster of its own where there are none.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>, RunError> {
     let place = Place::find(at, program, expiry.members)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
@@ -105,7 +108,7 @@ pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>
     })
 }
 
-/// Those who hold, each with one who waits for the same leases.
+/// Pairs of sessions. One holds leases, and the other waits for them.
 struct Crowd {
     pairs: Vec<(Session, Session)>,
     leases: usize,
@@ -113,7 +116,7 @@ struct Crowd {
     prefix: String,
 }
 
-/// How very many leases ended at once.
+/// Timings of one mass expiry.
 struct End {
     first_to_last: Duration,
     last_told: Duration,
@@ -130,7 +133,7 @@ impl Crowd {
         Ok(Crowd { pairs, leases, reach: reach.clone(), prefix })
     }
 
-    /// Has all leases end at one instant.
+    /// Makes all leases expire at the same instant.
     async fn end_at_once(&self, run: u32) -> Result<End, RunError> {
         let prefix = format!("{}{run}/", self.prefix);
         let ends = Ends::watch(self.reach.clone(), prefix.clone(), self.leases).await?;
@@ -144,7 +147,7 @@ impl Crowd {
             grants.push(granted(holder, claims.iter().cloned().map(Step::Claim).collect()).await?);
             claims.iter().for_each(|claim| drop(told.spawn(told_free(waiter.clone(), claim.clone()))));
         }
-        // Behind all that was claimed, so that each can be moved there.
+        // Later than every current deadline, because an extend never shortens a grant.
         let deadline = Instant::now() + within;
         for ((holder, _), grants) in self.pairs.iter().zip(grants) {
             let ttl = deadline.saturating_duration_since(Instant::now());
@@ -159,7 +162,7 @@ impl Crowd {
         Ok(End { first_to_last: ends.first_to_last().await?, last_told: last_told - deadline })
     }
 
-    /// Has leases end one after the other.
+    /// Makes leases expire one at a time, and returns how late each was.
     async fn end_alone(&self, run: u32) -> Result<Vec<Duration>, RunError> {
         let (holder, waiter) = &self.pairs[0];
         let mut told = JoinSet::new();
@@ -197,7 +200,7 @@ async fn told_free(session: Session, claim: Claim) -> Result<Instant, RunError> 
     }
 }
 
-/// Clocks may err in rate by one per cent each.
+/// Allows for a rate error of 1% in each of the two clocks.
 fn check_not_early(at: Instant, deadline: Instant, ttl: Duration) -> Result<(), RunError> {
     match deadline.checked_duration_since(at + ttl / 50) {
         Some(early) => Err(RunError::Broken(format!("a lease was free {early:?} before its deadline"))),
@@ -205,13 +208,14 @@ fn check_not_early(at: Instant, deadline: Instant, ttl: Duration) -> Result<(), 
     }
 }
 
-/// A watch that counts ends, on a thread of its own: it must not wait for what reads the answers to the waits.
+/// A watch that counts expiries. It has its own thread, so that the responses to the waits cannot
+/// delay it.
 struct Ends {
     thread: JoinHandle<Result<Duration, RunError>>,
 }
 
 impl Ends {
-    /// Watches for so many ends of leases whose names start so; returns once it does.
+    /// Watches for `count` expiries under `prefix`. Returns once the watch is established.
     async fn watch(reach: Reach, prefix: String, count: usize) -> Result<Ends, RunError> {
         let (begun, begins) = oneshot::channel();
         let thread = std::thread::spawn(move || {
@@ -233,7 +237,7 @@ impl Ends {
                     let What::Ended(end) = event.what else { continue };
                     if end.why != "expired" || !ended.insert(event.name.clone()) {
                         return Err(RunError::Broken(format!(
-                            "{} ended a second time, or otherwise: {end:?}",
+                            "{} ended twice, or not by expiry: {end:?}",
                             event.name
                         )));
                     }
@@ -251,7 +255,7 @@ impl Ends {
         }
     }
 
-    /// From the first end to the last.
+    /// Returns the time from the first expiry to the last.
     async fn first_to_last(self) -> Result<Duration, RunError> {
         let joined = tokio::task::spawn_blocking(|| self.thread.join()).await.map_err(broken)?;
         joined.map_err(|_| broken("the watch's thread panicked"))?

@@ -1,10 +1,12 @@
-//! How many extends a service does, and what each costs its servers: a closed loop of holders that extend their leases in turn.
+//! Measures the throughput and server cost of extends. Holders extend their leases round-robin in a
+//! closed loop.
 //!
-//! Every extend of Tenure's is in its log, synced on a majority, when it is acknowledged. etcd's is a LeaseKeepAlive, which its leader
-//! answers from memory: no log has it, and a new leader starts every lease anew. So the two are not the same act; they are what a program
-//! does for the same end.
+//! The two services give different guarantees for the same purpose. Tenure acknowledges an extend
+//! after a majority has synced it. etcd's leader answers a LeaseKeepAlive from memory, and a new
+//! leader restarts the ttl of every lease.
 //!
-//! It is checked that each answer is of the token that was asked for, and at the end, of the service, that each lease is held under it.
+//! The benchmark checks that each response has the requested token, and at the end that the service
+//! lists each lease under that token.
 
 use std::fmt;
 use std::path::Path;
@@ -18,39 +20,39 @@ use super::rounds::Round;
 use super::{At, Contender, Report, check_holders};
 use crate::RunError;
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Extend {
     /// How many leases are held.
     pub leases: usize,
-    /// By how many holders, each on a connection of its own with one extend on its way.
+    /// Number of holders. Each has its own connection and one extend in flight.
     pub holders: usize,
     /// How long each round is measured, in seconds.
     pub seconds: u64,
-    /// How many rounds.
+    /// Number of rounds.
     pub runs: u32,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
-    /// What is measured beside.
+    /// The service to compare with.
     pub vs: Option<Contender>,
 }
 
 impl fmt::Display for Extend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Extend { leases, holders, seconds, runs, .. } = self;
-        write!(f, "{leases} leases, extended by {holders} holders one after the other; {runs} x {seconds} s")
+        write!(f, "{leases} leases, extended by {holders} holders in a closed loop; {runs} x {seconds} s")
     }
 }
 
-/// Measures at this place, or at members of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(extend: Extend, at: &At, program: &Path) -> Result<Report<Extend>, RunError> {
     check_holders(extend.holders)?;
     if extend.leases < extend.holders {
         return Err(RunError::Wrong(format!(
-            "of {} leases not each of {} holders has one: give --leases {} or more, or fewer --holders",
+            "{} leases are too few for {} holders: use --leases {} or more, or fewer --holders",
             extend.leases, extend.holders, extend.holders
         )));
     }
@@ -61,7 +63,7 @@ pub fn measure(extend: Extend, at: &At, program: &Path) -> Result<Report<Extend>
         run: extend,
         setting,
         ratio: rounds.more_than(extend.vs, "ops_per_s"),
-        checked: rounds.checked("each extend was answered for its own token"),
+        checked: rounds.checked("each extend returned its own token"),
         results: rounds.results,
     })
 }

@@ -1,24 +1,27 @@
-//! What a leader's death, or a wave of reconnects, costs those who hold leases.
+//! Measures how a leader crash, or a wave of reconnects, affects holders.
 //!
 //! ```text
-//!     each session   extend ✓ extend ✓ extend · · · · · · · ✓ extend ✓        one after the other, on one connection
+//!     each session   extend ✓ extend ✓ extend · · · · · · · ✓ extend ✓
 //!                                      ▲                    ▲
-//!                              kill -9 the leader           └ gap: from answer to answer
-//!     one lease      claimed ──────────┼──────────── deadline ─▶ free: told    that nobody extends
-//!                                                      late_ms
+//!                              kill -9 the leader           └ gap_ms: response to response
+//!     one lease      claimed ──────────┼──────────── deadline ─▶ waiter notified
+//!                                                       late_ms
 //! ```
 //!
-//! What is measured: each session holds up to a hundred leases and extends them in turn, with one extend on its way at a time. The gap
-//! of a kill is the longest time that any session was without an answer around it: so the loss of its connection, the election,
-//! the next leader's first entries and the pause between two extends are in it. Beside them, a lease that nobody extends runs out
-//! while the leader is dead: late is from its deadline, as its holder reckons it, to the answer of one who waits for it. The killed
-//! member is started again, and is in step before the next kill.
+//! Each session holds up to 100 leases and extends them round-robin, one at a time. The *gap* is
+//! the longest time that any session went without a response. It includes the lost connection, the
+//! election, the new leader's first entries and the pause between two extends.
 //!
-//! Beside the holders, as many as asked for wait in line for each lease, each on a connection of its own; none of them may be
-//! granted anything. In a wave of reconnects one in three of them goes away and comes again, and no leader should be elected.
+//! One more lease is never extended, and reaches its deadline while there is no leader. `late_ms`
+//! runs from its holder's deadline to the response to a wait. The killed member restarts and
+//! catches up before the next kill.
 //!
-//! A lease is lost where it is not held under its first token at the end. It is checked that the one that nobody extends is never
-//! free before its holder's deadline.
+//! Optionally, waiters queue for each lease, each on its own connection. None of them may receive a
+//! grant. In a wave of reconnects, a third of them disconnect and return, which should cause no
+//! election.
+//!
+//! A lease counts as lost unless it is held under its original token at the end. The benchmark
+//! checks that the unextended lease is never free before its holder's deadline.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -40,31 +43,31 @@ use super::reach::Reach;
 use super::{At, Figure, Report, Setting, Times, Whose, broken};
 use crate::RunError;
 
-/// Leases of one session.
+/// Leases per session.
 const SESSION_LEASES: usize = 100;
-/// Between two extends of one session.
+/// Delay between two extends of a session.
 const PAUSE: Duration = Duration::from_millis(10);
 const TTL: Duration = Duration::from_secs(15);
-/// Of the lease that nobody extends: it runs out while there is no leader, or little later.
+/// The ttl of the unextended lease. It runs out while there is no leader, or soon after.
 const SHORT: Duration = Duration::from_secs(1);
-/// A session goes on with one call for so long.
+/// Timeout of a request, including retries.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long the cluster is left alone before each kill, so that one has nothing of the one before: every session is back where it
-/// was.
+/// Delay before each kill. Every session returns to its preferred member, so the runs are
+/// independent.
 const QUIET: Duration = Duration::from_secs(3);
-/// How long it is left alone between two waves of reconnects.
+/// Delay between two waves of reconnects.
 const BETWEEN_WAVES: Duration = Duration::from_secs(5);
-/// The clocks of server and holder may differ by so much in rate: two per cent of the ttl.
+/// Allowed drift between the clocks of server and holder: 2% of the ttl.
 const RATE_ERROR: Duration = Duration::from_millis(20);
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Failover {
-    /// What is done to it.
+    /// The fault to inject.
     pub fault: Fault,
     /// How many leases are held.
     pub leases: usize,
-    /// How many there are for each lease: one who holds it, and those who wait for it.
+    /// Clients per lease: one holder, and the rest are waiters.
     pub holders: usize,
     /// How often the fault is injected.
     pub runs: u32,
@@ -72,13 +75,13 @@ pub struct Failover {
     pub members: u64,
 }
 
-/// What is done to a cluster.
+/// A fault to inject into the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Fault {
-    /// Its leader is killed, and started again.
+    /// The leader is killed and restarted.
     Kill,
-    /// One in three of those who wait loses its connection, and comes again at once.
+    /// A third of the waiters lose their connections and reconnect immediately.
     Reconnect,
 }
 
@@ -91,22 +94,22 @@ impl fmt::Display for Failover {
         write!(f, "{} {fault} {} members, with {} leases held", self.runs, self.members, self.leases)?;
         match self.holders - 1 {
             0 => Ok(()),
-            waiting => write!(f, " and {waiting} in line for each"),
+            waiting => write!(f, " and {waiting} waiting for each"),
         }
     }
 }
 
-/// Measures at a cluster of its own.
+/// Runs the benchmark on a temporary cluster.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
-        return Err(RunError::Wrong("of one member nobody is left to lead: give --members 3, 5 or 7".into()));
+        return Err(RunError::Wrong("a single member cannot fail over: use --members 3, 5 or 7".into()));
     }
     if failover.fault == Fault::Reconnect && failover.holders == 1 {
         return Err(RunError::Wrong(
-            "nobody is there to come again: give --holders 3, so that two wait for each lease".into(),
+            "there are no waiters to reconnect: use --holders 3 for two waiters per lease".into(),
         ));
     }
     let mut cluster = Cluster::start(program, failover.members, at)?;
@@ -144,17 +147,17 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
         let lost = fleet.lost().await?;
         if granted > lost {
             return Err(RunError::Broken(format!(
-                "{granted} who waited were granted a lease, and {lost} were lost"
+                "{granted} waiters received a grant, but only {lost} leases were lost"
             )));
         }
         Ok((lost, granted, connections, elections))
     })?;
     let mut checked = vec![
-        format!("of {} leases, all but {lost} are held under their first tokens", failover.leases),
-        format!("who waited for them was granted {granted}"),
+        format!("of {} leases, all but {lost} are held under their original tokens", failover.leases),
+        format!("waiters received {granted} grants"),
     ];
     if failover.fault == Fault::Kill {
-        checked.push("what nobody extended was never free before its deadline".to_owned());
+        checked.push("the unextended lease was never free before its deadline".to_owned());
     }
     let mut figures = BTreeMap::from([
         ("gap_ms", gap.figure()),
@@ -179,7 +182,7 @@ fn lease(number: usize) -> String {
     format!("bench/failover/{number}")
 }
 
-/// All who hold leases.
+/// All holders.
 struct Fleet {
     beats: Vec<Beat>,
 }
@@ -192,7 +195,7 @@ struct Beat {
     task: JoinHandle<()>,
 }
 
-/// What a session has seen.
+/// State shared with a session's extend loop.
 #[derive(Default)]
 struct Seen {
     pulse: Mutex<Pulse>,
@@ -201,12 +204,12 @@ struct Seen {
 
 #[derive(Default)]
 struct Pulse {
-    /// When the last extend was sent that was answered, and when that was.
+    /// When the last successful extend was sent, and when it was answered.
     sent: Option<Instant>,
     answered: Option<Instant>,
-    /// The longest between two answers.
+    /// The longest time between two responses.
     gap: Duration,
-    /// It has lost a lease, and extends no more.
+    /// The session has lost a lease and stopped extending.
     is_over: bool,
 }
 
@@ -225,7 +228,7 @@ impl Seen {
 }
 
 impl Fleet {
-    /// Claims all leases, over as many sessions as they need, with as many of them at each member.
+    /// Claims all leases, with the sessions spread evenly over the members.
     async fn claim(leases: usize, reach: &Reach) -> Result<Fleet, RunError> {
         let mut beats = Vec::new();
         for first in (0..leases).step_by(SESSION_LEASES) {
@@ -244,7 +247,8 @@ impl Fleet {
         self.beats.iter().for_each(|beat| beat.seen.pulse().gap = Duration::ZERO);
     }
 
-    /// Waits until each session has had an extend that was sent after `killed` and answered, and gives the longest gap.
+    /// Waits until each session has completed an extend sent after `killed`. Returns the longest
+    /// gap.
     async fn recover(&self, killed: Instant) -> Result<Duration, RunError> {
         let mut longest = Duration::ZERO;
         for beat in &self.beats {
@@ -263,7 +267,7 @@ impl Fleet {
         Ok(longest)
     }
 
-    /// How many leases are not held under the token under which they were claimed.
+    /// Counts the leases that are no longer held under their original tokens.
     async fn lost(self) -> Result<u64, RunError> {
         let mut lost = 0;
         for beat in self.beats {
@@ -301,7 +305,7 @@ async fn extend_in_turn(session: Session, grants: Vec<Grant>, seen: Arc<Seen>) {
                 seen.pulse().is_over = true;
                 return;
             }
-            // The next one tells.
+            // The next extend will show whether the lease is still held.
             Outcome::Unavailable(_) | Outcome::Unknown(_) => {}
         }
         if seen.stop.load(Ordering::Acquire) {
@@ -311,9 +315,9 @@ async fn extend_in_turn(session: Session, grants: Vec<Grant>, seen: Arc<Seen>) {
     }
 }
 
-/// A lease that nobody extends, and one who waits for it.
+/// A lease that is never extended, and a wait for it.
 struct Short {
-    /// When its holder must not believe any more.
+    /// When the holder's belief ends.
     deadline: Instant,
     told: JoinHandle<Result<Instant, RunError>>,
 }
@@ -321,7 +325,7 @@ struct Short {
 impl Short {
     async fn claim(fleet: &Fleet, run: u32) -> Result<Short, RunError> {
         let [holder, .., waiter] = fleet.beats.as_slice() else {
-            return Err(RunError::Wrong("it takes two sessions".into()));
+            return Err(RunError::Wrong("at least two sessions are needed: use more --leases".into()));
         };
         let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
         let asked = Instant::now();
@@ -336,7 +340,7 @@ impl Short {
         Ok(Short { deadline: asked + SHORT, told })
     }
 
-    /// How long after its deadline it was told to be free.
+    /// Returns the time from the deadline until the waiter was notified.
     async fn late(self) -> Result<Duration, RunError> {
         let told = self.told.await.map_err(std::io::Error::from)??;
         if told + RATE_ERROR < self.deadline {

@@ -1,5 +1,5 @@
-//! Many leases claimed or extended at once, as a bench begins: a service under load may turn away some of a frame's steps, and says
-//! when to come again. A session leaves that to its caller, so it is done here.
+//! Bulk claims and extends for the setup of a benchmark. An overloaded service may reject some
+//! steps of a frame. The client leaves their retry to its caller, so it happens here.
 
 use std::time::{Duration, Instant};
 
@@ -9,16 +9,16 @@ use tokio::time::sleep;
 use super::broken;
 use crate::RunError;
 
-/// How long the steps are repeated.
+/// How long to keep retrying.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The pause before what is not known is repeated.
+/// Delay before retrying a step with an unknown outcome.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// What the steps were granted, in their order: claims and extends, which may be repeated whatever became of them.
+/// Runs claims and extends, which are safe to retry, and returns their grants in order.
 ///
 /// # Errors
-/// One was refused, or turned away or not known for a minute.
+/// A step was refused, or did not succeed within a minute.
 pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<Grant>, RunError> {
     let ends = Instant::now() + PATIENCE;
     let again_after = |failure: Failure| {
@@ -44,7 +44,7 @@ pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<G
                     pause = pause.max(again_after(failure)?);
                     again.push((at, step));
                 }
-                Ok(Stepped::Released) => return Err(broken("a release instead of a grant")),
+                Ok(Stepped::Released) => return Err(broken("expected a grant, got a release")),
             }
         }
         sleep(pause).await;
@@ -53,7 +53,7 @@ pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<G
     Ok(grants.into_iter().flatten().collect())
 }
 
-/// When to ask again, where that is worth it.
+/// Returns the delay before a retry, or `None` if a retry is pointless.
 fn again_after(failure: &Failure) -> Option<Duration> {
     match failure {
         Failure::Unavailable(Unavailable::Answered(problem)) => {

@@ -1,15 +1,14 @@
-//! How cost grows: what an extend takes and costs, at ever more leases; what a lease takes in memory, and a connection, plain and by
-//! TLS, at ever more of them.
+//! Measures how costs scale with the number of leases and connections.
 //!
-//! ```text
-//!     leases        1,000 ─ 10,000 ─ 100,000 ─ 1,000,000     extend p99, processor time an extend    three members, bench extend
-//!                                                            memory a lease                          one member,    bench memory
-//!     connections   1,000 ─ 4,000 ─ 15,000                   memory a connection, plain and by TLS   one member,    bench memory
-//! ```
+//! | sizes | result | members | benchmark |
+//! |---|---|---|---|
+//! | 1,000 to 1,000,000 leases | latency and CPU time of an extend | 3 | `extend` |
+//! | 1,000 to 1,000,000 leases | memory per lease | 1 | `memory` |
+//! | 1,000 to 15,000 connections | memory per connection, plain and TLS | 1 | `memory` |
 //!
-//! Each figure is the other benches' own, on servers that were started for it, and is checked as they check it. Memory a lease and
-//! memory a connection are taken in runs of their own: what connections leave to the allocator would be filled with leases. A slope
-//! over few is no finer than the pages that the allocator takes at a time.
+//! Each result comes from the named benchmark, with its checks and on fresh servers. Leases and
+//! connections are measured in separate runs, because leases would reuse memory that connections
+//! freed. At small sizes, the allocator's page size limits the precision.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,24 +20,24 @@ use super::{At, Figure, Report, Setting, extend, memory};
 use crate::RunError;
 use crate::chart::{Chart, Line};
 
-/// The least of leases and of connections.
+/// The smallest number of leases and of connections.
 const LEAST: usize = 1_000;
-/// How many times as many the next has.
+/// The factor from one size to the next.
 const LEASES_TIMES: usize = 10;
 const CONNECTIONS_TIMES: usize = 4;
-/// Of what is not measured: what a run of `memory` has beside.
+/// Number of connections while leases are measured, and vice versa.
 const BESIDE: usize = 1;
-/// The names of the figures that come of the other benches.
+/// Names of the results taken from the `extend` benchmark.
 const EXTEND: [&str; 4] = ["extend_p99_ms", "extend_p50_ms", "server_cpu_us_per_op", "extends_per_s"];
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Growth {
-    /// How many leases there are in the end.
+    /// The largest number of leases.
     pub leases: usize,
-    /// By how many holders at most they are extended.
+    /// Maximum number of holders that extend them.
     pub holders: usize,
-    /// How many connections there are in the end.
+    /// The largest number of connections.
     pub connections: usize,
     /// How long extends are measured at each size, in seconds.
     pub seconds: u64,
@@ -57,10 +56,10 @@ impl fmt::Display for Growth {
     }
 }
 
-/// Measures on members of its own.
+/// Runs the benchmark on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunError> {
     let mut table = Table::default();
     let mut setting = Setting::unknown();
@@ -87,17 +86,17 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
             table.add(name, figure(&filled, "rss_bytes_per_connection")?);
         }
     }
-    checked.push("each wait still stood, and each lease was held, when memory was looked at".to_owned());
+    checked.push("each wait was pending and each lease was held when memory was sampled".to_owned());
     Ok(Report { bench: "growth", run: growth, setting, results: table.results(), ratio: None, checked })
 }
 
-/// From the least on, so many times as many each time, up to `most`.
+/// A geometric series with factor `times` that ends with `most`.
 fn sizes(most: usize, times: usize) -> Vec<usize> {
     let below = std::iter::successors(Some(LEAST), |size| size.checked_mul(times));
     below.take_while(|size| *size < most).chain([most]).collect()
 }
 
-/// What extends take and cost at so many leases.
+/// Runs the `extend` benchmark at one size.
 fn extended(growth: Growth, leases: usize, program: &Path) -> Result<Report<extend::Extend>, RunError> {
     let extend = extend::Extend {
         leases,
@@ -112,13 +111,13 @@ fn extended(growth: Growth, leases: usize, program: &Path) -> Result<Report<exte
     match failed {
         None => Ok(report),
         Some(name) => Err(RunError::Broken(format!(
-            "at {leases} leases there were {name}: {}",
-            report.checked.last().map_or("nobody knows why", String::as_str)
+            "at {leases} leases, the count `{name}` is not zero: {}",
+            report.checked.last().map_or("cause unknown", String::as_str)
         ))),
     }
 }
 
-/// What so many leases take in memory, and so many connections.
+/// Runs the `memory` benchmark at one size.
 fn filled(
     leases: usize,
     holders: usize,
@@ -130,10 +129,10 @@ fn filled(
 
 fn figure<P>(report: &Report<P>, name: &str) -> Result<f64, RunError> {
     let figure = report.results.get("tenure").and_then(|figures| figures.get(name)).map(Figure::size);
-    figure.ok_or_else(|| RunError::Broken(format!("the bench {} gave no {name}", report.bench)))
+    figure.ok_or_else(|| RunError::Broken(format!("the benchmark {} reported no {name}", report.bench)))
 }
 
-/// Figures as they come, a column each.
+/// One column of values for each result.
 #[derive(Default)]
 struct Table(BTreeMap<&'static str, Vec<f64>>);
 
@@ -148,7 +147,7 @@ impl Table {
     }
 }
 
-/// The charts of what was measured, each with the name of its file.
+/// Returns the charts of a report, with their file names.
 pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
     let column = |name| match report.results.get("tenure").and_then(|figures| figures.get(name)) {
         Some(Figure::Numbers(values)) => values.clone(),
@@ -165,7 +164,7 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         lines,
     };
     let holders = report.run.holders;
-    let extends = format!("An extend, {holders} holders with one on its way each");
+    let extends = format!("Extend latency, {holders} holders with one request in flight each");
     vec![
         (
             "growth-extend.svg",
@@ -179,7 +178,7 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         (
             "growth-cpu.svg",
             chart(
-                "Processor time of three servers an extend",
+                "CPU time per extend, sum of three servers",
                 "leases held",
                 "microseconds",
                 vec![line("", "leases", "server_cpu_us_per_op")],
@@ -188,7 +187,7 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         (
             "growth-lease.svg",
             chart(
-                "Memory of one member a lease, names and holders of 32 bytes",
+                "Memory per lease on one member, 32-byte names and holders",
                 "leases held",
                 "bytes",
                 vec![line("", "leases", "rss_bytes_per_lease")],
@@ -197,7 +196,7 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         (
             "growth-connection.svg",
             chart(
-                "Memory of one member a connection, idle, with a wait",
+                "Memory per idle connection with one wait",
                 "connections",
                 "bytes",
                 vec![
@@ -214,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_grow_by_the_same_factor_up_to_what_is_asked_for() {
+    fn sizes_grow_geometrically_up_to_the_maximum() {
         assert_eq!(sizes(1_000_000, 10), [1_000, 10_000, 100_000, 1_000_000]);
         assert_eq!(sizes(15_000, 4), [1_000, 4_000, 15_000]);
         assert_eq!(sizes(300, 10), [300]);
@@ -222,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chart_has_the_columns_that_were_measured() {
+    fn chart_shows_the_measured_columns() {
         let mut table = Table::default();
         for (leases, cpu) in [(1_000.0, 20.0), (10_000.0, 21.0)] {
             table.add("leases", leases);

@@ -1,20 +1,24 @@
-//! How long it takes from a release to the grant of the next one in line, and until that one may believe.
+//! Measures the time from a release until the next waiter has its grant, and until that grant is
+//! confirmed.
 //!
 //! ```text
-//!     holder   ──release──▶ server ──granted, unconfirmed──▶ first in line ──extend──▶ server ──confirmed──▶ it
-//!              t0                                             t1                                              t2
+//!     holder ─release─▶ server ─unconfirmed grant─▶ waiter ─extend─▶ server ─confirmed─▶ waiter
+//!            t0                                     t1                                   t2
+//!
 //!     release_to_grant = t1 - t0         release_to_confirmed = t2 - t0
 //! ```
 //!
-//! What is measured: t0 is read right before the release is handed to the holder's session, t1 once the waiter's session has
-//! given the grant to whoever waits for it. So both ways through the client crate, the sockets, the server's synced log and
-//! one thread that both sessions share are in it. The session confirms by itself only what is of its own instance; here each
-//! waiter has an instance of its own, so that t1 is the receipt of the grant, and the confirmation is the bench's.
+//! t0 is read just before the release is passed to the holder's session. t1 is read when the
+//! waiter's session returns the grant. The interval includes the client in both directions, the
+//! sockets, the server's log sync, and one thread that both sessions share.
 //!
-//! The holder goes back in line after each handover, so that as many wait each time; nothing else happens meanwhile.
+//! A session automatically confirms only grants of its own instance. Here each waiter has a
+//! separate instance, so t1 is the arrival of the grant, and the benchmark sends the confirmation.
+//! The former holder then rejoins the queue, which keeps its length constant. There is no other
+//! load.
 //!
-//! It is checked that each release wakes exactly one waiter, that what it is granted came by waiting and not by a free
-//! lease, and that tokens rise.
+//! The benchmark checks that each release wakes exactly one waiter, that each grant comes from the
+//! queue, and that tokens increase.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,44 +36,44 @@ use super::reach::Reach;
 use super::{At, Place, Report, Times, broken};
 use crate::RunError;
 
-/// Waiters of one session.
+/// Waiters per session.
 const SESSION_WAITERS: usize = 100;
-/// The first handovers are not counted: they are of a node and of sessions that have done nothing yet.
+/// Number of initial handovers that are not measured.
 const WARM_UP: u32 = 20;
-/// Between two handovers, so that a node is idle at each.
+/// Delay between two handovers, so that each finds the server idle.
 const PAUSE: Duration = Duration::from_millis(5);
-/// How long a node is left alone once the line is formed. Only the figures need it.
+/// Delay after the queue has formed. It only reduces noise.
 const IDLE_AGAIN: Duration = Duration::from_secs(1);
-/// No handover takes longer, or something is wrong.
+/// Timeout of a handover.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long a session goes on with a call that names no other time.
+/// The sessions' default request timeout.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
-/// As long as a run can last.
+/// Longer than any run.
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const TTL_MS: u64 = 60_000;
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Handover {
-    /// How many wait in line at each release.
+    /// Length of the queue at each release.
     pub waiters: usize,
-    /// How many handovers.
+    /// Number of handovers.
     pub runs: u32,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
 }
 
 impl fmt::Display for Handover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let s = if self.waiters == 1 { "" } else { "s" };
-        write!(f, "{} releases with {} waiter{s} in line", self.runs, self.waiters)
+        write!(f, "{} releases with {} waiter{s}", self.runs, self.waiters)
     }
 }
 
-/// Measures where it is told to, or at a node of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Handover>, RunError> {
     let place = Place::find(at, program, handover.members)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -89,20 +93,20 @@ pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Han
         ratio: None,
         checked: vec![
             format!("each of {} releases woke exactly one waiter", handover.runs + WARM_UP),
-            "each grant came by waiting".to_owned(),
+            "each grant came from the queue".to_owned(),
             "tokens rose".to_owned(),
         ],
     })
 }
 
-/// One who waits, holds, and waits again.
+/// A client that alternates between waiting and holding.
 #[derive(Clone)]
 struct Member {
     session: Session,
     instance: u64,
 }
 
-/// What a waiter was told.
+/// The response to an acquire.
 struct Woken {
     number: usize,
     at: Instant,
@@ -113,21 +117,21 @@ struct Line {
     lease: String,
     sessions: Vec<Session>,
     members: Vec<Member>,
-    /// Who holds the lease, and under which token.
+    /// The number of the current holder, and its token.
     holder: (usize, u64),
     seqs: u64,
     tell: UnboundedSender<Woken>,
     woken: UnboundedReceiver<Woken>,
-    /// What waits for each member's turn, by its number.
+    /// The task of each client's pending acquire, by client number.
     waiting: BTreeMap<usize, AbortHandle>,
 }
 
 impl Line {
-    /// One holds, and all others wait in line.
+    /// Makes one client the holder and queues all others.
     async fn form(handover: Handover, reach: &Reach) -> Result<Line, RunError> {
         let count = handover.waiters + 1;
         let mut sessions: Vec<Session> = Vec::new();
-        // Whoever releases and whoever is granted are never the same session, with one waiter.
+        // At least two sessions, so that a single waiter does not share the holder's session.
         for first in 0..count.div_ceil(SESSION_WAITERS).max(2) {
             sessions.push(reach.session(first, CALL_WITHIN).await?);
         }
@@ -163,7 +167,7 @@ impl Line {
         Ok((grant, confirmed))
     }
 
-    /// From one release to the grant, and to when it may be believed.
+    /// Releases the lease. Returns the times until the next grant and until its confirmation.
     async fn hand_over(&mut self) -> Result<(Duration, Duration), RunError> {
         let (holder, token) = self.holder;
         let Member { session, instance } = self.members[holder].clone();
@@ -177,12 +181,15 @@ impl Line {
         let released_at = Instant::now();
         let (released, woken) = tokio::join!(session.call(release, PATIENCE), self.next_woken());
         if !matches!(released, Ok(Reply::Released(_))) {
-            return Err(RunError::Broken(format!("a release was answered {released:?}")));
+            return Err(RunError::Broken(format!("unexpected response to a release: {released:?}")));
         }
         let Woken { number, at, answer } = woken?;
         let grant = granted(answer)?;
         if grant.confirmed {
-            return Err(RunError::Broken(format!("token {} did not come by waiting", grant.token)));
+            return Err(RunError::Broken(format!(
+                "the grant of token {} did not come from the queue",
+                grant.token
+            )));
         }
         if grant.token <= token {
             return Err(RunError::Broken(format!("token {} came after token {token}", grant.token)));
@@ -190,12 +197,12 @@ impl Line {
         self.confirm(number, grant.token).await?;
         let confirmed_after = released_at.elapsed();
         self.holder = (number, grant.token);
-        // Behind all others, and known to be there before the next release.
+        // The former holder must be at the end of the queue before the next release.
         self.queue(holder);
         self.see(holder).await?;
         match self.woken.try_recv() {
             Ok(Woken { answer, .. }) => {
-                Err(RunError::Broken(format!("one release woke two waiters: the other was told {answer:?}")))
+                Err(RunError::Broken(format!("one release woke two waiters: the second received {answer:?}")))
             }
             Err(_) => Ok((at - released_at, confirmed_after)),
         }
@@ -212,10 +219,14 @@ impl Line {
             deadline_ms: None,
         });
         let grant = granted(session.call(extend, PATIENCE).await)?;
-        if grant.confirmed { Ok(()) } else { Err(RunError::Broken("an extend confirmed nothing".to_owned())) }
+        if grant.confirmed {
+            Ok(())
+        } else {
+            Err(RunError::Broken("an extend did not confirm its grant".to_owned()))
+        }
     }
 
-    /// Has a member wait in line; [`Line::next_woken`] tells of its turn.
+    /// Queues a client. [`Line::next_woken`] returns its grant.
     fn queue(&mut self, number: usize) {
         self.seqs += 1;
         let Member { session, instance } = self.members[number].clone();
@@ -232,24 +243,23 @@ impl Line {
         let tell = self.tell.clone();
         let task = tokio::spawn(async move {
             let answer = session.call(acquire, DAY).await;
-            // Read where the answer comes out, before anything else is done with it.
+            // Read the clock first, so that the channel is not measured.
             let at = Instant::now();
             let _ = tell.send(Woken { number, at, answer });
         });
         self.waiting.insert(number, task.abort_handle());
     }
 
-    /// What a member's session sent before this is known to the cluster after it.
+    /// Waits until the cluster has processed everything that this client's session has sent.
     async fn see(&self, number: usize) -> Result<(), RunError> {
-        // A spawned acquire is sent once its task had its turn.
+        // Let a spawned acquire run, so that it is sent before the read.
         tokio::task::yield_now().await;
         let session = &self.members[number].session;
         session.get(api::NAMESPACE_DEFAULT, &self.lease).await.into_result().map_err(broken)?;
         Ok(())
     }
 
-    /// Everybody is in line: each session's read was sent behind its acquires, and is answered from a state that has them. Then the
-    /// node is left alone until it is idle again.
+    /// Waits until all clients are queued, and then until the server is idle again.
     async fn settle(&self) -> Result<(), RunError> {
         for number in 0..self.sessions.len() {
             self.see(number).await?;
@@ -261,16 +271,16 @@ impl Line {
     async fn next_woken(&mut self) -> Result<Woken, RunError> {
         match timeout(PATIENCE, self.woken.recv()).await {
             Ok(Some(woken)) => Ok(woken),
-            _ => Err(RunError::Broken(format!("nobody was granted the lease within {PATIENCE:?}"))),
+            _ => Err(RunError::Broken(format!("no waiter was granted the lease within {PATIENCE:?}"))),
         }
     }
 
-    /// Leaves nothing behind at a node that is not ours: the line first, or the lease would go on from one to the next. A session
-    /// that is closed is missed only a little later, and could be granted the lease until then; so each gives its places up, and
-    /// a read behind that tells when the cluster knows.
+    /// Cleans up, in case the servers are external. The queue is emptied before the release, or the
+    /// lease would pass from waiter to waiter. Closing the sessions is not enough, because the
+    /// server notices that only later. So each acquire is cancelled, and a read confirms it.
     async fn disperse(self) -> Result<(), RunError> {
         self.waiting.values().for_each(AbortHandle::abort);
-        // Each gives its wait up as it ends, and only what is asked behind that is answered behind it.
+        // A task cancels its acquire when it ends. The reads must be sent after that.
         while !self.waiting.values().all(AbortHandle::is_finished) {
             tokio::task::yield_now().await;
         }
@@ -292,12 +302,12 @@ impl Line {
         }
         match released {
             Ok(Reply::Released(_)) => Ok(()),
-            other => Err(RunError::Broken(format!("the last release was answered {other:?}"))),
+            other => Err(RunError::Broken(format!("unexpected response to the last release: {other:?}"))),
         }
     }
 }
 
-// Any number but zero, which is nobody's, and another one for each.
+// Instances must be distinct. Zero means no instance.
 fn instance_of(number: usize) -> u64 {
     number as u64 + 1
 }
@@ -305,6 +315,6 @@ fn instance_of(number: usize) -> u64 {
 fn granted(answer: Result<Reply, Failure>) -> Result<api::Grant, RunError> {
     match answer {
         Ok(Reply::Granted(grant)) => Ok(grant),
-        other => Err(RunError::Broken(format!("instead of a grant came {other:?}"))),
+        other => Err(RunError::Broken(format!("expected a grant, got {other:?}"))),
     }
 }

@@ -1,4 +1,4 @@
-//! What is done alike to one service and to another, each in its turn: what `extend` and `claim` have in common.
+//! Runs the same benchmark against Tenure and another service, in alternating rounds.
 
 use std::path::Path;
 
@@ -10,16 +10,16 @@ use super::{At, Contender, Place, Setting, beside, on_one_thread, services};
 use crate::RunError;
 use crate::etcd::servers::Servers;
 
-/// A bench of which one round can be done to any service.
+/// A benchmark that can run against any service.
 pub(super) trait Alike: Copy {
-    /// One round, by clients on this thread; the servers are these processes.
+    /// Runs one round with all clients on this thread. `pids` are the server processes.
     async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError>;
 }
 
-/// How often, on how many members of its own, and beside what.
+/// The number of rounds, the number of members to start, and the service to compare with.
 pub(super) type Turns = (u32, u64, Option<Contender>);
 
-/// Measures, and says at what.
+/// Runs all rounds. Returns their results and the environment.
 pub(super) fn in_turn<B: Alike>(
     bench: B,
     (runs, members, vs): Turns,

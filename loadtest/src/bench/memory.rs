@@ -1,18 +1,19 @@
-//! What a connection and a lease cost the servers in memory: the slope between few and very many of them.
+//! Measures server memory per connection and per lease, as the slope between few and many.
 //!
 //! ```text
-//!     rss of all members   a ─ so many sessions, each with a wait that is not answered ─▶ b ─ so many leases, in bulk ─▶ c
+//!     RSS of all members   a ─ open sessions, one pending wait each ─▶ b ─ claim leases ─▶ c
 //!
-//!     rss_bytes_per_connection = (b - a) / connections          of the member that has it
-//!     rss_bytes_per_lease      = (c - b) / leases / members     each member has them all
+//!     rss_bytes_per_connection = (b - a) / connections        a connection is on one member
+//!     rss_bytes_per_lease      = (c - b) / leases / members   a lease is on every member
 //! ```
 //!
-//! Before the first look the members have had a few of both, so that what they take once is not in it. Names and holders of the leases
-//! have 32 bytes. What is resident is counted, also where it is free for the allocator to use again.
+//! A warm-up before the first sample excludes one-time allocations. Lease names and holders have 32
+//! bytes. All resident memory counts, including memory that the allocator could reuse.
 //!
-//! By Juju's door a connection is that of an agent which logged in and is idle but for its pings, and has no wait: see `agents`.
+//! With the Juju protocol, each connection is an idle agent without a wait: see `agents`.
 //!
-//! It is checked that every wait still stands at the end, or that every agent is still logged in, and of the service, that it holds as many leases as were granted.
+//! At the end, the benchmark checks that every wait is still pending or every agent is still logged
+//! in, and that the service counts all granted leases.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,24 +33,24 @@ use super::reach::Reach;
 use super::{AT_ONCE, At, Door, Figure, Place, Report, broken, check_holders, on_one_thread};
 use crate::RunError;
 
-/// Of both, before the first look.
+/// Number of connections and of leases created before the first sample.
 const WARM_UP: usize = 200;
-/// Steps in one frame: a session keeps the room of its largest one.
+/// Steps per frame. It is small because a session keeps a buffer the size of its largest frame.
 const FRAME_STEPS: usize = 1_000;
-/// Leases of one session.
+/// Leases per session.
 const SESSION_LEASES: usize = 50_000;
-/// How long the members are left alone before each look.
+/// Delay before each sample.
 const SETTLE: Duration = Duration::from_secs(3);
 const WITHIN: Duration = Duration::from_secs(60);
 /// Longer than any run.
 const TTL: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Memory {
-    /// How many leases are held; with none, what one takes is not told.
+    /// Number of leases. With zero, memory per lease is not reported.
     pub leases: usize,
-    /// How many connections stand beside: each with a wait, or an agent of Juju's, which is idle.
+    /// Number of connections. Each has a pending wait, or is an idle Juju agent.
     pub holders: usize,
     /// How many members there are.
     pub members: u64,
@@ -62,17 +63,17 @@ impl fmt::Display for Memory {
     }
 }
 
-/// Measures at members of its own: the memory of others cannot be seen.
+/// Runs the benchmark on temporary servers. The memory of external servers cannot be read.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(memory: Memory, at: &At, program: &Path) -> Result<Report<Memory>, RunError> {
     check_holders(memory.holders)?;
     let place = Place::find(at, program, memory.members)?;
     let figures = on_one_thread(look(memory, &place))?;
     let connections = memory.holders + WARM_UP;
     let stood = match at.door {
-        Door::Session => format!("each of {connections} waits still stood at the end"),
+        Door::Session => format!("each of {connections} waits was still pending at the end"),
         Door::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
     Ok(Report {
@@ -81,7 +82,10 @@ pub fn measure(memory: Memory, at: &At, program: &Path) -> Result<Report<Memory>
         setting: place.setting(),
         results: BTreeMap::from([("tenure", figures)]),
         ratio: None,
-        checked: vec![stood, format!("{} leases are held, says the service", memory.leases + WARM_UP + 1)],
+        checked: vec![
+            stood,
+            format!("{} leases are held according to the service", memory.leases + WARM_UP + 1),
+        ],
     })
 }
 
@@ -111,7 +115,7 @@ async fn look(memory: Memory, place: &Place) -> Result<BTreeMap<&'static str, Fi
     let granted = (memory.leases + WARM_UP + 1) as u64;
     if counted != granted {
         return Err(RunError::Broken(format!(
-            "{granted} leases were granted, and the service counts {counted}"
+            "{granted} leases were granted, but the service counts {counted}"
         )));
     }
     let slope = |from: &Cost, to: &Cost, count: usize| {
@@ -133,7 +137,7 @@ async fn look(memory: Memory, place: &Place) -> Result<BTreeMap<&'static str, Fi
     Ok(figures)
 }
 
-/// Those who are connected.
+/// The connected clients.
 enum Crowd {
     Waiters(Waiters),
     Agents(Agents),
@@ -147,7 +151,7 @@ impl Crowd {
         }
     }
 
-    /// All of them still are, as they were.
+    /// Checks that all clients are still connected and idle.
     async fn check(&mut self) -> Result<(), RunError> {
         match self {
             Crowd::Waiters(waiters) => waiters.check(),
@@ -156,7 +160,7 @@ impl Crowd {
     }
 }
 
-/// Those who wait for a lease that somebody else has.
+/// Sessions that wait for a held lease.
 struct Waiters {
     wanted: Claim,
     sessions: Vec<Session>,
@@ -177,18 +181,18 @@ impl Waiters {
         Ok(())
     }
 
-    /// None of them was answered.
+    /// Checks that no wait has been answered.
     fn check(&mut self) -> Result<(), RunError> {
         match self.waits.try_join_next() {
             None => Ok(()),
             Some(answer) => {
-                Err(RunError::Broken(format!("a wait for a lease that is held was answered {answer:?}")))
+                Err(RunError::Broken(format!("unexpected response to a wait for a held lease: {answer:?}")))
             }
         }
     }
 }
 
-/// Has a session hold so many leases.
+/// Opens a session and claims `count` leases on it.
 async fn claim(reach: &Reach, group: &str, count: usize) -> Result<Session, RunError> {
     let session = reach.session(0, WITHIN).await?;
     for first in (0..count).step_by(FRAME_STEPS) {
@@ -204,9 +208,6 @@ async fn claim(reach: &Reach, group: &str, count: usize) -> Result<Session, RunE
 
 async fn rss(place: &Place) -> Result<Cost, RunError> {
     sleep(SETTLE).await;
-    Cost::of(&place.pids()).ok_or_else(|| {
-        RunError::Wrong(
-            "the memory of servers that are not its own cannot be seen: leave --endpoints out".into(),
-        )
-    })
+    Cost::of(&place.pids())
+        .ok_or_else(|| RunError::Wrong("cannot read the memory of external servers: omit --endpoints".into()))
 }

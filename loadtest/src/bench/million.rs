@@ -1,19 +1,22 @@
-//! What very many leases do to those who extend theirs: while snapshots of them are made, and while all of them expire at once; and how
-//! long a member takes to come back with them.
+//! Measures a very large table: extend latency during snapshots and during a mass expiry, and the
+//! restart time of a member.
 //!
-//! ```text
-//!     claim all ─▶ quiet ─▶ snapshots ─▶ a member is killed ─▶ extend all to one instant ──▶ deadline ▼ ended … none left
-//!                    │          │                 └ ready again: restart_ready_s                      └──────────┘
-//!     others         ├ extend ──┤  extend_…_ms, snapshot_…_ms                                    extend: expiry_…_ms
-//! ```
+//! | phase | results |
+//! |---|---|
+//! | claim all leases | `claims_per_s` |
+//! | idle | `extend_…_ms` |
+//! | fill the log until snapshots are taken | `snapshot_…_ms` |
+//! | kill a member | `restart_ready_s` |
+//! | extend all leases to one deadline | `extends_per_s` |
+//! | wait until all have expired | `expired_s`, `expiry_…_ms` |
 //!
-//! The others are a few sessions, with leases that lie among all the rest, each with one extend on its way and a pause behind it, so
-//! that they wait for the service and not for each other. The longest of their extends is how long the service stood still for them.
-//! What fills the log until snapshots are due is claims of a few more leases with a long value, released again at once, which cost
-//! little else.
+//! A few *probe* sessions measure the latency. Their leases are interleaved with the others. Each
+//! has one extend in flight and pauses after it, so that probes do not queue behind each other.
+//! Their slowest extend shows the longest stall of the service. The log is filled cheaply by
+//! claiming and releasing a few leases with large values.
 //!
-//! It is checked that every member has made a snapshot meanwhile, that no extend of the others was refused, and that the service
-//! counts all leases before the deadline and the others' alone after it.
+//! The benchmark checks that every member took a snapshot, and that no probe's extend was refused.
+//! The service must count all leases before the deadline, and only the probes' leases after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -35,30 +38,30 @@ use super::reach::Reach;
 use super::{At, Figure, Report, Setting, Times, Whose, broken};
 use crate::RunError;
 
-/// How many sessions hold all the leases, and how many steps a frame of theirs has.
+/// Number of sessions that hold the bulk of the leases, and steps per frame.
 const SESSIONS: usize = 8;
 const FRAME_STEPS: usize = 2_000;
-/// How many sessions the others have, and leases each of these.
+/// Number of probe sessions, and leases per probe.
 const OTHERS: usize = 16;
 const OTHERS_LEASES: usize = 256;
 const OTHERS_PAUSE: Duration = Duration::from_millis(4);
 const OTHERS_TTL: Duration = Duration::from_secs(3_600);
-/// What fills the log: so many claims in a frame, each with so long a value, and a frame so often.
+/// The load that fills the log: claims per frame, bytes per value, and the interval between frames.
 const FILLER_STEPS: usize = 400;
 const FILLER_VALUE: usize = 1_000;
 const FILLER_EVERY: Duration = Duration::from_millis(50);
 const QUIET: Duration = Duration::from_secs(5);
-/// How long until each member has made its snapshots, and until all leases have expired, at most.
+/// Timeouts for the snapshots and for the mass expiry.
 const SNAPSHOTS_WITHIN: Duration = Duration::from_secs(180);
 const GONE_WITHIN: Duration = Duration::from_secs(120);
-/// Snapshots of each member that are waited for, at least.
+/// Number of snapshots to wait for, per member.
 const SNAPSHOTS_EACH: usize = 1;
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long it takes at the most to claim so many leases, or to extend them: as long, and a little for each.
+/// Time allowed to claim or extend all leases: a fixed part, and a part per lease.
 const ALL_WITHIN: Duration = Duration::from_secs(60);
 const EACH_WITHIN: Duration = Duration::from_micros(60);
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Million {
     /// How many leases there are.
@@ -69,14 +72,14 @@ pub struct Million {
 
 impl fmt::Display for Million {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} leases, beside {OTHERS} sessions that extend theirs in turn", self.leases)
+        write!(f, "{} leases, with {OTHERS} probe sessions that extend their own", self.leases)
     }
 }
 
-/// Measures at a cluster of its own.
+/// Runs the benchmark on a temporary cluster.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(million: Million, at: &At, program: &Path) -> Result<Report<Million>, RunError> {
     let mut cluster = Cluster::start(program, million.members, at)?;
     let setting = Setting::of(&cluster.reach().endpoints, Whose::Ours);
@@ -89,9 +92,12 @@ pub fn measure(million: Million, at: &At, program: &Path) -> Result<Report<Milli
         results: BTreeMap::from([("tenure", figures)]),
         ratio: None,
         checked: vec![
-            format!("the members made {SNAPSHOTS_EACH} snapshot each, or more, while the others extended"),
-            "no extend of the others was refused".to_owned(),
-            format!("of {} leases the service counted all, and none after their deadline", million.leases),
+            format!("each member took at least {SNAPSHOTS_EACH} snapshot while the probes extended"),
+            "no extend of a probe was refused".to_owned(),
+            format!(
+                "the service counted all {} leases before their deadline, and none after it",
+                million.leases
+            ),
         ],
     })
 }
@@ -120,7 +126,7 @@ async fn run(million: Million, cluster: &mut Cluster) -> Result<Figured, RunErro
     if let Some(cost) = Cost::of(&cluster.pids()) {
         figures.insert("rss_bytes_each", Figure::Counts(cost.rss_bytes));
     }
-    // Behind what was claimed, so that each can be moved there.
+    // Later than every current deadline, because an extend never shortens a grant.
     let deadline = (claimed + within).max(Instant::now() + within / 2);
     let began = Instant::now();
     fleet.extend_to(deadline).await?;
@@ -145,21 +151,21 @@ fn add(figures: &mut Figured, names: [&'static str; 3], times: &Times) {
     }
 }
 
-/// A session, and what it holds.
+/// A session and its grants.
 #[derive(Clone)]
 struct Owner {
     session: Session,
     grants: Arc<Vec<Grant>>,
 }
 
-/// All who hold leases.
+/// All holders: the bulk sessions and the probes.
 struct Fleet {
     many: Vec<Owner>,
     others: Vec<Owner>,
 }
 
 impl Fleet {
-    /// Claims all: the many frame by frame, and a part of the others' behind each.
+    /// Claims all leases. The probes' claims are interleaved with the bulk frames.
     async fn claim(leases: usize, within: Duration, reach: &Reach) -> Result<Fleet, RunError> {
         let (mut many, mut others) = (Vec::new(), Vec::new());
         for number in 0..SESSIONS {
@@ -184,7 +190,7 @@ impl Fleet {
         Ok(fleet)
     }
 
-    /// Has the others extend their leases in turn for as long as `work` takes; gives how long each extend took.
+    /// Runs the probes until `work` completes. Returns its result and their latencies.
     async fn beside<T>(
         &self,
         work: impl Future<Output = Result<T, RunError>>,
@@ -203,7 +209,7 @@ impl Fleet {
         Ok((done?, times))
     }
 
-    /// Extends all of the many to one instant.
+    /// Extends all bulk leases to the same deadline.
     async fn extend_to(&self, deadline: Instant) -> Result<(), RunError> {
         let extends = self.many.iter().map(async |owner| {
             for grants in owner.grants.chunks(FRAME_STEPS) {
@@ -217,7 +223,7 @@ impl Fleet {
         stream::iter(extends).buffer_unordered(SESSIONS).try_collect::<()>().await
     }
 
-    /// Waits for the deadline, and until all but the others' have expired; gives how long that took behind it.
+    /// Waits until all bulk leases have expired. Returns the time since the deadline.
     async fn expire(&self, deadline: Instant) -> Result<Duration, RunError> {
         tokio::time::sleep_until(deadline.into()).await;
         loop {
@@ -238,11 +244,13 @@ impl Fleet {
     async fn check_count(&self, leases: usize) -> Result<(), RunError> {
         match self.counted().await? {
             counted if counted == leases as u64 => Ok(()),
-            counted => Err(RunError::Broken(format!("{leases} are held, and the service counts {counted}"))),
+            counted => {
+                Err(RunError::Broken(format!("{leases} leases are held, but the service counts {counted}")))
+            }
         }
     }
 
-    /// How many of the many the service says are held.
+    /// Asks the service how many bulk leases are held.
     async fn counted(&self) -> Result<u64, RunError> {
         let all = api::Count { namespace: Some(api::NAMESPACE_DEFAULT.to_owned()), ..api::Count::default() };
         let held = self.many[0].session.count(all).await.into_result().map_err(broken)?.held;
@@ -283,7 +291,7 @@ async fn extend_in_turn(owner: Owner, stop: Arc<AtomicBool>) -> Result<Vec<Durat
     Ok(took)
 }
 
-/// Fills the log until each member has made its snapshots; gives how many all have made.
+/// Fills the log until each member has taken its snapshots. Returns their total number.
 async fn fill_log(reach: &Reach, cluster: &Cluster) -> Result<usize, RunError> {
     let session = reach.session(0, PATIENCE).await?;
     let mut seen = snapshots(cluster.data())?;
@@ -301,7 +309,8 @@ async fn fill_log(reach: &Reach, cluster: &Cluster) -> Result<usize, RunError> {
         seen.extend(snapshots(cluster.data())?);
         if began.elapsed() > SNAPSHOTS_WITHIN {
             return Err(RunError::Broken(format!(
-                "after {SNAPSHOTS_WITHIN:?} of filling their logs the members had made {} snapshots, and not {}",
+                "after {SNAPSHOTS_WITHIN:?} of filling the log, the members took only {} of {} \
+                 snapshots",
                 seen.len() - before,
                 wanted - before
             )));
@@ -310,7 +319,8 @@ async fn fill_log(reach: &Reach, cluster: &Cluster) -> Result<usize, RunError> {
     Ok(seen.len() - before)
 }
 
-/// The snapshots in the members' folders, by their paths: each has the number of its last entry in its name.
+/// Lists all members' snapshot files. Each name contains the snapshot's last index, so a new
+/// snapshot has a new path.
 fn snapshots(data: &Path) -> Result<BTreeSet<PathBuf>, RunError> {
     let mut found = BTreeSet::new();
     for member in std::fs::read_dir(data)? {
@@ -322,7 +332,7 @@ fn snapshots(data: &Path) -> Result<BTreeSet<PathBuf>, RunError> {
     Ok(found)
 }
 
-/// Kills a member that does not lead, where there is one, and waits until it is in step again.
+/// Kills a member, a follower if possible. Returns the time until it is ready again.
 fn restart(cluster: &mut Cluster) -> Result<Duration, RunError> {
     tokio::task::block_in_place(|| {
         let member = cluster.another_than_the_leader()?;

@@ -1,12 +1,13 @@
-//! Benchmarks of one property each: they start their own node or cluster or take one, check their result, and only then give
-//! figures.
+//! Benchmarks of one property each. A benchmark starts temporary servers or uses external ones. It
+//! reports results only after checking that the service behaved correctly.
 //!
 //! ```text
-//!   a bench ──▶ Place: its own, or the one that it is given ──▶ measure, check ──▶ Figures ──▶ Report: text, JSON
+//!   options ──▶ deployment ──▶ measure, check ──▶ report: text or JSON
 //! ```
 //!
-//! A bench is a file with a `measure` that takes where to measure; this one has what they share. Those that compare services run their
-//! `rounds` in turn, and `closed_loop` is what most of them do to each; `tenure` and `etcd` are the services, as that loop sees them.
+//! Each public module is one benchmark with a function `measure`. Comparisons alternate between
+//! services (`rounds`). Throughput benchmarks use `closed_loop`, with the adapters `tenure` and
+//! `etcd`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -49,37 +50,36 @@ mod rounds;
 pub mod storm;
 mod tenure;
 
-/// How many connections are opened at a time, where very many are.
+/// Number of connections that are opened concurrently.
 const AT_ONCE: usize = 64;
 
-/// Where to measure, as it was asked for.
+/// Selects the servers to measure.
 #[derive(Clone, Debug, Default)]
 pub struct At {
-    /// At these members; where there are none, at its own.
+    /// External servers. If this is empty, temporary servers are started.
     pub endpoints: Vec<Endpoint>,
-    /// What these are known by.
+    /// TLS files for external servers.
     pub trust: Option<Trust>,
-    /// The token that the bench is known by there.
+    /// The bearer token for external servers.
     pub token: Option<Credential>,
-    /// Whether its own are reached by TLS.
+    /// Whether temporary servers use TLS.
     pub tls: bool,
-    /// How many observers its own have beside the voters: they serve clients, and have no vote.
+    /// Number of observers to start in addition to the voters.
     pub observers: u64,
-    /// By which door its own are reached.
+    /// The protocol that clients use with temporary servers.
     pub door: Door,
 }
 
-/// Where a bench measures.
+/// The running servers of a benchmark.
 pub(crate) struct Place {
     pub(crate) reach: Reach,
-    /// By which door clients come.
+    /// The protocol that clients use.
     pub(crate) door: Door,
     whose: Whose,
-    /// Gone with the place.
     own: Own,
 }
 
-/// What was started for a bench; it ends when it is dropped.
+/// The processes started for a benchmark. Dropping this stops them.
 enum Own {
     Nothing,
     Node(Embedded),
@@ -96,7 +96,7 @@ pub(crate) enum Whose {
 }
 
 impl Place {
-    /// At the endpoints; where there are none, at a node or a cluster of its own, started from `program`.
+    /// Uses the given endpoints. If there are none, starts a server or cluster from `program`.
     pub(crate) fn find(at: &At, program: &Path, members: u64) -> Result<Place, RunError> {
         if !at.endpoints.is_empty() {
             let reach = Reach::new(at.endpoints.clone(), at.trust.clone(), at.token.clone())?;
@@ -113,7 +113,7 @@ impl Place {
         Ok(Place { reach, door: at.door, whose: Whose::Ours, own })
     }
 
-    /// Waits until every member of a cluster of its own is in step.
+    /// Waits until every member of a temporary cluster is ready.
     pub(crate) fn until_in_step(&self) -> Result<(), RunError> {
         match &self.own {
             Own::Cluster(cluster) => cluster.until_in_step(),
@@ -121,12 +121,12 @@ impl Place {
         }
     }
 
-    /// Whether the servers are somebody else's.
+    /// Whether the servers are external.
     pub(crate) fn is_theirs(&self) -> bool {
         self.whose == Whose::Theirs
     }
 
-    /// The servers' processes, where they are its own.
+    /// The server processes. Empty for external servers.
     pub(crate) fn pids(&self) -> Vec<u32> {
         match &self.own {
             Own::Nothing => Vec::new(),
@@ -140,7 +140,7 @@ impl Place {
     }
 }
 
-/// Where and with what a bench was run.
+/// The environment of a benchmark, which a reader needs to interpret its results.
 #[derive(Clone, Debug, Serialize)]
 pub struct Setting {
     version: &'static str,
@@ -150,13 +150,13 @@ pub struct Setting {
     tls: bool,
     door: Door,
     endpoints: Vec<String>,
-    /// What another service says of itself, that was measured beside.
+    /// The version of the service that Tenure was compared with.
     #[serde(skip_serializing_if = "Option::is_none")]
     beside: Option<String>,
 }
 
 impl Setting {
-    /// What a reader must know to judge the figures.
+    /// Describes this build and machine, with the given servers.
     pub(crate) fn of(endpoints: &[Endpoint], whose: Whose) -> Setting {
         Setting {
             version: env!("CARGO_PKG_VERSION"),
@@ -170,12 +170,12 @@ impl Setting {
         }
     }
 
-    /// Of nothing that was measured.
+    /// A placeholder for a run without rounds.
     pub(crate) fn unknown() -> Setting {
         Setting::of(&[], Whose::Ours)
     }
 
-    /// The same, with another service beside.
+    /// Adds the version of the compared service.
     pub(crate) fn beside(self, other: Option<String>) -> Setting {
         Setting { beside: other, ..self }
     }
@@ -185,38 +185,39 @@ impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = match (self.own_node, self.endpoints.len()) {
             (false, _) => self.endpoints.join(", "),
-            (true, 1) => "a node of its own".to_owned(),
-            (true, members) => format!("a cluster of {members} of its own"),
+            (true, 1) => "a temporary server".to_owned(),
+            (true, members) => format!("a temporary cluster of {members}"),
         };
         let door = match self.door {
             Door::Session => "",
-            Door::Juju => ", by Juju's door",
+            Door::Juju => ", Juju protocol",
         };
-        let tls = if self.tls && self.own_node { ", by TLS" } else { "" };
+        let tls = if self.tls && self.own_node { ", TLS" } else { "" };
         write!(
             f,
             "{node}{door}{tls}; tenure {}, {} build, {} processors",
             self.version, self.build, self.processors
         )?;
-        self.beside.iter().try_for_each(|other| write!(f, "; beside {other}"))
+        self.beside.iter().try_for_each(|other| write!(f, "; compared with {other}"))
     }
 }
 
-/// What a bench came to. `P` is what it was asked for.
+/// The results of a benchmark with parameters `P`.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report<P> {
-    /// Which bench.
+    /// The benchmark's name.
     pub bench: &'static str,
-    /// What it was asked for.
+    /// Its parameters.
     pub run: P,
-    /// Where.
+    /// Its environment.
     pub setting: Setting,
-    /// Its figures: the service's name, then the figure's.
+    /// The results, by service and then by name.
     pub results: BTreeMap<&'static str, BTreeMap<&'static str, Figure>>,
-    /// How many times better ours is than the other service, in what the bench is about; none where it was alone.
+    /// The factor by which Tenure beats the compared service in the main result, if there is a
+    /// comparison.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ratio: Option<f64>,
-    /// What was checked before the figures were given.
+    /// The correctness checks that were made.
     pub checked: Vec<String>,
 }
 
@@ -235,23 +236,23 @@ impl<P: fmt::Display> fmt::Display for Report<P> {
     }
 }
 
-/// What was found out of one property.
+/// One result of a benchmark.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum Figure {
-    /// How long it took.
+    /// A latency distribution.
     Times(Figures),
-    /// How many there were.
+    /// A count.
     Count(u64),
-    /// How many of each.
+    /// One count per server.
     Counts(Vec<u64>),
-    /// How much, in the unit that its name ends with.
+    /// A quantity. The result's name gives the unit.
     Number(#[serde(serialize_with = "rounded")] f64),
-    /// How much at each size, in the unit that its name ends with.
+    /// One quantity per size. The result's name gives the unit.
     Numbers(#[serde(serialize_with = "each_rounded")] Vec<f64>),
 }
 
-/// To thousandths: further digits are noise.
+/// Rounds to three decimals. Further digits are noise.
 fn rounded<S: serde::Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_f64((number * 1_000.0).round() / 1_000.0)
 }
@@ -261,7 +262,7 @@ fn each_rounded<S: serde::Serializer>(numbers: &[f64], serializer: S) -> Result<
 }
 
 impl Figure {
-    /// What it is compared by.
+    /// The value used for medians and ratios.
     pub(crate) fn size(&self) -> f64 {
         match self {
             Figure::Times(times) => times.p50,
@@ -289,14 +290,14 @@ impl fmt::Display for Figure {
     }
 }
 
-/// Times as their reader wants them, in milliseconds.
+/// Latency percentiles, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Figures {
-    /// Half of them took at most so long.
+    /// The median.
     pub p50: f64,
-    /// Of a hundred, 99 did.
+    /// The 99th percentile.
     pub p99: f64,
-    /// The longest.
+    /// The maximum.
     pub max: f64,
 }
 
@@ -306,13 +307,12 @@ impl fmt::Display for Figures {
     }
 }
 
-/// Times that are taken one by one.
+/// A histogram of latencies.
 pub(crate) struct Times(Histogram<u64>);
 
 impl Times {
-    /// None yet.
     pub(crate) fn new() -> Result<Times, RunError> {
-        // A thousandth of what it is, up to a minute.
+        // Three significant digits, up to a minute.
         let minute = 60 * 1_000_000_000;
         let times = Histogram::new_with_bounds(1, minute, 3);
         times.map(Times).map_err(|error| RunError::Broken(error.to_string()))
@@ -322,14 +322,14 @@ impl Times {
         self.0.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
     }
 
-    /// Takes in what another has.
+    /// Merges `other` into this histogram.
     pub(crate) fn add(&mut self, other: &Times) {
-        // Both have the same bounds, which is all that could be wrong.
+        // This fails only if the bounds differ, and they are constant.
         let added = self.0.add(&other.0);
         debug_assert!(added.is_ok(), "{added:?}");
     }
 
-    /// What this part of them took at most, in milliseconds.
+    /// The latency at `quantile`, in milliseconds.
     pub(crate) fn millis_at(&self, quantile: f64) -> f64 {
         self.0.value_at_quantile(quantile).min(self.0.max()) as f64 / 1e6
     }
@@ -343,7 +343,7 @@ impl Times {
     }
 }
 
-/// A wait for the lease of a claim.
+/// Builds a wait for the lease that `claim` names.
 pub(crate) fn wait(claim: &Claim) -> api::Call {
     api::Call::Wait(api::Wait {
         namespace: claim.namespace.clone(),
@@ -352,15 +352,15 @@ pub(crate) fn wait(claim: &Claim) -> api::Call {
     })
 }
 
-/// The services that take turns.
+/// The services to measure.
 fn services(vs: Option<Contender>) -> Vec<Contender> {
     std::iter::once(Contender::Tenure).chain(vs).collect()
 }
 
-/// What the other service says of itself, where one is measured beside.
+/// Returns the version of the compared service, if there is one.
 ///
 /// # Errors
-/// It is not on this machine.
+/// The service is not installed.
 fn beside(vs: Option<Contender>) -> Result<Option<String>, RunError> {
     match vs {
         Some(Contender::Etcd) => crate::etcd::servers::version().map(Some),
@@ -368,20 +368,20 @@ fn beside(vs: Option<Contender>) -> Result<Option<String>, RunError> {
     }
 }
 
-/// What the names of one run's leases begin with: no other run's do.
+/// Returns a prefix for lease names that is unique to this run.
 fn prefix(bench: &str) -> String {
     format!("bench/{bench}/{:x}/", crate::clock::now().0)
 }
 
-/// Checks that so many connections fit into one process, and lets it have them.
+/// Raises the limit of open files for `holders` connections.
 ///
 /// # Errors
-/// They do not.
+/// The hard limit is too low.
 fn check_holders(holders: usize) -> Result<(), RunError> {
     crate::worker::raise_descriptors(holders).map_err(|error| RunError::Wrong(error.to_string()))
 }
 
-/// Runs on this thread alone, with what it spawns.
+/// Runs a future and the tasks that it spawns on the current thread.
 fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(tokio::task::LocalSet::new().run_until(future))
@@ -396,7 +396,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_in_milliseconds_and_the_longest_is_among_them() {
+    fn percentiles_are_in_milliseconds() {
         let mut times = Times::new().unwrap();
         (1..=100).for_each(|ms| times.record(Duration::from_millis(ms)));
         let Figures { p50, p99, max } = times.figures();

@@ -1,4 +1,4 @@
-//! How a bench comes to the members that it measures: where they are, and what they are known by.
+//! Opens client sessions to the servers of a benchmark.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,25 +10,25 @@ use crate::RunError;
 use crate::credential::Credential;
 use crate::workload::Trust;
 
-/// The members, for sessions of this process and for those of its children.
+/// Endpoints and credentials, for this process and its children.
 #[derive(Clone)]
 pub(crate) struct Reach {
     pub(crate) endpoints: Vec<Endpoint>,
-    /// The files, for other processes to read.
+    /// TLS file paths for child processes.
     pub(crate) trust: Option<Trust>,
-    /// The token that sessions are known by, for other processes too.
+    /// The bearer token for child processes.
     pub(crate) token: Option<Credential>,
     tls: Option<Tls>,
     bearer: Option<Bearer>,
-    /// One for all sessions: to read the machine's clocks costs as much for each.
+    /// All sessions share one clock, because each clock has a fixed cost.
     clock: Arc<dyn Clock>,
 }
 
 impl Reach {
-    /// Reads the files, once.
+    /// Loads the TLS files and parses the token.
     ///
     /// # Errors
-    /// One of them, or the token, cannot be used; an endpoint is reached by TLS and there are none.
+    /// A file or the token is unusable.
     pub(crate) fn new(
         endpoints: Vec<Endpoint>,
         trust: Option<Trust>,
@@ -45,12 +45,13 @@ impl Reach {
         Ok(Reach { endpoints, trust, token, tls, bearer, clock: Arc::new(HolderClock::start()?) })
     }
 
-    /// What sessions and other calls know the members by.
+    /// The TLS configuration, if any.
     pub(crate) fn tls(&self) -> Option<&Tls> {
         self.tls.as_ref()
     }
 
-    /// How to open the session of this number: it is nearest to another member than the one before, so that they spread.
+    /// Options for session `number`. Consecutive sessions prefer different members, which spreads
+    /// the load.
     pub(crate) fn options(&self, number: usize, deadline: Duration) -> Options {
         let mut endpoints = self.endpoints.clone();
         let nearest = number % endpoints.len().max(1);
@@ -65,7 +66,7 @@ impl Reach {
         }
     }
 
-    /// Opens that session.
+    /// Opens session `number`.
     ///
     /// # Errors
     /// No member can be reached.

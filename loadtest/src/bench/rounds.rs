@@ -1,11 +1,11 @@
-//! Rounds: each service in its turn, again and again, and of each figure the median. So a machine that is busy for a while does not
-//! decide between two services.
+//! Alternates rounds between services and takes the median of each result, so that a temporarily
+//! busy machine does not decide a comparison.
 //!
 //! ```text
-//!     tenure  etcd  tenure  etcd  tenure  etcd
-//!        └──────┴─────┬─┴──────┴────┬───┴────┘      each on servers of its own, which are gone before the next begins
-//!                  medians: tenure, etcd ──▶ ratio
+//!     tenure  etcd  tenure  etcd  tenure  etcd ──▶ medians per service ──▶ ratio
 //! ```
+//!
+//! Each round has fresh servers, which stop before the next round starts.
 
 use std::collections::BTreeMap;
 
@@ -14,17 +14,17 @@ use super::{Figure, Times};
 use crate::RunError;
 use crate::target::Contender;
 
-/// What one round came to.
+/// The results of one round.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
     pub(super) figures: BTreeMap<&'static str, Figure>,
-    /// Leases that were not their holder's any more.
+    /// Number of leases that their holders lost.
     pub(super) lost: u64,
     /// Calls and connections that failed.
     pub(super) errors: u64,
-    /// The first reason for either.
+    /// The cause of the first loss or error.
     pub(super) why: Option<String>,
-    /// How many leases were looked at in the end.
+    /// Number of leases covered by the final check.
     pub(super) looked_at: u64,
 }
 
@@ -54,15 +54,15 @@ impl Round {
 
 /// All rounds of all services.
 pub(super) struct Rounds {
-    /// The figures of each service: medians, and of what was lost or failed the sum.
+    /// The results of each service: sums for losses and errors, and medians for the rest.
     pub(super) results: BTreeMap<&'static str, BTreeMap<&'static str, Figure>>,
-    /// Why something was lost or failed, and of whom.
+    /// The first cause of a loss or error for each service.
     pub(super) troubles: Vec<String>,
-    /// How many leases were looked at in the end, in all rounds of ours.
+    /// Number of leases checked in all of Tenure's rounds.
     pub(super) looked_at: u64,
 }
 
-/// Runs so many rounds of each service, in turn.
+/// Runs `runs` rounds of each service, alternating between them.
 pub(super) fn alternate(
     runs: u32,
     services: &[Contender],
@@ -98,7 +98,7 @@ fn together(rounds: &[Round]) -> BTreeMap<&'static str, Figure> {
     figures
 }
 
-/// The middle one; of an even number the lower of the two, so that it is one that was measured.
+/// Returns the lower median, so that the result is always a measured value.
 fn median(figures: &[&Figure]) -> Option<Figure> {
     let mut sorted: Vec<&Figure> = figures.to_vec();
     sorted.sort_by(|a, b| a.size().total_cmp(&b.size()));
@@ -106,20 +106,19 @@ fn median(figures: &[&Figure]) -> Option<Figure> {
 }
 
 impl Rounds {
-    /// How many times another service's figure ours is.
+    /// Tenure's result divided by the other service's.
     pub(super) fn more_than(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
         let of = |service: Contender| Some(self.results.get(service.name())?.get(figure)?.size());
         let (ours, theirs) = (of(Contender::Tenure)?, of(other?)?);
         (theirs > 0.0).then(|| ours / theirs)
     }
 
-    /// What was checked of each round, as a report says it: this, and that the service was asked in the end; and what was found
-    /// that is not as it should be.
+    /// The report's list of checks: `first`, the final check against the service, and any failures.
     pub(super) fn checked(&self, first: &str) -> Vec<String> {
         let count = |name: &str| self.results.get(name)?.get("lost").map(Figure::size);
         let lost = count(Contender::Tenure.name()).unwrap_or_default();
         let asked = format!(
-            "of {} leases, all but {lost} are held as their holders were told, says the service",
+            "of {} leases, all but {lost} are held as granted, according to the service",
             self.looked_at
         );
         let mut checked = vec![first.to_owned(), asked];
@@ -127,7 +126,7 @@ impl Rounds {
         checked
     }
 
-    /// How many times ours another service's figure is: of times, where less is better.
+    /// The other service's result divided by Tenure's. Use it where lower is better.
     pub(super) fn less_than(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
         self.more_than(other, figure).filter(|ratio| *ratio > 0.0).map(f64::recip)
     }
@@ -138,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn services_take_turns_and_each_figure_is_its_median() {
+    fn services_alternate_and_results_are_medians() {
         let mut turns = Vec::new();
         let mut speeds = [5.0, 1.0, 9.0, 2.0, 7.0, 3.0].into_iter();
         let rounds = alternate(3, &[Contender::Tenure, Contender::Etcd], |service| {

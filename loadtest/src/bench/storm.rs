@@ -1,15 +1,17 @@
-//! What a whole fleet does to a service that starts at once: each holder on a connection of its own, as fast as they can be opened, several
-//! for each lease.
+//! Measures a connection storm: a whole fleet starts at once. Several holders compete for each
+//! lease, and each opens its own connection as fast as possible.
 //!
 //! ```text
-//!     connect ── claim ─▶ granted ── extend ── extend ──▶            one of the holders of each lease
+//!     connect ── claim ─▶ granted ── extend ── extend ──▶            one holder per lease
 //!     connect ── claim ─▶ held ──── wait ─────────────── ·  ·  ▶     the others
 //!     ├───────── storm ────────────┤ settled ├──── steady ────┤
 //!     0                            all held                   end
 //! ```
 //!
-//! The holders are those of `tenure claimer`, in as many processes as their descriptors need, and so is the judge: at no time may two
-//! holders believe in one lease, tokens rise, and every lease is held in the end. Then the service is asked who holds each.
+//! The holders and the checker are those of `tenure claimer`. The holders run in as many processes
+//! as their file descriptors require. Beliefs in a lease must not overlap, tokens must increase,
+//! and every lease must be held at the end. Finally, the holders' grants are compared with the
+//! service's list.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -41,31 +43,31 @@ use crate::workload::{Pace, Trust, Workload, lease_of, make_holders};
 const START_IN: Duration = Duration::from_secs(1);
 /// How long it may take until all leases are held.
 const PATIENCE: Duration = Duration::from_secs(600);
-/// What the names of all leases begin with.
+/// The prefix of all lease names.
 const PREFIX: &str = "a";
-/// How often it is looked whether the storm has passed, where nothing is heard.
+/// How often to check for the end of the storm while no events arrive.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Of a lease's ttl, how much passes between the storm and the steady state that is measured.
+/// The delay between the storm and the steady state is the ttl divided by this.
 const SETTLES_IN: u32 = 12;
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Storm {
-    /// How many leases are wanted.
+    /// Number of leases.
     pub leases: usize,
-    /// By how many holders each, every one on a connection of its own.
+    /// Holders per lease. Each has its own connection.
     pub holders: usize,
-    /// The leases' ttl, which is extended at half of it, in seconds.
+    /// The leases' ttl in seconds. Each is extended after half of it.
     pub ttl_s: u64,
-    /// How long the steady state behind the storm is measured, in seconds.
+    /// How long the steady state after the storm is measured, in seconds.
     pub seconds: u64,
-    /// How many rounds.
+    /// Number of rounds.
     pub runs: u32,
-    /// How many voters there are, where they are its own.
+    /// Number of voters to start.
     pub members: u64,
-    /// How many observers beside them.
+    /// Number of observers to start.
     pub observers: u64,
-    /// What is measured beside.
+    /// The service to compare with.
     pub vs: Option<Contender>,
 }
 
@@ -76,14 +78,15 @@ impl fmt::Display for Storm {
     }
 }
 
-/// Measures at this place, or at members of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, RunError> {
     if storm.seconds * 2 < storm.ttl_s {
         return Err(RunError::Wrong(format!(
-            "in {} s not every lease is extended, whose ttl is {} s: give --seconds {} or more, or a shorter --ttl",
+            "{} s is too short to extend every lease with a ttl of {} s: use --seconds {} or more, or \
+             a shorter --ttl",
             storm.seconds,
             storm.ttl_s,
             storm.ttl_s.div_ceil(2)
@@ -91,7 +94,7 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
     }
     if at.door == Door::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
         return Err(RunError::Wrong(format!(
-            "--ttl {}: Juju takes claims of {} s to {} s; give one of these",
+            "--ttl {}: Juju takes claims of {} s to {} s; use a value in this range",
             storm.ttl_s,
             CLAIM_SECONDS.start(),
             CLAIM_SECONDS.end()
@@ -131,25 +134,31 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
         setting: setting.unwrap_or_else(super::Setting::unknown).beside(other),
         ratio: rounds.less_than(storm.vs, "all_held_s"),
         checked: rounds.checked(match at.door {
-            Door::Session => "no two holders believed in one lease at once, tokens rose, and every member of ours was in step at the end",
-            Door::Juju => "no two holders believed in one lease at once, and every member was in step at the end; tokens are not told",
+            Door::Session => {
+                "no two holders believed in one lease at once, tokens increased, and every Tenure member \
+                 was ready at the end"
+            }
+            Door::Juju => {
+                "no two holders believed in one lease at once, and every member was ready at the end; the \
+                 Juju protocol has no tokens"
+            }
         }),
         results: rounds.results,
     })
 }
 
-/// Where a round's holders go.
+/// The servers of one round.
 struct Arena {
     endpoints: Vec<String>,
     trust: Option<Trust>,
     token: Option<Credential>,
-    /// By Juju's wire, logged in so.
+    /// If set, holders use the Juju protocol with this login.
     juju: Option<Login>,
     /// The servers' processes.
     pids: Vec<u32>,
 }
 
-/// What tells one grant from another: its token, or its holder, where tokens are not told.
+/// Identifies a grant by its token, or by its holder if the protocol has no tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Mark {
     Token(u64),
@@ -160,7 +169,7 @@ fn by_token(held: BTreeMap<String, u64>) -> BTreeMap<String, Mark> {
     held.into_iter().map(|(lease, token)| (lease, Mark::Token(token))).collect()
 }
 
-/// What our service says of each lease; of the agents', that this holder has it.
+/// Asks Tenure for the current grant of each lease.
 async fn held(tenure: &Tenure, juju: Option<&Login>) -> Result<BTreeMap<String, Mark>, RunError> {
     let Some(login) = juju else { return tenure.held(PREFIX).await.map(by_token) };
     let namespace = JujuNamespace::ApplicationLeadership.of_model(&login.model);
@@ -212,7 +221,8 @@ fn round(
     let ends = settled.plus(Duration::from_secs(storm.seconds));
     seen.until(&crew, ends, |_| false)?;
     let steady = Cost::of(&pids);
-    // While the holders still extend: what they believe and what the service says is then of one time.
+    // Read while the holders still extend, so that their beliefs and the list describe the same
+    // moment.
     let held = held()?;
     let end = clock::now();
     crew.stop();
@@ -232,17 +242,17 @@ fn round(
     Ok(round)
 }
 
-/// What the holders have seen so far.
+/// A summary of the holders' events so far.
 struct Seen {
     judge: Judge,
     holders: Vec<String>,
     leases: usize,
     /// Whether grants have tokens.
     tokens: Tokens,
-    /// Of each lease that has been claimed, the newest grant.
+    /// The latest grant of each claimed lease.
     grants: BTreeMap<String, (Nanos, Mark)>,
     first_claims: usize,
-    /// When the latest of these was.
+    /// The latest time at which a lease was claimed for the first time.
     last_claim: Nanos,
     all_held: Option<Nanos>,
     steady: bool,
@@ -275,7 +285,7 @@ impl Seen {
         })
     }
 
-    /// Takes what the crew sends until this time, or until it is enough.
+    /// Processes the workers' events until `time`, or until `enough` returns true.
     fn until(&mut self, crew: &Crew, time: Nanos, enough: impl Fn(&Seen) -> bool) -> Result<(), RunError> {
         while !enough(self) && clock::now() < time {
             match crew.inbox.recv_timeout(LOOK_EVERY.min(time.since(clock::now()))) {
@@ -286,7 +296,7 @@ impl Seen {
                 Ok(Message::Ended(Err(why))) => return Err(RunError::Broken(why)),
                 Err(RecvTimeoutError::Timeout) => {}
                 Ok(Message::Ended(Ok(()))) | Err(RecvTimeoutError::Disconnected) => {
-                    return Err(broken("a process of the storm ended before its time; its stderr says why"));
+                    return Err(broken("a worker process exited early; see its stderr"));
                 }
             }
         }
@@ -305,7 +315,7 @@ impl Seen {
                     Tokens::Told => Mark::Token(*token),
                     Tokens::Untold => Mark::Holder(self.holders[event.holder as usize].clone()),
                 };
-                // Events of several processes come in any order: the latest of these claims may not be the last to be seen.
+                // Events from different processes arrive in any order, so compare their timestamps.
                 let before = self.grants.get(lease).map(|(at, _)| *at);
                 if before.is_none_or(|before| before <= event.at) {
                     self.grants.insert(lease.to_owned(), (event.at, mark));
@@ -335,7 +345,7 @@ impl Seen {
         }
     }
 
-    /// The figures, once what was seen has been judged and the service has said who holds each lease.
+    /// Checks the history, compares it with the service's list `held`, and returns the results.
     fn round(
         self,
         contender: Contender,
@@ -357,7 +367,8 @@ impl Seen {
         match (verdict.is_clean(), contender) {
             (true, _) => {}
             (false, Contender::Tenure) => return Err(broken(verdict)),
-            // It makes other promises, and is measured for what it does; that is told with its figures.
+            // etcd gives different guarantees, so a violation is reported with its results and is
+            // not an error.
             (false, Contender::Etcd) => round.why = Some(verdict.to_string()),
         }
         round.add("all_held_s", Figure::Number(all_held.since(start).as_secs_f64()));
@@ -373,7 +384,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_are_held_at_the_latest_first_claim_whichever_is_seen_last() {
+    fn all_held_time_ignores_event_order() {
         let pace = Pace {
             claim_time: Duration::from_secs(60),
             renew_time: Duration::from_secs(30),
@@ -399,6 +410,6 @@ mod tests {
         assert_eq!(seen.all_held, Some(Nanos(900)));
         let held = by_token(BTreeMap::from([("a0000".to_owned(), 7), ("a0001".to_owned(), 9)]));
         let round = seen.round(Contender::Tenure, Nanos(900), Nanos(0), &held, Nanos(1_000)).unwrap();
-        assert_eq!((round.lost, round.looked_at), (1, 2), "the service says that another grant is there");
+        assert_eq!((round.lost, round.looked_at), (1, 2), "the service lists a different grant");
     }
 }

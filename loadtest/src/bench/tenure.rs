@@ -1,4 +1,4 @@
-//! Tenure under load: a session a holder, as a program has that uses the client crate.
+//! Tenure as a closed-loop service. Each holder has its own client session.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,16 +12,16 @@ use super::reach::Reach;
 use super::{Place, broken};
 use crate::RunError;
 
-/// Of every lease: longer than any run between two of its extends.
+/// The ttl of every lease. It is long enough that none expires between two extends.
 pub(super) const TTL: Duration = Duration::from_secs(3_600);
-/// Steps of one bulk frame, where they are not what is measured.
+/// Steps per bulk frame during setup and cleanup.
 const FRAME_STEPS: usize = 1_000;
-/// Leases in a page of a list: the most that a page may have.
+/// Leases per page of a list: the maximum allowed.
 const PAGE_LEASES: u64 = 1_000;
-/// How long a session goes on with one call.
+/// Timeout of a request, including retries.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The service, at its members.
+/// The Tenure servers under test.
 #[derive(Clone)]
 pub(super) struct Tenure {
     reach: Reach,
@@ -29,12 +29,12 @@ pub(super) struct Tenure {
 }
 
 impl Tenure {
-    /// At this place. Servers of somebody else are left without leases of ours.
+    /// On external servers, holders release their leases at the end.
     pub(super) fn at(place: &Place) -> Tenure {
         Tenure { reach: place.reach.clone(), is_left_tidy: place.is_theirs() }
     }
 
-    /// Who holds each lease of this namespace whose name begins so.
+    /// Lists the held leases under `prefix` in a namespace.
     pub(super) async fn list(
         &self,
         namespace: &str,
@@ -91,7 +91,7 @@ impl OneSession {
         Claim { ttl: TTL, ..Claim::new(name, self.holder.as_str()) }
     }
 
-    /// Extends its leases from `first` on in one frame, up to so many.
+    /// Extends up to `count` leases in one frame, starting at index `first`.
     pub(super) async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, Trouble> {
         let grants = &self.grants[first..self.grants.len().min(first + count)];
         let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
@@ -140,7 +140,7 @@ impl Holder for OneSession {
     async fn leave(self) {
         if self.is_left_tidy {
             for grants in self.grants.chunks(FRAME_STEPS) {
-                // What is left over ends at its ttl.
+                // If this fails, the leases expire at their ttl.
                 drop(self.session.bulk(grants.iter().cloned().map(Step::Release).collect()).await);
             }
         }
@@ -148,11 +148,11 @@ impl Holder for OneSession {
     }
 }
 
-/// An extend is of the grant that it was asked for, or the answer is wrong.
+/// Checks that an extend returned the requested grant.
 fn check_token(asked: &Grant, answered: &Grant) -> Result<(), Trouble> {
     match asked.token() == answered.token() && asked.name() == answered.name() {
         true => Ok(()),
-        false => Err(Trouble(format!("{asked:?} was extended, and the answer was for {answered:?}"))),
+        false => Err(Trouble(format!("an extend of {asked:?} returned {answered:?}"))),
     }
 }
 

@@ -1,9 +1,10 @@
-//! One connection to one etcd: the calls that its own client library makes for a lease, over the gRPC that its users have.
+//! A gRPC connection to one etcd member. It makes the same calls for a lease as etcd's client
+//! library.
 //!
 //! ```text
-//!     claim    LeaseGrant ─▶ id;  Txn: where the key is absent, put it with that lease
-//!     extend   LeaseKeepAlive on one stream, id by id
-//!     wait     Watch from a revision on, until the key is deleted
+//!     claim    LeaseGrant ─▶ id;  Txn: if the key is absent, put it with that lease
+//!     extend   LeaseKeepAlive on one stream, one id at a time
+//!     wait     Watch from a revision until the key is deleted
 //! ```
 
 use futures_util::stream;
@@ -26,11 +27,11 @@ pub(crate) struct Client {
     grpc: Grpc<Channel>,
 }
 
-/// What became of a claim.
+/// The outcome of a claim.
 pub(crate) enum Claimed {
-    /// It is ours, under this lease.
+    /// The key was created with this lease id.
     Ours(i64),
-    /// It was somebody's at this revision.
+    /// The key already existed at this revision.
     Held(i64),
 }
 
@@ -38,14 +39,15 @@ impl Client {
     /// Connects to `url`.
     ///
     /// # Errors
-    /// In words, why there is no connection.
+    /// The connection failed.
     pub(crate) async fn connect(url: &str) -> Result<Client, String> {
         let endpoint = Endpoint::from_shared(url.to_owned()).map_err(|error| error.to_string())?;
         let channel = endpoint.tcp_nodelay(true).connect().await.map_err(|error| chain(&error))?;
         Ok(Client { grpc: Grpc::new(channel) })
     }
 
-    /// Makes a lease of so many seconds, and with it the key where there is none. The lease of a key that is somebody's is given back.
+    /// Creates a lease, and creates the key with it. If the key already exists, revokes the new
+    /// lease.
     pub(crate) async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<Claimed, Status> {
         let grant = LeaseGrantRequest { ttl: ttl_s };
         let granted: LeaseGrantResponse = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
@@ -64,7 +66,7 @@ impl Client {
         Ok(Claimed::Held(answer.header.map_or(0, |header| header.revision)))
     }
 
-    /// Which lease holds the key, if any, and at which revision that was so.
+    /// Returns the key's lease id, if any, and the revision of the read.
     pub(crate) async fn holder_of(&mut self, key: &str) -> Result<(Option<i64>, i64), Status> {
         let range = RangeRequest { key: key.into(), ..RangeRequest::default() };
         let answer: RangeResponse = self.call("/etcdserverpb.KV/Range", range).await?;
@@ -72,12 +74,12 @@ impl Client {
         Ok((answer.kvs.first().map(|found| found.lease), revision))
     }
 
-    /// All keys that start so, and each one's lease.
+    /// Lists the keys under `prefix`, with their lease ids.
     pub(crate) async fn keys(&mut self, prefix: &str) -> Result<Vec<(String, i64)>, Status> {
         let mut found: Vec<(String, i64)> = Vec::new();
         let mut key: Vec<u8> = prefix.into();
         let mut range_end = key.clone();
-        // The first text that does not start so any more: our prefixes end with a slash.
+        // The first key after the prefix. Our prefixes are ASCII, so the increment cannot overflow.
         if let Some(last) = range_end.last_mut() {
             *last += 1;
         }
@@ -102,8 +104,8 @@ impl Client {
         let asks = stream::poll_fn(move |cx| asked.poll_recv(cx));
         self.ready().await?;
         let path = PathAndQuery::from_static("/etcdserverpb.Lease/LeaseKeepAlive");
-        // The answer to the call itself comes with the first answer on its stream, so that something must be asked first: of a
-        // lease that nobody has.
+        // etcd sends the response headers only with the first message. Request a nonexistent lease
+        // to trigger one.
         let _ = ask.send(LeaseKeepAliveRequest { id: 0 });
         let answers = self.grpc.streaming(Request::new(asks), path, ProstCodec::default()).await?;
         let mut stream = KeepAlive { ask, answers: answers.into_inner() };
@@ -111,7 +113,7 @@ impl Client {
         Ok(stream)
     }
 
-    /// Waits until the key is deleted in a revision from this one on.
+    /// Waits until the key is deleted at or after `start_revision`.
     pub(crate) async fn until_deleted(&mut self, key: &str, start_revision: i64) -> Result<(), Status> {
         let create = WatchCreateRequest { key: key.into(), start_revision };
         let (ask, mut asked) = unbounded_channel();
@@ -154,19 +156,21 @@ pub(crate) struct KeepAlive {
 }
 
 impl KeepAlive {
-    /// Extends a lease to its ttl; says whether there is one.
+    /// Renews a lease for its ttl. Returns false if the lease no longer exists.
     pub(crate) async fn extend(&mut self, id: i64) -> Result<bool, Status> {
         let gone = || Status::unavailable("the stream of keep-alives ended");
         self.ask.send(LeaseKeepAliveRequest { id }).map_err(|_| gone())?;
         let answer = self.answers.message().await?.ok_or_else(gone)?;
         match answer.id == id {
             true => Ok(answer.ttl > 0),
-            false => Err(Status::internal(format!("lease {id} was asked for, and {} answered", answer.id))),
+            false => {
+                Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", answer.id)))
+            }
         }
     }
 }
 
-/// What tonic says of a failed connection is in its causes.
+/// Formats an error with its sources, where tonic puts the cause of a failed connection.
 fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut next = error.source();

@@ -1,4 +1,4 @@
-//! etcd, to be measured beside: servers of its own, and a client as its users have one.
+//! etcd, for comparison: a temporary cluster and a minimal client.
 
 pub(crate) mod client;
 pub(crate) mod servers;

@@ -1,4 +1,5 @@
-//! Three etcds of our own: their real binary with its own defaults, real syncs, a temporary folder and free ports, gone with the bench.
+//! A temporary etcd cluster of three members, on free ports. It runs the installed binary with
+//! default settings and real syncs.
 
 use std::fs::File;
 use std::io;
@@ -13,23 +14,24 @@ use tokio::net::TcpSocket;
 use super::client::Client;
 use crate::RunError;
 
-/// How long they may take to serve.
+/// Timeout for the cluster to start.
 const PATIENCE: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Lines of a member's log that are shown where it does not serve.
+/// Number of log lines shown if a member fails to start.
 const LOG_LINES_SHOWN: usize = 10;
 
-/// What etcd says of its version.
+/// Returns the version of the installed etcd.
 ///
 /// # Errors
-/// There is none on this machine, with what to do.
+/// etcd or `setpriv` is missing. The message says how to install it.
 pub(crate) fn version() -> Result<String, RunError> {
     let missing = |program: &str, package: &str, error: &io::Error| {
         RunError::Broken(format!(
-            "{program} cannot be run ({error}): install it, on Debian with apt-get install {package}, or leave --vs out"
+            "{program} cannot be run ({error}): install it (on Debian: apt-get install {package}), or \
+             omit --vs"
         ))
     };
-    // What ends an etcd of ours when the bench is killed.
+    // `setpriv` makes etcd exit if the benchmark is killed.
     let setpriv = Command::new("setpriv").arg("--version").output();
     setpriv.map_err(|error| missing("setpriv", "util-linux", &error))?;
     let said = Command::new("etcd").arg("--version").output();
@@ -39,7 +41,7 @@ pub(crate) fn version() -> Result<String, RunError> {
     Ok(format!("etcd {} x3", version.unwrap_or("of unknown version").trim()))
 }
 
-/// Their processes.
+/// The etcd processes. Dropping this kills them.
 pub(crate) struct Servers {
     children: Vec<Child>,
     /// Where clients connect.
@@ -48,10 +50,11 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    /// Starts three, and waits until each serves. To be called on a thread that outlives them: they end with it.
+    /// Starts three members and waits until each serves. They are killed when the calling thread
+    /// exits.
     ///
     /// # Errors
-    /// Where they cannot be started, or do not serve within a minute.
+    /// A member cannot be started, or does not serve within a minute.
     pub(crate) fn start() -> Result<Servers, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-etcd-")?;
         let ports = (0..6).map(|_| reserve()).collect::<io::Result<Vec<_>>>()?;
@@ -69,7 +72,7 @@ impl Servers {
             command.args(["--listen-peer-urls", &url(3 + at), "--initial-advertise-peer-urls", &url(3 + at)]);
             command.args(["--initial-cluster", &cluster.join(","), "--initial-cluster-state", "new"]);
             for (setting, _) in std::env::vars_os() {
-                // What this shell has set for another is not for these.
+                // Ignore etcd settings from the environment.
                 if setting.to_string_lossy().starts_with("ETCD_") {
                     command.env_remove(setting);
                 }
@@ -81,7 +84,7 @@ impl Servers {
         Ok(servers)
     }
 
-    /// Their processes.
+    /// The members' process ids.
     pub(crate) fn pids(&self) -> Vec<u32> {
         self.children.iter().map(Child::id).collect()
     }
@@ -94,10 +97,10 @@ impl Servers {
             while !runtime.block_on(serves(&url)) {
                 let ended = self.children[at].try_wait()?;
                 if let Some(status) = ended {
-                    return Err(self.broken(at, &format!("it ended ({status})")));
+                    return Err(self.broken(at, &format!("it exited ({status})")));
                 }
                 if began.elapsed() > PATIENCE {
-                    return Err(self.broken(at, &format!("it did not within {PATIENCE:?}")));
+                    return Err(self.broken(at, &format!("timed out after {PATIENCE:?}")));
                 }
                 std::thread::sleep(LOOK_EVERY);
             }
@@ -113,13 +116,13 @@ impl Servers {
         let said = std::fs::read_to_string(self.log(at)).unwrap_or_default();
         let lines: Vec<&str> = said.lines().collect();
         let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-        RunError::Broken(format!("etcd {at} does not serve: {why}; it said:\n{tail}"))
+        RunError::Broken(format!("etcd {at} did not start: {why}; its log:\n{tail}"))
     }
 }
 
 impl Drop for Servers {
     fn drop(&mut self) {
-        // Their data go with them: there is nothing left to be careful about.
+        // The data is temporary, so a kill is harmless.
         for child in &mut self.children {
             let _ = child.kill();
         }
@@ -129,14 +132,14 @@ impl Drop for Servers {
     }
 }
 
-/// Whether it answers a read that a leader and a majority stand behind.
+/// Whether the member answers a linearizable read.
 async fn serves(url: &str) -> bool {
     let asked = async { Client::connect(url).await.ok()?.holder_of("none").await.ok() };
     tokio::time::timeout(Duration::from_secs(2), asked).await.is_ok_and(|answer| answer.is_some())
 }
 
-/// A free port, and a socket that has it and does not listen: with SO_REUSEADDR, which Go's listeners set, a server can listen there
-/// while nobody else is given it.
+/// Reserves a free port by binding it without listening. Go's listeners set `SO_REUSEADDR`, so etcd
+/// can listen there, while the system assigns the port to no other process.
 fn reserve() -> io::Result<(TcpSocket, u16)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;

@@ -1,5 +1,5 @@
-//! What etcd is told and says: the parts of its messages that leases take, with the field numbers of its `rpc.proto`. What is not named
-//! here is passed over when it is read.
+//! The subset of etcd's messages needed for leases. Field numbers are from its `rpc.proto`.
+//! Decoding skips all other fields.
 
 use prost::Message;
 
@@ -37,7 +37,7 @@ pub(crate) struct LeaseKeepAliveRequest {
 pub(crate) struct LeaseKeepAliveResponse {
     #[prost(int64, tag = "2")]
     pub(crate) id: i64,
-    /// Zero or less where there is no such lease.
+    /// Zero or negative if the lease does not exist.
     #[prost(int64, tag = "3")]
     pub(crate) ttl: i64,
 }
@@ -46,7 +46,7 @@ pub(crate) struct LeaseKeepAliveResponse {
 pub(crate) struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     pub(crate) key: Vec<u8>,
-    /// Keys before this one; of none, the key alone.
+    /// The exclusive end of the range. If it is empty, only `key` is read.
     #[prost(bytes = "vec", tag = "2")]
     pub(crate) range_end: Vec<u8>,
     #[prost(int64, tag = "3")]
@@ -92,12 +92,12 @@ pub(crate) struct Compare {
     /// 0: equal.
     #[prost(int32, tag = "1")]
     pub(crate) result: i32,
-    /// 1: the revision at which the key was made, which is 0 where there is none.
+    /// 1: the key's create revision, which is 0 for an absent key.
     #[prost(int32, tag = "2")]
     pub(crate) target: i32,
     #[prost(bytes = "vec", tag = "3")]
     pub(crate) key: Vec<u8>,
-    /// With its zero on the wire: it is one of several that may stand here.
+    /// Part of a `oneof`, so zero must be encoded explicitly.
     #[prost(int64, optional, tag = "5")]
     pub(crate) create_revision: Option<i64>,
 }
@@ -150,7 +150,7 @@ pub(crate) struct WatchResponse {
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Event {
-    /// 1: the key is gone.
+    /// 1: the key was deleted.
     #[prost(int32, tag = "1")]
     pub(crate) kind: i32,
 }
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_comparison_with_nothing_is_on_the_wire() {
+    fn zero_create_revision_is_encoded() {
         let compare =
             Compare { target: 1, key: b"k".to_vec(), create_revision: Some(0), ..Compare::default() };
         // target 1; key "k"; create_revision 0.
@@ -168,8 +168,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_named_is_passed_over() {
-        // A header, which a grant's answer begins with; ID 7; TTL 60.
+    fn unknown_fields_are_skipped() {
+        // A response header; ID 7; TTL 60.
         let bytes: &[u8] = &[0x0a, 2, 0x18, 5, 0x10, 7, 0x18, 60];
         assert_eq!(LeaseGrantResponse::decode(bytes).map(|answer| answer.id), Ok(7));
     }

@@ -1,4 +1,4 @@
-//! A holder's life against a scripted session, in time that only passes when everybody sleeps.
+//! Tests a holder against a scripted session, with tokio's clock paused.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -12,7 +12,7 @@ use crate::history::{Event, Nanos, What};
 use crate::target::{Attempt, Granted, No, Seat, Session, Target};
 use crate::workload::Pace;
 
-/// What the session answers, call by call; when the script is over it never answers again.
+/// The responses, in order. After the last one, calls hang.
 type Script = Rc<RefCell<VecDeque<Step>>>;
 
 enum Step {
@@ -78,7 +78,7 @@ impl Target for Scripted {
     }
 }
 
-/// Time as tokio's paused clock tells it: nothing here reads the machine's.
+/// Reads tokio's paused clock.
 fn now() -> Nanos {
     thread_local!(static ZERO: Cell<Option<tokio::time::Instant>> = const { Cell::new(None) });
     let instant = tokio::time::Instant::now();
@@ -87,7 +87,8 @@ fn now() -> Nanos {
     Nanos(u64::try_from(instant.duration_since(zero).as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// Runs a script for ten minutes of paused time: the calls made, and what was seen when, in milliseconds.
+/// Runs a script for ten simulated minutes. Returns the calls, and the events with their times in
+/// milliseconds.
 fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
     let script = Rc::new(RefCell::new(VecDeque::from(steps)));
     let (calls, seen) = (Rc::new(RefCell::new(Vec::new())), Rc::new(RefCell::new(Vec::new())));
@@ -139,7 +140,7 @@ fn a_grant_is_extended_after_each_renewtime() {
 }
 
 #[test]
-fn a_refused_claim_waits_from_the_refusals_revision_and_then_claims_at_once() {
+fn denied_claim_waits_from_its_revision_then_claims() {
     let (calls, seen) = run(vec![UP, held(41), Step::Free, Step::Grant(8)]);
     assert_eq!(calls[..3], ["claim New", "wait Some(41)", "claim New"]);
     assert!(matches!(
@@ -149,7 +150,7 @@ fn a_refused_claim_waits_from_the_refusals_revision_and_then_claims_at_once() {
 }
 
 #[test]
-fn what_was_surely_not_done_is_tried_again_when_the_server_says() {
+fn failed_call_is_retried_after_the_servers_delay() {
     let again = No::Again { after: Some(Duration::from_millis(700)), why: why() };
     let (calls, seen) = run(vec![UP, Step::No(again), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim New"]);
@@ -157,21 +158,21 @@ fn what_was_surely_not_done_is_tried_again_when_the_server_says() {
 }
 
 #[test]
-fn a_claim_of_unknown_outcome_is_repeated_under_its_number() {
+fn unknown_claim_is_retried_as_a_repeat() {
     let (calls, seen) = run(vec![UP, Step::No(No::Unknown { why: why() }), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim Repeat"]);
     assert!(matches!(seen[1], (0, What::TimedOut { .. })));
 }
 
 #[test]
-fn a_lost_lease_is_told_and_claimed_anew() {
+fn lost_lease_is_reported_and_claimed_again() {
     let (calls, seen) = run(vec![UP, Step::Grant(7), Step::No(No::Lost), Step::Grant(9)]);
     assert_eq!(calls[..3], ["claim New", "extend 7", "claim New"]);
     assert!(matches!(seen[2], (30_000, What::Lost { held, .. }) if held == Duration::from_secs(30)));
 }
 
 #[test]
-fn a_broken_connection_is_opened_again_and_the_grant_goes_on() {
+fn grant_survives_a_reconnect() {
     let gone = Step::No(No::Gone { why: why() });
     let (calls, seen) =
         run(vec![UP, Step::Grant(7), gone, Step::Connect(Err("refused")), UP, Step::Grant(7)]);
@@ -189,7 +190,7 @@ fn a_broken_connection_is_opened_again_and_the_grant_goes_on() {
 }
 
 #[test]
-fn failures_in_a_row_slow_down() {
+fn consecutive_failures_back_off() {
     let again = || Step::No(No::Again { after: None, why: why() });
     let (_, seen) = run(vec![UP, again(), again(), again(), again(), again(), again(), again()]);
     let at: Vec<u64> = seen.iter().map(|(at, _)| *at).collect();
@@ -198,7 +199,7 @@ fn failures_in_a_row_slow_down() {
 }
 
 #[test]
-fn only_a_call_that_can_never_be_right_ends_a_life() {
+fn invalid_call_stops_the_holder() {
     let (calls, seen) = run(vec![UP, Step::No(No::Wrong { why: why() }), Step::Grant(7)]);
     assert_eq!(calls, ["claim New"]);
     assert!(matches!(&seen[1], (0, What::Wrong { why }) if why == "why"));

@@ -1,4 +1,4 @@
-//! The lines against those of `article.txt` and the reference's verbose forms.
+//! Compares the lines with the quiet and verbose output of the article's tool.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ fn extended(held: Duration, took: Duration) -> What {
 }
 
 #[test]
-fn quiet_lines_read_like_the_articles() {
+fn quiet_lines_match_the_article() {
     assert_eq!(
         line(Style::Quiet, 0, 3_058, claimed(ms(1_652))),
         out("    3.058s claimed  a0702/0 in 1.652s")
@@ -71,7 +71,7 @@ fn quiet_lines_read_like_the_articles() {
 }
 
 #[test]
-fn quiet_lines_say_nothing_of_what_was_denied_or_waited_for() {
+fn quiet_style_omits_denials_and_waits() {
     assert_eq!(line(Style::Quiet, 0, 1, What::Denied { took: ms(1) }), None);
     assert_eq!(line(Style::Quiet, 0, 1, What::Waited { took: ms(1) }), None);
 }
@@ -100,7 +100,7 @@ fn verbose_lines_are_sentences() {
 }
 
 #[test]
-fn trouble_goes_to_stderr_and_timeouts_to_both() {
+fn errors_go_to_stderr_and_timeouts_to_both() {
     let why = "lease operation timed out".to_owned();
     assert_eq!(
         line(
@@ -137,7 +137,7 @@ fn trouble_goes_to_stderr_and_timeouts_to_both() {
 }
 
 #[test]
-fn scaled_times_are_told_as_if_unscaled_and_latencies_as_measured() {
+fn time_scale_does_not_apply_to_latencies() {
     assert_eq!(
         scaled_line(Style::Quiet, 10.0, 0, 9_359, extended(ms(9_000), ms(47))),
         out("   93.590s extended a0702/0 held for 1m30s in 47ms")

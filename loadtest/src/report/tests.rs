@@ -45,7 +45,7 @@ fn a_latency_beyond_a_day_counts_as_a_day() {
 }
 
 #[test]
-fn every_event_is_counted_where_it_belongs() {
+fn each_event_updates_its_counter() {
     let took = Duration::from_millis(5);
     let why = String::new();
     let tally = tally(vec![
@@ -79,13 +79,13 @@ fn the_json_has_the_promised_shape() {
 }
 
 #[test]
-fn a_verdict_that_is_not_clean_is_its_reasons() {
+fn failed_verdict_serializes_as_its_reasons() {
     let json = serde_json::to_value(report(&Tally::default(), &["one", "two"])).unwrap_or_default();
     assert_eq!(json["verdict"], serde_json::json!(["one", "two"]));
 }
 
 #[test]
-fn people_read_the_same_figures() {
+fn text_report_shows_the_results() {
     let text = report(&Tally::default(), &["a lease was never held, 1 times: b"]).to_string();
     for part in [
         "2 of 2 held after 2m0s",

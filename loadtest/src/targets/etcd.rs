@@ -1,8 +1,9 @@
-//! etcd, as a program claims leases there that has read its documentation: a connection a holder; a look, and where the key is free a lease
-//! and the key with it; a keep-alive stream; and a watch until the key is gone.
+//! The etcd target. Each holder has its own connection. A claim reads the key and, if it is absent,
+//! creates it with a new lease. An extend uses a keep-alive stream. A wait watches for the key's
+//! deletion.
 //!
-//! A holder counts its belief from before the call was sent, by the ttl that it asked for; etcd promises no bound on how its clocks
-//! err, and says whole seconds.
+//! A holder's belief lasts for the requested ttl, counted from before the call was sent. etcd
+//! states no bound on clock drift, and its ttls are whole seconds.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::history::Nanos;
 use crate::target::{Attempt, Granted, No, Seat, Session, Target};
 use crate::workload::Share;
 
-/// How long a holder waits for a connection, and for an answer to a claim or an extend: as ours do.
+/// Timeout for a connection, a claim or an extend. Tenure's holders use the same.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Connections to the members of a share.
@@ -43,7 +44,7 @@ impl Target for Etcd {
 /// One holder's connection.
 pub(crate) struct OneClient {
     client: Client,
-    /// Opened with the first grant: most never have one.
+    /// Opened on the first extend, because most holders never get a grant.
     keep_alive: Option<KeepAlive>,
     seat: Seat,
 }
@@ -82,7 +83,8 @@ impl OneClient {
 }
 
 impl Session for OneClient {
-    // A claim of unknown outcome has a key that is in its own way until its lease ends; no number is there to repeat it by.
+    // etcd cannot deduplicate a retry. If the first attempt succeeded, its key blocks the retry
+    // until it expires.
     async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
         let sent = clock::now();
         timeout(DEADLINE, self.take(sent)).await.unwrap_or_else(|_| Err(unanswered()))
@@ -93,7 +95,7 @@ impl Session for OneClient {
         match timeout(DEADLINE, self.prolong(token.cast_signed(), sent)).await {
             Ok(answer) => answer,
             Err(_) => {
-                // Else the next one would read this one's answer.
+                // Otherwise the next extend would read this one's response.
                 self.keep_alive = None;
                 Err(unanswered())
             }

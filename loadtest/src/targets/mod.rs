@@ -1,4 +1,4 @@
-//! One file a target.
+//! The implementations of [`Target`](crate::target::Target).
 
 pub(crate) mod etcd;
 pub(crate) mod juju;

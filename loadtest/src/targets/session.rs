@@ -1,4 +1,4 @@
-//! Tenure's own session: the `client` crate as any program uses it, one session a holder.
+//! The target for Tenure's session protocol. Each holder has its own client session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +20,17 @@ const DEADLINE: Duration = Duration::from_secs(5);
 /// Sessions at the endpoints of a share.
 pub struct Sessions {
     endpoints: Vec<Endpoint>,
-    /// One for all sessions; where its files cannot be used, connecting says so.
+    /// Shared by all sessions. A load error is reported when a holder connects.
     tls: Result<Option<Tls>, String>,
-    /// The same of the token.
+    /// A parse error is reported when a holder connects.
     token: Result<Option<Bearer>, String>,
     namespace: String,
-    /// One clock for all sessions; where the machine has none, opening the first session says so.
+    /// Shared by all sessions. If the clock is unavailable, opening a session reports it.
     clock: Option<Arc<dyn Clock>>,
 }
 
 impl Sessions {
-    /// Sessions for the holders of this share. Endpoints were checked where they were read.
+    /// Creates the target for a share. The endpoints have already been validated.
     pub fn new(share: &Share) -> Sessions {
         Sessions {
             endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
@@ -92,7 +92,8 @@ impl OneSession {
 }
 
 impl Session for OneSession {
-    // The session numbers its claims itself, and settles one of unknown outcome before it makes another.
+    // The session numbers its claims, and resolves an unknown outcome before it sends another
+    // claim.
     async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
         let claimed = self.session.claim(self.claim.clone()).await.into_result();
         claimed.map(|grant| self.take(grant)).map_err(no)
@@ -110,8 +111,9 @@ impl Session for OneSession {
     }
 }
 
-/// Until when the holder believes, on the machine's clock. The session counts on one of its own, so that both are read
-/// side by side: as often as it takes for nothing to come between, and never too early.
+/// Converts the end of a belief from the session's clock to the run's clock. If the thread is
+/// interrupted between the two readings, they are repeated. Any remaining error makes the result
+/// later, never earlier.
 fn until(grant: &Grant) -> Nanos {
     const BETWEEN_MAX: Duration = Duration::from_micros(20);
     let read = || {
@@ -143,7 +145,7 @@ fn no(failure: Failure) -> No {
 fn refused(problem: &Problem) -> No {
     match problem.code {
         Code::Held | Code::Cooldown => No::Held { after: problem.revision },
-        // With a revoke the grant still stands for a while, but there is nothing left to extend.
+        // A revoked grant lasts until its deadline, but cannot be extended.
         Code::Lost | Code::StaleToken | Code::NotYours | Code::Ending => No::Lost,
         code if code.kind() == Kind::Usage => No::Wrong { why: problem.to_string() },
         _ => again(problem),
@@ -162,7 +164,7 @@ mod tests {
     use crate::target::No;
 
     #[test]
-    fn every_refusal_means_what_a_holder_does_next() {
+    fn every_code_maps_to_a_holder_action() {
         for code in Code::ALL {
             let problem = Problem { revision: Some(9), ..Problem::new(*code, "why") };
             let expected = match code {

@@ -27,7 +27,7 @@ fn workload(holders: Vec<String>) -> Workload {
 }
 
 #[test]
-fn names_read_like_the_articles() {
+fn generated_names_match_the_article() {
     let holders = make_holders(2, 3).unwrap();
     assert_eq!(holders, ["a0000/0", "a0000/1", "a0000/2", "a0001/1", "a0001/2", "a0001/0"]);
     assert_eq!(make_holders(10_000, 1).unwrap()[9_999], "a9999/0");
@@ -45,7 +45,7 @@ fn counts_out_of_bounds_are_refused_with_the_bound() {
 }
 
 #[test]
-fn the_lease_is_what_stands_before_the_last_slash() {
+fn lease_name_ends_at_the_last_slash() {
     assert_eq!([lease_of("a0000/0"), lease_of("eu/db/12"), lease_of("plain")], ["a0000", "eu/db", "plain"]);
 }
 
@@ -61,7 +61,7 @@ fn a_holder_needs_a_lease_and_a_number() {
 }
 
 #[test]
-fn holders_of_one_lease_stay_in_one_process_and_none_is_lost() {
+fn split_keeps_all_holders_grouped_by_lease() {
     let whole = workload(make_holders(10, 3).unwrap());
     let shares = whole.split(3, Nanos(0)).unwrap();
     let mut seen: Vec<(u32, String)> = shares.iter().flat_map(|share| share.holders.clone()).collect();
@@ -90,7 +90,7 @@ fn twelve_thousand_connections_take_two_processes() {
 }
 
 #[test]
-fn every_time_is_divided_and_told_multiplied() {
+fn scale_converts_between_nominal_and_real_time() {
     let pace = pace(10.0);
     assert_eq!(pace.ttl_ms(), 6_000);
     assert_eq!(pace.real(pace.renew_time), Duration::from_secs(3));
@@ -105,7 +105,7 @@ fn the_ramp_spreads_first_connections_evenly() {
 }
 
 #[test]
-fn retries_slow_down_to_a_second_and_are_spread() {
+fn backoff_is_capped_and_jittered() {
     let ttl = Duration::from_secs(60);
     for attempt in 0..40 {
         for holder in 0..100 {

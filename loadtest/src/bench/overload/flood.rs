@@ -1,11 +1,11 @@
-//! Claims of new leases: as many as can be done, and then more than that.
+//! The flood: claims of new leases, first at the saturation rate and then above it.
 //!
-//! They go over plain WebSockets and not over the client crate's sessions: whoever offers more than a machine can do, on that machine, must
-//! leave the most of it to the servers, and a session keeps books of every lease. For the same reason they go in frames of many. No claim is
-//! tried again: the first answer is what counts here, where a program would come again when it is told to.
+//! The flood shares a machine with the servers, so it must be cheap. It sends bulk frames over bare
+//! WebSockets, because a client session would track every lease. Unlike a real program, it never
+//! retries: only the first response counts.
 //!
 //! ```text
-//!   ticks ─── due frames, in turn ──▶ a writer a connection ──▶ server ──▶ a reader a connection ──▶ Offered
+//!   timer ── due frames, round-robin ──▶ writer tasks ──▶ server ──▶ reader tasks ──▶ counters
 //! ```
 
 mod wire;
@@ -22,44 +22,44 @@ use crate::RunError;
 use crate::bench::reach::Reach;
 use crate::bench::{Times, broken, on_one_thread};
 
-/// Threads that claim: two, so that one processor's worth of claiming is no bound.
+/// Two threads, so that one core does not limit the offered load.
 const THREADS: usize = 2;
-/// As `nice` counts.
+/// The `nice` value of those threads.
 const LEAST_URGENT: i32 = 19;
-/// Frames of each connection on their way, in the closed loop.
+/// Frames in flight per connection in the closed loop.
 const EACH: usize = 2;
 /// A claim's deadline: the service's own default.
 pub(super) const WITHIN: Duration = Duration::from_secs(5);
-/// An answer is not late that left in time, and took so long here.
+/// Allowance for the time that a response spends in this process before it counts as late.
 const SLACK: Duration = Duration::from_millis(250);
 const WARM_UP: Duration = Duration::from_secs(1);
-/// How often it is looked how many are due.
+/// Interval at which due frames are sent.
 const TICK: Duration = Duration::from_millis(2);
-/// A member that does not answer must not fill this machine's memory: with so many claims on their way on a thread no more are sent.
+/// Maximum claims in flight per thread. It bounds memory if a member stops responding.
 const ON_THEIR_WAY_MAX: usize = 500_000;
 
-/// Where claims are made, over how many connections, and of which names.
+/// The parameters of the flood.
 #[derive(Clone)]
 pub(super) struct Flood {
     pub(super) reach: Reach,
     pub(super) claimers: usize,
-    /// Claims of one frame.
+    /// Claims per frame.
     pub(super) frame: usize,
     pub(super) prefix: String,
 }
 
-/// What came of the claims that were offered.
+/// The outcomes of the offered claims.
 pub(super) struct Offered {
     tokens: Vec<u64>,
-    /// Answered `overloaded`.
+    /// Claims rejected as `overloaded`.
     pub(super) overloaded: u64,
-    /// Of them, behind their deadline.
+    /// Rejections that arrived after the deadline.
     pub(super) too_late: u64,
-    /// Of them, without being told when to come back.
+    /// Rejections without `retry_after_ms`.
     pub(super) without_when: u64,
-    /// Neither done nor refused within their deadline.
+    /// Claims with no definite outcome within the deadline.
     pub(super) timed_out: u64,
-    /// Anything else.
+    /// Claims with any other error.
     pub(super) failed: u64,
     pub(super) why: Option<String>,
     pub(super) claims: Times,
@@ -85,17 +85,17 @@ impl Offered {
         })
     }
 
-    /// How many were granted.
+    /// Number of granted claims.
     pub(super) fn done(&self) -> u64 {
         self.tokens.len() as u64
     }
 
-    /// How many were sent a second.
+    /// Claims sent per second.
     pub(super) fn per_s(&self) -> f64 {
         self.sent as f64 / self.lasted.as_secs_f64().max(f64::MIN_POSITIVE)
     }
 
-    /// How many tokens were granted.
+    /// Number of distinct tokens granted.
     pub(super) fn distinct_tokens(&self) -> u64 {
         let mut tokens = self.tokens.clone();
         tokens.sort_unstable();
@@ -103,7 +103,7 @@ impl Offered {
         tokens.len() as u64
     }
 
-    /// Takes in what came of a frame.
+    /// Records the response to a frame.
     fn take(&mut self, took: Duration, answered: Answered) {
         let Answered { granted, overloaded, without_when, other } = answered;
         let late = took > WITHIN + SLACK;
@@ -139,7 +139,7 @@ impl Offered {
 }
 
 impl Flood {
-    /// The rate at which claims are granted, with a fixed number on their way.
+    /// Measures grants per second with a fixed number of claims in flight.
     pub(super) fn saturate(&self, lasts: Duration) -> Result<f64, RunError> {
         let granted = self.on_threads(|wires| async move {
             let from = Instant::now() + WARM_UP;
@@ -171,27 +171,30 @@ impl Flood {
         }
     }
 
-    /// Offers so many claims a second, for so long, whatever comes of them; and waits until each has had its time.
+    /// Sends `per_s` claims a second regardless of the responses. Then waits until each is answered
+    /// or has timed out.
     pub(super) fn offer(&self, per_s: f64, lasts: Duration) -> Result<Offered, RunError> {
         let each = per_s / THREADS as f64;
         let parts = self.on_threads(|wires| offer(wires, (each, self.frame), lasts))?;
         Ok(parts.into_iter().fold(Offered::none()?, Offered::add))
     }
 
-    /// Does the same on each thread, with its part of the connections.
+    /// Runs `what` on each thread, with that thread's share of the connections.
     fn on_threads<T: Send, F: Future<Output = Result<T, RunError>>>(
         &self,
         what: impl Fn(Vec<Wire>) -> F + Sync,
     ) -> Result<Vec<T>, RunError> {
         let each = self.claimers.div_ceil(THREADS);
         let one = |thread: usize| {
-            // They stand for other machines, which would take no processor from the servers and from those who hold.
+            // These threads model remote clients, which would not take CPU time from the servers or
+            // the holders.
             let _ = rustix::process::setpriority_process(None, LEAST_URGENT);
             on_one_thread(async {
                 let mut wires = Vec::new();
                 for number in thread * each..(thread + 1) * each {
                     let endpoint = &self.reach.endpoints[number % self.reach.endpoints.len()];
-                    // Names of an earlier claim are held: the time makes them new.
+                    // Leases of the previous phase are still held. The timestamp makes the names
+                    // unique.
                     let prefix = format!("{}{number}/{:x}/", self.prefix, crate::clock::now().0);
                     wires.push(Wire::open(endpoint, prefix, self.frame).await?);
                 }
@@ -202,7 +205,7 @@ impl Flood {
             let one = &one;
             let threads: Vec<_> = (0..THREADS).map(|thread| scope.spawn(move || one(thread))).collect();
             let joined = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
-            joined.map(|ended| ended.map_err(|_| broken("a claimer panicked"))?).collect()
+            joined.map(|ended| ended.map_err(|_| broken("a flood thread panicked"))?).collect()
         })
     }
 }

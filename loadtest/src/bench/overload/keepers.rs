@@ -1,4 +1,5 @@
-//! Those who hold leases, on a thread of their own: each lease is extended when its grant's field says, whatever else happens.
+//! The holders of the overload benchmark. They run on their own thread, and extend each lease on
+//! the schedule given by its grant's `extend_after`.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -17,37 +18,38 @@ use crate::bench::granted::granted;
 use crate::bench::reach::Reach;
 use crate::bench::{broken, on_one_thread};
 
-/// Steps of one frame, as the leases are claimed.
+/// Steps per frame for the initial claims.
 const FRAME_STEPS: usize = 1_000;
 /// How long claiming may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The keepers at work.
+/// The running holders.
 pub(super) struct Keepers {
     thread: JoinHandle<Result<Kept, RunError>>,
     stop: watch::Sender<bool>,
 }
 
-/// An extend that was answered.
+/// One successful extend.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extended {
     pub(super) due: Instant,
-    /// From then on.
+    /// Latency, counted from `due`.
     pub(super) took: Duration,
 }
 
-/// What they saw.
+/// The holders' measurements.
 #[derive(Default)]
 pub(super) struct Kept {
-    /// What their leases' names start with.
+    /// The prefix of their lease names.
     pub(super) prefix: String,
     pub(super) extends: Vec<Extended>,
-    /// Leases that were refused as another's, or not answered for before their holder had to give them up.
+    /// Leases lost because an extend was refused, or did not succeed before the holder's belief
+    /// ended.
     pub(super) lost: u64,
-    /// Extends that were not done.
+    /// Number of failed extends.
     pub(super) errors: u64,
     pub(super) why: Option<String>,
-    /// Which they believe to hold, each under its token.
+    /// The leases that they believe they hold, with their tokens.
     pub(super) believes: Vec<(String, u64)>,
 }
 
@@ -63,14 +65,14 @@ impl Keepers {
             Err(_) => Err(Keepers { thread, stop }
                 .stop()
                 .err()
-                .unwrap_or_else(|| broken("the keepers ended before their time"))),
+                .unwrap_or_else(|| broken("the holders stopped early"))),
         }
     }
 
-    /// Has them stop, and tell.
+    /// Stops the holders and returns their measurements.
     pub(super) fn stop(self) -> Result<Kept, RunError> {
         let _ = self.stop.send(true);
-        self.thread.join().map_err(|_| broken("the keepers' thread panicked"))?
+        self.thread.join().map_err(|_| broken("the holders' thread panicked"))?
     }
 }
 
@@ -95,11 +97,12 @@ async fn keep(
         sessions.push(session);
     }
     let _ = ready.send(());
-    // Whoever would tell it to stop may be gone.
+    // A dropped sender also means stop.
     let _ = stop.wait_for(|stop| *stop).await;
-    // Each ends between two extends: a session releases what an extend wins whose caller has gone.
+    // Let each loop stop between two extends. If an extend is abandoned, the session releases its
+    // grant.
     while loops.join_next().await.is_some() {}
-    // The leases are still to be looked at: only what these sessions hold ends with them, at its ttl.
+    // Do not release the leases: the final check reads them. They expire at their ttl.
     drop(sessions);
     Ok(kept.take())
 }
@@ -113,7 +116,8 @@ async fn claim_all(session: &Session, names: Vec<String>, ttl: Duration) -> Resu
     Ok(grants)
 }
 
-/// Extends one lease for ever. Its rhythm is what it is told, from when each extend was due and not from when it was answered.
+/// Extends one lease until stopped. The schedule counts from when each extend was due, not from its
+/// response.
 async fn extend(
     session: Session,
     mut grant: Grant,
@@ -133,7 +137,7 @@ async fn extend(
                 kept.extends.push(Extended { due, took });
                 grant = extended;
             }
-            Ok(extended) => kept.note(format!("{grant:?} was extended, and the answer was for {extended:?}")),
+            Ok(extended) => kept.note(format!("an extend of {grant:?} returned {extended:?}")),
             Err(failure @ Failure::Refused(_)) => {
                 kept.lost += 1;
                 return kept.note(format!("lost: {failure}"));

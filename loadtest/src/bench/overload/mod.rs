@@ -1,19 +1,22 @@
-//! What those who hold leases notice while three times as much is asked of a cluster as it can do.
+//! Measures how holders fare while a cluster receives three times the load that it can handle.
 //!
 //! ```text
-//!   keepers   extend, each lease when its grant's field says ──────────────────────────────────────────────▶
-//!   flood              as fast as answered │   three times that, whatever is answered   │
-//!             ├ before ┤                   ├───────────────── during ──────────────────┤  30 s  ├ after ┤
+//!   holders   extend each lease on schedule ───────────────────────────────────────────▶
+//!   flood               closed loop │ open loop at three times that rate │
+//!             ├ before ┤            ├────────────── during ──────────────┤ 30 s ├ after ┤
 //! ```
 //!
-//! The keepers' loop is open: each extend is timed from when it was due, however late the one before was answered. The flood claims
-//! leases that nobody has had, in frames of many, for a short ttl that nobody extends, so that the table does not grow for ever. First its loop is closed, so
-//! many frames on their way: the rate at which they are granted is what saturates the cluster. Then it is open, at three times that rate:
-//! each claim is sent when it is due and is not tried again, and how long its answer took counts from when it was sent. Where one
-//! machine has the servers and the flood too, it may not get to send so many; `offered_per_s` is what it did.
+//! The holders run an open loop: each extend is timed from when it was due, however late the
+//! previous response was.
 //!
-//! It is checked that each extend is answered for its own grant, that every lease is held under its token in the end, says the service,
-//! that every claim was answered or counted as not, and that no token was granted twice.
+//! The *flood* claims new leases in bulk frames. Their ttl is short, which bounds the table. A
+//! closed loop first finds the saturation rate. An open loop then sends claims at three times that
+//! rate, without retries, and times each from when it was sent. On a machine shared with the
+//! servers, the flood may fall short. `offered_per_s` is the achieved rate.
+//!
+//! The benchmark checks that each extend returns its own grant, and that the service lists every
+//! lease under its token at the end. Every claim must be answered or counted as timed out, and no
+//! token may be granted twice.
 
 mod flood;
 mod keepers;
@@ -34,31 +37,31 @@ use super::{At, Figure, Place, Report, Times, broken, check_holders, on_one_thre
 use crate::RunError;
 use crate::target::Contender;
 
-/// How many times more is offered than saturates.
+/// The offered load, as a multiple of the saturation rate.
 const TIMES_TOO_MUCH: f64 = 3.0;
-/// How long the closed loop looks for the rate that saturates, behind a second of warm-up.
+/// How long the saturation rate is measured, after one second of warm-up.
 const SATURATES_IN: Duration = Duration::from_secs(5);
-/// How long extends are measured before the load, and again behind it.
+/// How long extends are measured before the overload, and again after it.
 const QUIET: Duration = Duration::from_secs(5);
 
-/// What to measure.
+/// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Overload {
     /// How many leases are held.
     pub leases: usize,
-    /// By how many holders, each on a connection of its own.
+    /// Number of holders. Each has its own connection.
     pub holders: usize,
-    /// Their ttl, in seconds; each is extended at about a third of it.
+    /// The leases' ttl in seconds. Each is extended after about a third of it.
     pub ttl_s: u64,
-    /// Over how many connections claims are offered.
+    /// Number of connections of the flood.
     pub claimers: usize,
     /// How many claims share a frame.
     pub frame: usize,
-    /// How long too much is offered, in seconds.
+    /// Duration of the overload, in seconds.
     pub seconds: u64,
-    /// How long behind it extends are measured again, in seconds.
+    /// Delay between the overload and the final measurement, in seconds.
     pub settle_s: u64,
-    /// How many members there are, where they are its own.
+    /// Number of members to start.
     pub members: u64,
 }
 
@@ -67,22 +70,22 @@ impl fmt::Display for Overload {
         let Overload { leases, holders, claimers, seconds, .. } = self;
         write!(
             f,
-            "{leases} leases kept by {holders} holders, while {claimers} claim {TIMES_TOO_MUCH} times as much as can be done, \
-             for {seconds} s"
+            "{leases} leases kept by {holders} holders, while {claimers} connections claim at \
+             {TIMES_TOO_MUCH} times the saturation rate for {seconds} s"
         )
     }
 }
 
-/// Measures at this place, or at members of its own.
+/// Runs the benchmark on the given endpoints, or on temporary servers.
 ///
 /// # Errors
-/// Where what was measured is not right, or could not be measured.
+/// A check failed, or the benchmark could not run.
 pub fn measure(overload: Overload, at: &At, program: &Path) -> Result<Report<Overload>, RunError> {
     check_holders(overload.holders + overload.claimers)?;
     let place = Place::find(at, program, overload.members)?;
     if place.reach.endpoints.iter().any(client::Endpoint::is_tls) {
         return Err(RunError::Wrong(
-            "too much is offered over plain connections: leave --tls and https:// out".into(),
+            "the overload benchmark needs plain connections: omit --tls and https://".into(),
         ));
     }
     let prefix = super::prefix("overload");
@@ -129,13 +132,16 @@ fn report(
 ) -> Result<Report<Overload>, RunError> {
     let distinct = offered.distinct_tokens();
     if distinct != offered.done() {
-        return Err(broken(format!("{} claims were granted {distinct} tokens", offered.done())));
+        return Err(broken(format!(
+            "{} granted claims have only {distinct} distinct tokens",
+            offered.done()
+        )));
     }
     let name = Contender::Tenure.name();
     let mut round = Some(round);
     let rounds = super::rounds::alternate(1, &[Contender::Tenure], |_| Ok(round.take().unwrap_or_default()))?;
-    let mut checked = rounds.checked("each extend was answered for its own grant");
-    checked.push(format!("{distinct} claims were granted, each under a token of its own"));
+    let mut checked = rounds.checked("each extend returned its own grant");
+    checked.push(format!("{distinct} claims were granted, each with a distinct token"));
     debug_assert!(rounds.results.contains_key(name), "one round was made");
     Ok(Report {
         bench: "overload",
@@ -147,7 +153,7 @@ fn report(
     })
 }
 
-/// Lets some time pass in which nothing but extends happens.
+/// Waits while only the holders run, and returns that interval.
 fn quiet() -> (Instant, Instant) {
     let begun = Instant::now();
     std::thread::sleep(QUIET);
@@ -161,7 +167,7 @@ const NAMES_AFTER: Names = ["after_p50_ms", "after_p99_ms", "after_p999_ms", "af
 const NAMES_REFUSED: Names = ["refusal_p50_ms", "refusal_p99_ms", "refusal_p999_ms", "refusal_max_ms"];
 const NAMES_DONE: Names = ["claim_p50_ms", "claim_p99_ms", "claim_p999_ms", "claim_max_ms"];
 
-/// The extends that were due between two instants.
+/// Reports the latencies of the extends that were due in an interval.
 fn add_extends(
     round: &mut Round,
     names: Names,

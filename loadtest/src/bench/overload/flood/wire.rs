@@ -1,4 +1,5 @@
-//! One connection of the flood: frames of claims, and of their answers only what is counted.
+//! One connection of the flood. It sends frames of claims, and parses only the response fields that
+//! are counted.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -20,38 +21,38 @@ use super::WITHIN;
 use crate::RunError;
 use crate::bench::broken;
 
-/// Of what is claimed: nobody extends it.
+/// The ttl of the claims. They are never extended.
 const TTL: Duration = Duration::from_secs(10);
 
 type Socket = WebSocketStream<TcpStream>;
 
-/// A connection; its clones are the same one.
+/// A connection. Clones share it.
 #[derive(Clone)]
 pub(super) struct Wire(Rc<Inner>);
 
 struct Inner {
     prefix: String,
-    /// Claims of one frame.
+    /// Claims per frame.
     frame: usize,
     next: Cell<u64>,
     out: mpsc::UnboundedSender<Message>,
     waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<Answered>>>>,
 }
 
-/// What came of the claims of a frame.
+/// The outcomes of the claims in one frame.
 #[derive(Debug, Default)]
 pub(super) struct Answered {
-    /// The tokens of those that were granted.
+    /// The granted tokens.
     pub(super) granted: Vec<u64>,
     pub(super) overloaded: u64,
-    /// Of them, those that were not told when to come back.
+    /// Overload rejections without `retry_after_ms`.
     pub(super) without_when: u64,
-    /// Whatever else was answered: its code, and all of it.
+    /// The code and message of every other error.
     pub(super) other: Vec<(String, String)>,
 }
 
 impl Wire {
-    /// Connects, within a `LocalSet`. The names that it claims start so, and are new each time.
+    /// Connects. Must run in a `LocalSet`. Every claim uses a new name under `prefix`.
     pub(super) async fn open(endpoint: &Endpoint, prefix: String, frame: usize) -> Result<Wire, RunError> {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
         tcp.set_nodelay(true)?;
@@ -62,7 +63,7 @@ impl Wire {
         let waiting = Rc::new(RefCell::new(BTreeMap::new()));
         tokio::task::spawn_local(async move {
             while let Some(message) = outbox.recv().await {
-                // Whoever waits for an answer to it finds that none comes.
+                // Pending claims then time out.
                 if sink.send(message).await.is_err() {
                     break;
                 }
@@ -72,7 +73,7 @@ impl Wire {
         Ok(Wire(Rc::new(Inner { prefix, frame, next: Cell::new(1), out, waiting })))
     }
 
-    /// Claims as many new leases as go into a frame. None where no answer has come within `patience`.
+    /// Sends one frame of claims. Returns `None` if no response arrives within `patience`.
     pub(super) async fn claim(&self, patience: Duration) -> Option<Answered> {
         let id = self.0.next.get();
         self.0.next.set(id + 1);
@@ -90,7 +91,7 @@ impl Wire {
         let mut text = format!(r#"{{"id":{id},"call":{{"bulk":["#);
         for number in 0..*frame {
             let comma = if number > 0 { "," } else { "" };
-            // A prefix is of letters, digits and slashes; and a text is always written to.
+            // The prefix needs no JSON escaping, and writing to a `String` cannot fail.
             let _ = write!(
                 text,
                 r#"{comma}{{"claim":{{"name":"{prefix}{id}/{number}","holder":"claimer","instance":"1","seq":"1","ttl_ms":{ttl},"deadline_ms":{within}}}}}"#
@@ -110,7 +111,7 @@ async fn read(
         let Message::Text(text) = message else { continue };
         let Ok(Frame { id, reply }) = serde_json::from_str(text.as_str()) else { continue };
         if let Some(answer) = waiting.borrow_mut().remove(&id) {
-            // Nobody waits any more where it came too late.
+            // The caller may have timed out.
             let _ = answer.send(Answered::of(reply, frame));
         }
     }
@@ -145,7 +146,7 @@ impl Answered {
     fn of(reply: Reply, frame: usize) -> Answered {
         let mut answered = Answered::default();
         match reply {
-            // Of all its claims.
+            // The error applies to every claim in the frame.
             Reply::Error(problem) => (0..frame).for_each(|_| answered.refused(&problem)),
             Reply::Bulk(steps) => steps.iter().for_each(|step| match step {
                 Step::Granted(grant) => answered.granted.extend(grant.token.parse::<u64>().ok()),
