@@ -1,10 +1,10 @@
-//! What a caller asks of its session, at random: the same in both simulations.
+//! Generates random client calls for both simulations.
 
 use api::Call;
 
 use crate::chance::{Chance, MILLI};
 
-/// A lease, by the words of the api.
+/// A lease name and the identity of the client that uses it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Named<'a> {
     pub(crate) name: &'a str,
@@ -12,21 +12,20 @@ pub(crate) struct Named<'a> {
     pub(crate) instance: u64,
 }
 
-/// Whether a caller ever waits in line.
+/// Whether callers join queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lines {
-    /// As often as it claims.
+    /// Callers acquire as often as they claim.
     Often,
-    /// It claims, and waits until a lease is free.
+    /// Callers only claim and wait, so leases sometimes stay free for a while.
     Never,
 }
 
-/// A call, and how many nanoseconds its caller waits for it.
+/// A call and its timeout in nanoseconds.
 pub(crate) type Asking = (Call, u64);
 
 impl Named<'_> {
-    /// What one does that does not hold the lease: claims it, waits in line for it where it ever `lines` up, or waits until it is
-    /// free. Where nobody lines up a lease is free for a while now and then.
+    /// Picks a call for a client that does not hold the lease: a claim, an acquire or a wait.
     pub(crate) fn want(self, chance: &mut Chance, ttl_ms: u64, lines: Lines) -> Asking {
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.name.to_owned());
         let (holder, ttl_ms) = (self.holder.to_owned(), Some(ttl_ms));
@@ -50,7 +49,7 @@ impl Named<'_> {
         (call, within_ms * MILLI)
     }
 
-    /// What its holder does with it, if anything: lets it go, or hands it on to one of `holders`.
+    /// Picks a call for the holder: a release, a transfer to one of `holders`, or none.
     pub(crate) fn let_go<H: AsRef<str>>(
         self,
         chance: &mut Chance,

@@ -1,4 +1,4 @@
-//! Chance from a seed: SplitMix64 (Steele, Lea and Flood, 2014).
+//! A seeded random number generator: SplitMix64 (Steele, Lea and Flood, 2014).
 
 pub(crate) struct Chance(u64);
 
@@ -22,17 +22,17 @@ impl Chance {
         z ^ (z >> 31)
     }
 
-    /// Less than `n`, which is not zero.
+    /// Returns a number in `0..n`. `n` must not be zero.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
         ((u128::from(self.next()) * u128::from(n)) >> 64) as u64
     }
 
-    /// From `low` up to `high`, which is not lower.
+    /// Returns a number in `low..=high`.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
-    /// Milliseconds from `low` to `high`, as nanoseconds, to the nanosecond.
+    /// Returns a duration between `low` and `high` milliseconds, in nanoseconds.
     pub(crate) fn millis(&mut self, low: u64, high: u64) -> u64 {
         self.between(low * MILLI, high * MILLI)
     }

@@ -1,4 +1,5 @@
-//! A client: the real session's machine, and a caller that claims, waits, keeps, lets go and hands on at random.
+//! A simulated client: the real session state machine, driven by random claims, waits, extends,
+//! releases and transfers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,12 +20,12 @@ pub(crate) struct Client {
     pub(crate) rate: Rate,
     pub(crate) holder: String,
     pub(crate) instance: u64,
-    /// Its links, each with its member, and whether it is open.
+    /// For each connection, its member and whether it is open.
     pub(crate) links: BTreeMap<LinkId, (usize, bool)>,
-    /// Which member each of its endpoints is.
+    /// The member behind each endpoint.
     pub(crate) endpoints: Vec<usize>,
     op_last: u64,
-    /// The claim, acquire or wait under way for each lease.
+    /// The pending claim, acquire or wait for each lease.
     busy: [Option<OpId>; NAMES.len()],
     held: [Option<Held>; NAMES.len()],
     calls: BTreeMap<OpId, usize>,
@@ -44,13 +45,13 @@ struct Held {
 
 impl World {
     pub(crate) fn new_client(&mut self, c: usize) -> Client {
-        // Some are another life of the same holder.
+        // Some clients are different instances of the same holder.
         let holder = if self.chance.one_in(4) { 0 } else { c };
         let (instance, seed) = (self.chance.next() | 1, self.chance.next());
         let members = self.members.len();
         let endpoints: Vec<usize> = (0..members).map(|n| (n + c) % members).collect();
         let names = endpoints.iter().map(|m| format!("m{m}")).collect();
-        // Half of them go back to the first within a run.
+        // Half of the clients return to their preferred endpoint within a run.
         let home_after = Duration::from_millis(if seed % 2 == 0 { 200 + seed % 800 } else { 30_000 });
         let config = Config { endpoints: names, home_after, instance, seed, agent: None };
         Client {
@@ -76,7 +77,7 @@ impl World {
         Instant::from_nanos(self.clients[c].rate.reads(self.now))
     }
 
-    /// Something happens to a client: now, or once it runs again.
+    /// Delivers an input to a client, or defers it while the client is paused.
     pub(crate) fn input(&mut self, c: usize, input: Input) {
         if self.now < self.clients[c].paused_until {
             return self.clients[c].deferred.push(input);
@@ -136,7 +137,7 @@ impl World {
                 let now = Instant::from_nanos(client.rate.reads(self.now));
                 client.machine.is_held(api::NAMESPACE_DEFAULT, NAMES[it.key], now) == (self.now < it.until)
             };
-            debug_assert!(client.beliefs.iter().all(held), "what it believes is what it says that it holds");
+            debug_assert!(client.beliefs.iter().all(held), "is_held agrees with the beliefs");
             self.invariants.one_believer.believes(c, &client.beliefs);
             let kept = self.invariants.one_believer.check(c, self.now, &self.invariants.ledger);
             self.judge("one believer", kept);
@@ -147,7 +148,12 @@ impl World {
         if self.tracing() && !matches!(effect, Effect::Wake(_)) {
             match &effect {
                 Effect::Send { link, frame } => {
-                    self.say(format!("c{c} sends {} on link {}: {}", frame.id, link.0, shown(&frame.call)));
+                    self.say(format!(
+                        "c{c} sends {} on connection {}: {}",
+                        frame.id,
+                        link.0,
+                        shown(&frame.call)
+                    ));
                 }
                 effect => self.say(format!("c{c}: {effect}")),
             }
@@ -178,7 +184,9 @@ impl World {
                 }
             }
             Effect::Held { .. } | Effect::Doomed { .. } | Effect::Wake(_) => {}
-            Effect::Events { .. } | Effect::WatchOver { .. } => unreachable!("nobody watches here"),
+            Effect::Events { .. } | Effect::WatchOver { .. } => {
+                unreachable!("simulated clients do not watch")
+            }
         }
     }
 
@@ -194,7 +202,7 @@ impl World {
         self.after(after, Event::Link { c, input: Box::new(input) });
     }
 
-    /// A link opens or is lost, as its client sees it.
+    /// Notifies a client that a connection has opened or broken.
     pub(crate) fn link(&mut self, c: usize, input: Input) {
         match &input {
             Input::Opened { link } => match self.clients[c].links.get_mut(link) {
@@ -242,7 +250,7 @@ impl World {
         op
     }
 
-    /// The caller does something, and again later.
+    /// Makes a random call and schedules the next.
     pub(crate) fn caller(&mut self, c: usize) {
         if self.now + 300 * MILLI < self.end {
             let next = self.chance.millis(30, self.pace);
@@ -319,7 +327,8 @@ impl World {
         }
     }
 
-    /// A grant that its caller extends by hand is due: it keeps trying for as long as the grant lasts, and longer.
+    /// Extends a grant that has no automatic keep-alive. The caller keeps trying, even after the
+    /// deadline.
     pub(crate) fn hand(&mut self, c: usize, key: usize, token: u64) {
         let Some(held) = self.clients[c].held[key].filter(|held| held.token == token && !held.kept) else {
             return;

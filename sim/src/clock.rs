@@ -1,4 +1,4 @@
-//! Clocks that run at a rate of their own: a start, and parts in a million faster or slower than true time.
+//! Drifting clocks. Each has an offset from true time, and a rate error in parts per million.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use replica::{Clock, Mono};
 
 use crate::chance::Chance;
 
-/// rho, in parts in a million.
+/// rho, the largest allowed rate error, in parts per million.
 const RHO_PPM: i64 = lease::RHO_PER_MILLE as i64 * 1_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -18,20 +18,20 @@ pub(crate) struct Rate {
 }
 
 impl Rate {
-    /// A clock that was started some time ago. Half of all clocks run as wrong as they may.
+    /// A random clock within rho. Two in five have the largest allowed error.
     pub(crate) fn any(chance: &mut Chance) -> Rate {
         let anything = chance.below(2 * RHO_PPM as u64 + 1) as i64 - RHO_PPM;
         let ppm = chance.pick(&[-RHO_PPM, RHO_PPM, 0, anything, anything]);
         Rate { start: chance.between(1, 100_000_000_000), ppm }
     }
 
-    /// A clock that errs by more than it may.
+    /// A random clock with a rate error above rho.
     pub(crate) fn stray(chance: &mut Chance) -> Rate {
         let ppm = chance.between(2 * RHO_PPM as u64, 20 * RHO_PPM as u64) as i64;
         Rate { start: chance.between(1, 100_000_000_000), ppm: if chance.one_in(2) { ppm } else { -ppm } }
     }
 
-    /// What it reads at the true time `at`.
+    /// The reading at true time `at`.
     pub(crate) fn reads(self, at: u64) -> u64 {
         let at = at as i64;
         self.start + (at + at / 1_000_000 * self.ppm + at % 1_000_000 * self.ppm / 1_000_000) as u64
@@ -51,7 +51,7 @@ impl Rate {
     }
 }
 
-/// A member's clock: what the replica reads.
+/// The clock that a member's replica reads.
 pub(crate) struct MemberClock {
     pub(crate) truth: Arc<AtomicU64>,
     pub(crate) rate: Rate,
@@ -63,7 +63,7 @@ impl Clock for MemberClock {
     }
 }
 
-/// A simulated time, in seconds.
+/// Displays a simulated time in seconds.
 pub(crate) struct Shown(pub(crate) u64);
 
 impl fmt::Display for Shown {
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_tells_when_it_will_read_what() {
+    fn reading_converts_back_to_true_time() {
         let mut chance = Chance::new(1);
         for _ in 0..1_000 {
             let rate = Rate::any(&mut chance);

@@ -1,4 +1,5 @@
-//! What happens to the log and to who leads it: commits, applied entries, barriers, elections, crashes and restarts.
+//! Simulates consensus events: commits, applying entries, read barriers, elections, crashes and
+//! restarts.
 
 use lease::Table;
 use replica::engine::{Done, Leadership, Proposed};
@@ -21,7 +22,8 @@ impl World {
     pub(crate) fn commit(&mut self, index: usize, term: u64) {
         let (leader, from) = {
             let log = self.log.get();
-            // As in Raft, only an entry of the present term is committed by its own, and with it all before it.
+            // As in Raft, only an entry of the current term commits directly. Earlier entries
+            // commit with it.
             if log.entries.get(index).is_none_or(|entry| entry.term != term) || term != log.term {
                 return;
             }
@@ -59,7 +61,7 @@ impl World {
             if let Some(leader) = &self.members[by].leader {
                 let line = leader.line(&claim.key);
                 let kept = self.invariants.ticket_order.granted(by, term, claim, &line);
-                self.judge("no claim passes those who wait", kept);
+                self.judge("no claim overtakes the queue", kept);
             }
         }
         let trouble = self.troubled();
@@ -78,7 +80,7 @@ impl World {
         self.log.get().entries[index].applied = Some(applied);
     }
 
-    /// A member applies what it knows to be committed.
+    /// Applies the entries that member `m` knows to be committed.
     pub(crate) fn apply(&mut self, m: usize) {
         let member = &mut self.members[m];
         let Some(leader) = &member.leader else { return };
@@ -103,7 +105,7 @@ impl World {
         if let Some(index) = differs {
             self.judge(
                 "nothing acknowledged is forgotten",
-                Err(format!("m{m} applied entry {index} otherwise")),
+                Err(format!("m{m} applied entry {index} with a different result")),
             );
         }
         self.drain(m);
@@ -129,7 +131,8 @@ impl World {
         self.at(at, Event::Barrier { m, term, index, promise });
     }
 
-    /// Another term begins: `to` leads it, or any member that is up. The old leader may not know for a while.
+    /// Starts a new term, led by `to` or by a random running member. The old leader may learn of it
+    /// later.
     pub(crate) fn elect(&mut self, to: Option<usize>) {
         let up = |m: &usize| self.members[*m].leader.is_some();
         let all: Vec<usize> = (0..self.members.len()).filter(up).collect();
@@ -174,7 +177,7 @@ impl World {
         }
     }
 
-    /// A member learns that it does not lead, or not in the term that it knew.
+    /// Informs a member that it has lost the leadership of its term.
     pub(crate) fn step_down_now(&mut self, m: usize) {
         {
             let mut log = self.log.get();
@@ -195,7 +198,7 @@ impl World {
         self.step_soon(m);
     }
 
-    /// A member's process ends, and comes back later with what it had applied.
+    /// Crashes a member. It restarts later with the state that it had applied.
     pub(crate) fn crash(&mut self, m: usize) {
         if self.members[m].leader.take().is_none() {
             return;
@@ -249,14 +252,15 @@ impl World {
         self.snapshot = Some((self.log.get().committed, self.table.freeze().sections().collect()));
     }
 
-    /// The table after the first `entries` of the log: from the last snapshot, or from the start.
+    /// Rebuilds the table after the first `entries` log entries, from the last snapshot or from
+    /// scratch.
     pub(crate) fn replay(&mut self, entries: usize) -> Table {
         let snapshot = self.snapshot.as_ref().filter(|(at, _)| *at <= entries);
         let snapshot = snapshot.filter(|_| self.chance.one_in(2));
         let (from, mut table) = match snapshot {
             Some((at, sections)) => {
                 let thawed = Table::thaw(sections.iter().cloned().map(Ok));
-                (*at, thawed.unwrap_or_else(|error| panic!("a snapshot of ours can be read: {error}")))
+                (*at, thawed.unwrap_or_else(|error| panic!("cannot decode our own snapshot: {error}")))
             }
             None => (0, self.first_table()),
         };

@@ -1,11 +1,13 @@
-//! The command line of a simulation: many seeds, one seed with its trace, or every planted bug.
+//! The command line of both simulations.
 //!
 //! ```text
-//! --seeds A..B [--cores N] [--seconds N]    every seed from A up to but not including B; a violation ends it with exit 1
-//! --seed N [--trace]                        one seed; with a line an event
-//! --planted [--few] [--seconds N]           for each bug: seeds until an invariant catches it, as many as are stated for it, and at
-//!                                           most so long; or for those alone that few seeds catch
+//! --seeds A..B [--cores N] [--seconds N]   run seeds A to B, excluding B; exit 1 on a violation
+//! --seed N [--trace]                       run one seed; --trace prints each event
+//! --planted [--few] [--seconds N]          check that an invariant catches each planted bug
 //! ```
+//!
+//! Each planted bug has a budget of seeds, and `--seconds` limits the time per bug. `--few` selects
+//! the bugs with small budgets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,24 +23,24 @@ use crate::{Ran, Trace, Violation};
 const USAGE: &str =
     "usage: --seeds A..B [--cores N] [--seconds N] | --seed N [--trace] | --planted [--few] [--seconds N]";
 
-/// What `--few` looks for is caught within so many chunks of seeds.
+/// `--few` selects bugs with a budget of at most this many chunks of seeds.
 #[cfg(planted)]
 const FEW: u64 = 100;
 
-/// What a bug was caught by may tell two whole states.
+/// Violations are truncated to this length, because one may contain two complete states.
 #[cfg(planted)]
 const LINE_MAX: usize = 300;
 
-/// A simulation, as the command line runs it.
+/// Describes a simulation to the command line.
 #[derive(Clone, Copy)]
 pub struct Program {
-    /// Its binary.
+    /// The name of its binary.
     pub name: &'static str,
-    /// Lives through one seed.
+    /// Runs one seed.
     pub run: fn(u64, Trace) -> (Ran, Result<(), Violation>),
     /// Seeds that a thread takes at a time.
     pub chunk: u64,
-    /// What is planted for it to find.
+    /// The planted bugs that it must catch.
     #[cfg(planted)]
     pub bugs: &'static [lease::planted::Bug],
 }
@@ -50,7 +52,7 @@ enum Asked {
     Planted { few: bool, limit: Option<Duration> },
 }
 
-/// Does what the command line asks.
+/// Parses the arguments and runs the simulation.
 pub fn main(program: Program) -> ExitCode {
     match parse(std::env::args().skip(1).collect()) {
         Ok(Asked::Seeds { seeds, cores, limit }) => many(program, &seeds, cores, limit),
@@ -68,7 +70,7 @@ fn parse(args: Vec<String>) -> Result<Asked, String> {
     let (mut few, mut cores, mut seconds) = (false, None, None);
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {
-        let mut value = || args.next().ok_or(format!("{arg} wants a value"));
+        let mut value = || args.next().ok_or(format!("{arg} requires a value"));
         match arg.as_str() {
             "--seeds" => seeds = Some(range(&value()?)?),
             "--seed" => seed = Some(number(&value()?)?),
@@ -82,14 +84,14 @@ fn parse(args: Vec<String>) -> Result<Asked, String> {
     }
     let every = || std::thread::available_parallelism().map_or(1, usize::from);
     match (seeds, seed, planted) {
-        (Some(_), _, _) | (_, Some(_), _) if few => Err("--few goes with --planted".to_owned()),
-        (Some(_), None, false) if trace == Trace::Kept => Err("--trace goes with --seed".to_owned()),
+        (Some(_), _, _) | (_, Some(_), _) if few => Err("--few requires --planted".to_owned()),
+        (Some(_), None, false) if trace == Trace::Kept => Err("--trace requires --seed".to_owned()),
         (Some(seeds), None, false) => {
             Ok(Asked::Seeds { seeds, cores: cores.unwrap_or_else(every), limit: seconds })
         }
         (None, Some(seed), false) => Ok(Asked::Seed(seed, trace)),
         (None, None, true) => Ok(Asked::Planted { few, limit: seconds }),
-        _ => Err("one of --seeds, --seed and --planted is wanted".to_owned()),
+        _ => Err("use exactly one of --seeds, --seed and --planted".to_owned()),
     }
 }
 
@@ -134,22 +136,22 @@ fn many(program: Program, seeds: &Range<u64>, cores: usize, limit: Option<Durati
     ExitCode::SUCCESS
 }
 
-/// What many runs came to.
+/// Statistics of many runs.
 #[derive(Default)]
 struct Runs {
     clean: u64,
-    /// By voters.
+    /// Keyed by the number of voters.
     sizes: BTreeMap<u64, Size>,
     totals: Totals,
 }
 
-/// What the runs of one size came to.
+/// Statistics of the runs with one cluster size.
 #[derive(Clone, Copy, Default)]
 struct Size {
     runs: u64,
-    /// How long they lasted, in simulated time.
+    /// Total simulated time.
     lived: Duration,
-    /// How long a core was busy with them.
+    /// Total CPU time.
     busy: Duration,
 }
 
@@ -165,22 +167,23 @@ impl Runs {
 }
 
 impl fmt::Display for Runs {
-    /// Seconds in which a core was busy, whoever else uses the machine.
+    /// Rates use CPU time, so they do not depend on other load on the machine.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let rate = |runs: u64, busy: Duration| runs as f64 / busy.as_secs_f64().max(1e-9);
         let busy = self.sizes.values().map(|size| size.busy).sum();
         let runs = self.sizes.values().map(|size| size.runs).sum();
-        write!(f, "{} seeds clean, {:.1} seeds/s a core", self.clean, rate(runs, busy))?;
+        write!(f, "{} seeds clean, {:.1} seeds/s per core", self.clean, rate(runs, busy))?;
         for (voters, size) in self.sizes.iter().filter(|(voters, _)| **voters > 0) {
             let rate = rate(size.runs, size.busy);
             let lived = size.lived.as_secs_f64() / size.runs as f64;
-            write!(f, "; of {voters} voters {}, {rate:.1}/s, each of {lived:.0} simulated s", size.runs)?;
+            write!(f, "; {voters} voters: {} seeds, {rate:.1}/s, {lived:.0} simulated s each", size.runs)?;
         }
         Ok(())
     }
 }
 
-/// Runs seeds until all are done, the time is over or one is broken; with the lowest of the broken ones that were found.
+/// Runs seeds until all are done, time is up, or one fails. Returns the violation with the lowest
+/// seed found.
 fn search(
     program: Program,
     seeds: &Range<u64>,
@@ -216,9 +219,9 @@ fn search(
     (found, runs.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Builds this program again with the planted bugs compiled in, and runs that.
+/// Rebuilds this program with the planted bugs, and runs it.
 ///
-/// Only our own crates are compiled with them: the dependencies are those of this build.
+/// Only the workspace's crates are recompiled. Dependencies are reused.
 #[cfg(not(planted))]
 fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_is_one_of_three() {
+    fn exactly_one_mode_is_required() {
         let limit = Some(Duration::from_secs(9));
         assert_eq!(
             parsed("--seeds 1..1_000 --cores 1 --seconds 9"),

@@ -1,4 +1,5 @@
-//! The smallest door: api calls become asks of a replica, and its answers api replies, as the server's service does it.
+//! A minimal front end in place of the server's service. It converts API calls to replica requests,
+//! and replica responses to API replies.
 
 use api::{Call, Code, Problem, Reply};
 use lease::{
@@ -7,10 +8,10 @@ use lease::{
 };
 use replica::{Answer, Named, Reading, TransferPolicy, Unavailable, Waited};
 
-/// The leases there are.
+/// The names of all simulated leases.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// What is put to a replica.
+/// A request to a replica.
 pub(crate) enum Put {
     Command(Command, Option<Named>, TransferPolicy, Ttl),
     Acquire(lease::Claim, Option<u64>),
@@ -20,7 +21,7 @@ pub(crate) enum Put {
     Answered(Reply),
 }
 
-/// What a replica says.
+/// A response from a replica.
 pub(crate) enum Told {
     Answer(Answer),
     Waited(Waited),
@@ -28,7 +29,7 @@ pub(crate) enum Told {
     Unavailable(Unavailable),
 }
 
-/// Words that never change, made once.
+/// The parsed namespace and keys of the simulated leases.
 #[derive(Clone)]
 pub(crate) struct Words {
     pub(crate) keys: Vec<Key>,
@@ -50,7 +51,7 @@ impl Words {
         self.keys[self.index(name)].clone()
     }
 
-    /// What `call` asks of the replica.
+    /// Converts a call to a replica request.
     pub(crate) fn put(&self, call: Call) -> Put {
         match call {
             Call::Claim(claim) => {
@@ -123,7 +124,7 @@ pub(crate) fn holder(text: &str) -> Holder {
 }
 
 pub(crate) fn parsed<T, E: std::fmt::Display>(result: Result<T, E>) -> T {
-    result.unwrap_or_else(|why| panic!("the simulation's own words are sound: {why}"))
+    result.unwrap_or_else(|why| panic!("invalid constant in the simulation: {why}"))
 }
 
 fn ttl(ttl_ms: Option<u64>) -> Ttl {
@@ -134,7 +135,7 @@ fn deadline(deadline_ms: Option<u64>) -> Ttl {
     deadline_ms.map_or(DEADLINE_DEFAULT, Ttl::from_millis)
 }
 
-/// The reply to a call about lease `key`. `transferred` is the token that a transfer handed on.
+/// Builds the reply to a call about lease `key`. For a transfer, `transferred` is the old token.
 pub(crate) fn reply(key: usize, transferred: Option<u64>, told: Told) -> Reply {
     match told {
         Told::Answer(answer) => answered(key, transferred, answer),
@@ -266,7 +267,7 @@ pub(crate) fn no(code: Code, retry_after_ms: Option<u64>) -> Reply {
     Reply::Error(problem)
 }
 
-/// The name of the lease that a call is about; none of those that clients here do not make.
+/// The lease name in a call. Empty for calls that simulated clients never make.
 pub(crate) fn name_of(call: &Call) -> &str {
     match call {
         Call::Claim(call) => &call.name,

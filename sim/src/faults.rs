@@ -1,5 +1,5 @@
-//! What goes wrong: leaders that stand still or are deposed, a log that does not commit, members that restart, links that break,
-//! a network that is slow, clients that pause.
+//! Injects faults: stalled or deposed leaders, a stalled log, restarts, broken connections, a slow
+//! network and paused clients.
 
 use client::machine::Input;
 
@@ -21,7 +21,7 @@ impl World {
             7 => self.pause_client(),
             8 => self.depose_while_stalled(),
             _ => {
-                // A log that stands still, and then another leader: a lost quorum.
+                // Model a lost quorum: the log stalls, and then a new term starts.
                 self.stall_log();
                 self.after(self.log_stalled_until - self.now, Event::Elect { m: None });
             }
@@ -43,27 +43,28 @@ impl World {
         self.stall(m, length);
     }
 
-    /// A member's driver does not run for so long; what is committed it applies all the same.
+    /// Stops a member's driver for `length` nanoseconds. The member still applies committed
+    /// entries.
     pub(crate) fn stall(&mut self, m: usize, length: u64) {
         let until = self.members[m].stalled_until.max(self.now + length);
         self.members[m].stalled_until = until;
         self.trouble(until);
-        self.say(format!("m{m} stands still until {}", crate::clock::Shown(until)));
+        self.say(format!("m{m} stalls until {}", crate::clock::Shown(until)));
     }
 
     fn stall_log(&mut self) {
         let until = self.now + self.length();
         self.log_stalled_until = self.log_stalled_until.max(until);
         self.trouble(until);
-        self.say(format!("the log stands still until {}", crate::clock::Shown(until)));
+        self.say(format!("the log stalls until {}", crate::clock::Shown(until)));
     }
 
     fn depose(&mut self) {
         self.elect(None);
     }
 
-    /// The log fills up, its leader stands still with what waits for the next batch, another leads for a while, and then the
-    /// first again.
+    /// Stalls the log until requests back up, and then stalls the leader. Another member leads for
+    /// a while. The first is re-elected before it wakes up with its old requests.
     fn depose_while_stalled(&mut self) {
         if self.members.len() == 1 {
             return self.depose();
@@ -86,7 +87,7 @@ impl World {
         self.calm = self.calm.max(self.now + woken);
         self.end = self.end.max(self.calm + 1_500 * MILLI);
         self.trouble(self.now + woken);
-        self.say(format!("m{m} is to stand still, be deposed and lead again"));
+        self.say(format!("m{m} will stall, be deposed and lead again"));
     }
 
     fn restart_any(&mut self) {
@@ -102,7 +103,7 @@ impl World {
         }
     }
 
-    /// A client's links break: all, or those to one member.
+    /// Breaks a client's connections to member `to`, or all of them.
     pub(crate) fn break_links_of(&mut self, c: usize, to: Option<usize>) {
         let links = self.clients[c].links.iter().filter(|(_, (m, _))| to.is_none_or(|to| to == *m));
         for link in links.map(|(link, _)| *link).collect::<Vec<_>>() {
@@ -129,7 +130,7 @@ impl World {
         }
     }
 
-    /// How long a message is on its way; none where it is lost.
+    /// Draws the latency of a message, or `None` if it is lost.
     pub(crate) fn latency(&mut self) -> Option<u64> {
         if self.now < self.calm && self.chance.below(1_000) < self.network.lost {
             return None;

@@ -1,25 +1,17 @@
-//! The fast simulation: from one seed, a small cluster's leaders and its clients live some simulated seconds of trouble.
+//! Deterministic simulations of Tenure under faults. The same seed always produces a byte-identical
+//! trace.
 //!
-//! ```text
-//!   seed ─▶ chance ─▶ faults, callers, an operator
-//!                         │
-//!     client::Machine ◀──network──▶ door ──▶ replica::Handle ─▶ driver (real) ─▶ engine: one perfect log
-//!       (real, several)               ▲                                              │ commits, in order
-//!                                     └──── answers ◀──── apply (real) ◀─────────────┘
-//!                                                            │
-//!                                     invariants ◀───────────┴─── and all that anybody believes
-//! ```
+//! * [`leader_sim`] runs the real leader logic over an ideal log. It is fast, and covers many
+//!   seeds.
+//! * [`cluster_sim`] runs complete members with Raft and the real storage format.
 //!
-//! What is real: the lease table, the batcher, the lease clock, the queue, the waits, the driver, the session's machine. What is
-//! not: Raft (there is one log, in which committed entries never change and a leader may be deposed at any time), sockets, disks
-//! and tasks. Time is an event queue ordered by time and number; every member and every client counts it at a rate of its own,
-//! within rho. The same seed gives the same events, to the byte of the trace.
+//! *True time* is the simulator's clock. Every member and client has its own clock, which normally
+//! drifts by at most *rho* ([`lease::RHO_PER_MILLE`]).
 //!
-//! The rooms: `world` is what happens and when; `log` the engine, `cluster`, `member` and `door` the members, `client` and `operator` who uses
-//! it, `faults` what goes wrong; `invariants` has a file for each promise. `caller` and `operates` are what anybody asks here and in
-//! `whole`.
+//! Both simulations share the `invariants`, the random requests of `caller` and `operates`, and the
+//! `door`.
 
-#![allow(clippy::result_large_err, reason = "a violation ends the run: it costs nothing to move it once")]
+#![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 
 mod caller;
 mod chance;
@@ -45,14 +37,14 @@ use std::time::Duration;
 
 use nix::time::{ClockId, clock_gettime};
 
-/// A broken promise.
+/// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The seed that shows it.
+    /// The seed that reproduces it.
     pub seed: u64,
     /// When, in simulated nanoseconds.
     pub at: u64,
-    /// Which invariant.
+    /// The invariant's name.
     pub invariant: &'static str,
     /// What happened.
     pub what: String,
@@ -64,41 +56,41 @@ impl fmt::Display for Violation {
     }
 }
 
-/// What a seed came to.
+/// The summary of one seed's run.
 #[derive(Clone, Debug, Default)]
 pub struct Ran {
-    /// How many voters its cluster began with; 0 where it has no voters.
+    /// The initial number of voters. Zero in the leader simulation.
     pub voters: u64,
-    /// How long it lasted, in simulated time; zero where that is not told.
+    /// The simulated duration. Zero in the leader simulation.
     pub lived: Duration,
-    /// How long a core was busy with it.
+    /// The CPU time used.
     pub took: Duration,
     /// How many events there were.
     pub events: u64,
-    /// A line an event, where it was asked for.
+    /// One line per event, if tracing is on.
     pub trace: String,
-    /// What happened, where it is counted.
+    /// Counts of faults and outcomes. Empty in the leader simulation.
     pub tally: tally::Tally,
 }
 
 impl PartialEq for Ran {
-    /// How long it took is not the seed's.
+    /// Ignores the CPU time, which is not deterministic.
     fn eq(&self, other: &Ran) -> bool {
         let seeds = |it: &Ran| (it.voters, it.lived, it.events);
         seeds(self) == seeds(other) && self.trace == other.trace && self.tally == other.tally
     }
 }
 
-/// Whether to write down what happens.
+/// Whether to record a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trace {
-    /// A line an event.
+    /// Record one line per event.
     Kept,
-    /// Nothing.
+    /// Record nothing.
     Off,
 }
 
-/// Lives through one seed.
+/// Runs one seed.
 pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
     let began = busy();
     let (mut ran, kept) = world::World::new(seed, trace).run();
@@ -106,7 +98,7 @@ pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
     (ran, kept)
 }
 
-/// How long a core has been busy with this thread.
+/// The CPU time of the current thread.
 fn busy() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }

@@ -1,8 +1,9 @@
-//! One perfect log, and the engine of each member over it. There is no Raft: who leads is said from outside, what is committed
-//! never changes, and what is not may be cut when the leader changes.
+//! An ideal shared log in place of Raft, and each member's engine on top of it. The simulation
+//! chooses the leader. Committed entries never change. A leader change may truncate uncommitted
+//! entries.
 //!
-//! A member may believe for a while that it leads when another does. What it proposes then goes nowhere, and it learns only
-//! when it steps down that it does not know what came of it.
+//! A deposed leader may not know it for a while. Its proposals are then discarded, and it gets
+//! their outcomes only when it steps down.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -14,7 +15,7 @@ use lease::{Applied, Batch};
 use replica::engine::{Engine, Leadership, Proposed};
 use replica::{Asked, Unreached};
 
-/// An outcome that will come, or not.
+/// A one-shot result that may never arrive.
 pub(crate) struct Promise<T>(Arc<Mutex<Option<T>>>);
 
 impl<T> Promise<T> {
@@ -22,7 +23,7 @@ impl<T> Promise<T> {
         Promise(Arc::new(Mutex::new(None)))
     }
 
-    /// Gives it; the first counts.
+    /// Sets the result, unless it is already set.
     pub(crate) fn give(&self, value: T) {
         lock(&self.0).get_or_insert(value);
     }
@@ -37,7 +38,7 @@ impl<T> Clone for Promise<T> {
 impl<T> Future for Promise<T> {
     type Output = T;
 
-    // Whoever polls it is polled again by the simulation whenever something was given.
+    // No waker is needed: the simulation steps a member after setting one of its results.
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<T> {
         match lock(&self.0).take() {
             Some(value) => Poll::Ready(value),
@@ -50,23 +51,23 @@ pub(crate) struct Entry {
     pub(crate) term: u64,
     pub(crate) by: usize,
     pub(crate) batch: Option<Arc<Batch>>,
-    /// What it did, once it is committed.
+    /// The entry's effects, once it is committed.
     pub(crate) applied: Option<Applied>,
 }
 
-/// What one member knows of it.
+/// One member's view of the log.
 #[derive(Default)]
 pub(crate) struct View {
     pub(crate) leadership: Leadership,
     /// Proposals without an outcome, each with the index of its entry, if it has one.
     pub(crate) pending: Vec<(Option<usize>, Promise<Proposed>)>,
-    /// Barriers that have not passed.
+    /// Pending read barriers.
     pub(crate) barriers: Vec<Promise<bool>>,
-    /// What it asks of others.
+    /// Unsent requests to other members.
     pub(crate) asks: Vec<Ask>,
 }
 
-/// A frame from one member to another, and its answer.
+/// A request to another member.
 pub(crate) struct Ask {
     pub(crate) to: usize,
     pub(crate) frame: Vec<u8>,
@@ -76,12 +77,12 @@ pub(crate) struct Ask {
 
 pub(crate) struct Log {
     pub(crate) entries: Vec<Entry>,
-    /// How many are committed.
+    /// Number of committed entries.
     pub(crate) committed: usize,
     pub(crate) term: u64,
     pub(crate) leader: usize,
     pub(crate) views: Vec<View>,
-    /// How many entries the world has seen.
+    /// Number of entries that the simulation has scheduled for commit.
     pub(crate) seen: usize,
 }
 
@@ -93,7 +94,7 @@ impl Log {
 
     fn propose(&mut self, me: usize, batch: Arc<Batch>) -> Promise<Proposed> {
         let Leadership { term, leads, .. } = self.views[me].leadership;
-        // What openraft's `with_leader` does.
+        // This mirrors openraft's `with_leader`.
         let refused = !leads || batch.term != term;
         let is_leader = self.leader == me && self.term == term;
         #[cfg(planted)]
@@ -120,7 +121,7 @@ pub(crate) fn new(members: usize) -> Shared {
     Shared(Arc::new(Mutex::new(log)))
 }
 
-/// The log, as all members share it.
+/// A handle to the log that all members share.
 #[derive(Clone)]
 pub(crate) struct Shared(Arc<Mutex<Log>>);
 
@@ -134,7 +135,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// One member's consensus.
+/// One member's consensus engine.
 pub(crate) struct Perfect {
     pub(crate) log: Shared,
     pub(crate) me: usize,
@@ -174,7 +175,7 @@ impl Engine for Perfect {
         Box::pin(answer)
     }
 
-    // Members that fall behind are left out.
+    // This simulation does not model lagging members.
     fn news_age(&self) -> Option<Duration> {
         Some(Duration::ZERO)
     }

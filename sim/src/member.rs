@@ -1,4 +1,4 @@
-//! A member: the real leader over the perfect log, and the asks that came to it over its clients' links.
+//! A simulated member: the real driver over the ideal log, and its pending client requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,29 +21,29 @@ pub(crate) struct Member {
     pub(crate) leader: Option<Leader<Perfect>>,
     pub(crate) rate: Rate,
     pub(crate) applied: usize,
-    /// The only `Step` event that counts.
+    /// The number and time of the current `Step` event. Other `Step` events are stale.
     pub(crate) wake: (u64, u64),
     /// Its driver does not run until then.
     pub(crate) stalled_until: u64,
     pub(crate) asks: BTreeMap<u64, Asked>,
     pub(crate) outbox: Arc<Mutex<Vec<(u64, Told)>>>,
-    /// What other members have asked it, and it has not answered.
+    /// Pending requests from other members.
     pub(crate) serving: Vec<Serving>,
-    /// A frame takes somebody out of line, as soon as the driver looks at it.
+    /// A peer request will remove a waiter from a queue at the driver's next step.
     pub(crate) takes_out: bool,
-    /// A deposed leader that does not know it yet applies nothing newer than this.
+    /// Limits the entries that a deposed leader can apply until it steps down.
     pub(crate) sees: usize,
 }
 
-/// An ask that the replica has not answered.
+/// A request that the replica has not answered.
 pub(crate) struct Asked {
-    /// None of an operator's.
+    /// The client, connection and frame id. `None` for the operator.
     from: Option<(usize, LinkId, u64)>,
     sent: u64,
     key: usize,
     transferred: Option<u64>,
     wait: Option<(WaitId, Kind)>,
-    /// When it is to be answered, on the member's clock.
+    /// The deadline, on the member's clock.
     due: Option<Mono>,
     since: u64,
 }
@@ -69,7 +69,7 @@ impl World {
         self.step_soon(m);
     }
 
-    /// Whether it leads and would say so rightly: with the term.
+    /// Returns the current term if member `m` is the leader and knows it.
     pub(crate) fn leads(&self, m: usize) -> Option<u64> {
         let log = self.log.get();
         let member = &self.members[m];
@@ -114,7 +114,7 @@ impl World {
         self.drain(m);
     }
 
-    /// What a step appended, and the barriers that it asked for.
+    /// Schedules the commits and read barriers that the last step requested.
     fn take_proposed(&mut self, m: usize) {
         let (from, to) = {
             let mut log = self.log.get();
@@ -148,7 +148,8 @@ impl World {
         }
         for request in &batch.requests {
             if let Command::Claim(claim) = &request.command {
-                // It may have come through another member, and come again by itself only now.
+                // The claim may have been forwarded, and a direct retry must not count as its first
+                // arrival.
                 let of = (&claim.holder, claim.instance, claim.seq);
                 self.invariants.ticket_order.came(m, self.now, batch.term, of, &[]);
             }
@@ -164,14 +165,15 @@ impl World {
         }
     }
 
-    /// A frame reaches a member.
+    /// Delivers a client's frame to a member.
     pub(crate) fn arrives(&mut self, c: usize, link: LinkId, m: usize, frame: ClientFrame, sent: u64) {
         if self.members[m].leader.is_none() {
             return;
         }
         let from = Some((c, link, frame.id));
         let leads = self.log.get().views[m].leadership.leads;
-        // Most members that do not lead ask the one that does; some say so at once, as one does that is behind.
+        // A follower usually forwards the request. Sometimes it rejects it, as a lagging member
+        // would.
         if !leads && !matches!(frame.call, Call::Cancel(_)) && self.chance.one_in(16) {
             return self.answer(m, from, door::no(Code::NoLeader, Some(50)));
         }
@@ -257,13 +259,14 @@ impl World {
         }
     }
 
-    /// A claim comes to a member, from a client or from another member.
+    /// Records the arrival of a claim from a client or another member.
     pub(crate) fn note_claim(&mut self, m: usize, claim: &Claim) {
         let Claim { key, holder, instance, seq, .. } = claim;
         let leads = self.leads(m).is_some();
         let Some(leader) = &self.members[m].leader else { return };
         let held = self.table.get(key).and_then(|view| view.grant);
-        // A claim of one's own grant passes nobody when it comes, though its release may be before it on the way.
+        // A holder's claim of its own lease overtakes no waiter, even if its release is still in
+        // flight.
         let own = |grant: lease::GrantView| {
             grant.holder == *holder && (grant.instance == *instance || grant.instance == Instance(0))
         };
@@ -271,12 +274,12 @@ impl World {
             true => Vec::new(),
             false => leader.line(key),
         };
-        // The lines are of the term that the member knows of, which may be over.
+        // The queues belong to the term that this member knows, which may be stale.
         let term = leader.handle().status().term;
         self.invariants.ticket_order.came(m, self.now, term, (holder, *instance, *seq), &line);
     }
 
-    /// Gives out what the replica has answered.
+    /// Sends the replica's responses.
     pub(crate) fn drain(&mut self, m: usize) {
         self.answer_asks(m);
         let outbox = Arc::clone(&self.members[m].outbox);
@@ -309,7 +312,7 @@ impl World {
         let Some((wait, kind)) = asked.wait else { return };
         let from = asked.from;
         match (self.give_up(m, wait, kind), kind) {
-            // Its answer comes yet, as every other's.
+            // The replica still sends the response.
             (_, Kind::Acquire) | (false, Kind::Wait) => self.drain(m),
             (true, Kind::Wait) => {
                 self.members[m].asks.remove(&id);
@@ -318,7 +321,7 @@ impl World {
         }
     }
 
-    /// True for a wait that is not answered.
+    /// Cancels a wait or acquire. Returns true if the replica will not answer it.
     fn give_up(&mut self, m: usize, wait: WaitId, kind: Kind) -> bool {
         let Some(leader) = &self.members[m].leader else { return false };
         let handle = leader.handle();
@@ -345,7 +348,8 @@ impl World {
         self.answer(m, from, Reply::Cancelled);
     }
 
-    /// A member hears that a link is gone: its waits are over, and its acquires keep their places for a while.
+    /// Handles a closed connection. Its waits end, and its acquires keep their queue positions for
+    /// a while.
     pub(crate) fn gone(&mut self, c: usize, link: LinkId, m: usize) {
         let of = |asked: &Asked| asked.from.is_some_and(|(client, on, _)| (client, on) == (c, link));
         let gone: Vec<u64> =
@@ -366,19 +370,19 @@ impl World {
         self.step_soon(m);
     }
 
-    /// Whether a wait for `key` stands at a member.
+    /// Whether member `m` has a pending wait for `key`.
     pub(crate) fn is_waited_for(&self, m: usize, key: usize) -> bool {
         let waits = |asked: &Asked| matches!(asked.wait, Some((_, Kind::Wait))) && asked.key == key;
         self.members[m].asks.values().any(waits)
     }
 
-    /// An ask that was to be answered a while ago, though its member ran.
+    /// Describes a request that member `m` has not answered by its deadline, if there is one.
     pub(crate) fn overdue(&self, m: usize) -> Option<String> {
         let member = &self.members[m];
         let now = member.rate.reads(self.now.saturating_sub(50 * MILLI));
         let late = member.asks.values().find(|asked| asked.due.is_some_and(|due| due.0 < now))?;
         Some(format!(
-            "m{m} was asked about lease {} at {}, and has not answered within the deadline",
+            "m{m} received a request for lease {} at {}, and missed its deadline",
             door::NAMES[late.key],
             crate::clock::Shown(late.since)
         ))

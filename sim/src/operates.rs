@@ -1,4 +1,5 @@
-//! What an operator asks: pins, unpins and revokes, by tokens that may be old by the time that the command arrives.
+//! Builds an operator's pins, unpins and revokes. A revoke's token may be stale by the time it
+//! arrives.
 
 use lease::{Command, Entity, Instance, Key, Reason, RevokeWhen, Successor, Token, Ttl};
 use replica::Named;
@@ -15,7 +16,7 @@ pub(crate) fn unpin(key: &Key) -> Command {
     Command::Unpin { key: key.clone(), entity: door::parsed(Entity::parse("op")) }
 }
 
-/// Revokes a grant, at once or at its deadline; now and then with an heir among `holders`.
+/// Revokes a grant immediately or at its deadline, sometimes with a successor from `holders`.
 pub(crate) fn revoke<H: AsRef<str>>(chance: &mut Chance, token: Token, holders: &[H]) -> Command {
     let when = if chance.one_in(2) { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
     let heir = chance.one_in(4).then(|| {
@@ -26,7 +27,7 @@ pub(crate) fn revoke<H: AsRef<str>>(chance: &mut Chance, token: Token, holders: 
     Command::Revoke { token, why: door::parsed(Reason::parse("r")), when, heir }
 }
 
-/// What a command of an operator's says besides, of the lease that it is about.
+/// The lease name that accompanies a revoke.
 pub(crate) fn named(command: &Command, key: &Key) -> Option<Named> {
     matches!(command, Command::Revoke { .. }).then(|| Named {
         key: key.clone(),

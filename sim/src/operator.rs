@@ -1,4 +1,4 @@
-//! The operator of the fast simulation: what it asks ([`operates`]) reaches a member after a while.
+//! The simulated operator. Its commands ([`operates`]) reach a member after a random delay.
 
 use lease::{Command, Ttl};
 use replica::TransferPolicy;
@@ -28,7 +28,7 @@ impl World {
         self.after(next, Event::Operator);
     }
 
-    /// Takes every pin away, until it is so.
+    /// Removes all pins, and repeats that until shortly before the run ends.
     fn unpin_all(&mut self) {
         let pinned =
             |key: &usize| self.table.get(&self.words.keys[*key]).is_some_and(|view| !view.pins.is_empty());

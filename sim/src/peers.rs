@@ -1,4 +1,4 @@
-//! What members ask each other, over a network that loses and delays.
+//! Requests between members, over a network that loses and delays messages.
 
 use std::task::{Context, Poll, Waker};
 
@@ -8,10 +8,10 @@ use replica::{Answering, Unreached};
 use crate::log::{Ask, Promise};
 use crate::world::{Event, World};
 
-/// What a member that asked is waiting for.
+/// The pending response to a peer request.
 pub(crate) type Answer = Promise<Result<Vec<u8>, Unreached>>;
 
-/// An ask of another member that has not been answered.
+/// A peer request that is being served.
 pub(crate) struct Serving {
     from: usize,
     answering: Answering,
@@ -19,11 +19,11 @@ pub(crate) struct Serving {
 }
 
 impl World {
-    /// Sends what a member's step has asked of others.
+    /// Sends the peer requests from a member's last step.
     pub(crate) fn send_asks(&mut self, m: usize) {
         let asks = std::mem::take(&mut self.log.get().views[m].asks);
         for Ask { to, frame, patience, answer } in asks {
-            let late = Err(Unreached::unanswered("no answer came in time"));
+            let late = Err(Unreached::unanswered("timed out"));
             self.after(
                 patience.as_nanos() as u64,
                 Event::PeerAnswers { m, result: Box::new(late), answer: answer.clone() },
@@ -34,22 +34,22 @@ impl World {
         }
     }
 
-    /// An ask reaches a member.
+    /// Delivers a peer request.
     pub(crate) fn peer_asks(&mut self, m: usize, from: usize, frame: &[u8], answer: Answer) {
         let Some(leader) = &self.members[m].leader else {
-            let nobody = Err(Unreached::never_left("nobody is there"));
+            let nobody = Err(Unreached::never_left("connection refused"));
             return self.peer_answers_later(from, nobody, answer);
         };
         let served = leader.serve(frame);
         let Served { answering, takes_out, claims } =
-            served.unwrap_or_else(|error| panic!("a frame of ours: {error}"));
+            served.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
         self.members[m].takes_out |= takes_out;
         claims.iter().for_each(|claim| self.note_claim(m, claim));
         self.members[m].serving.push(Serving { from, answering, answer });
         self.step_soon(m);
     }
 
-    /// Sends what a member has answered the others.
+    /// Sends a member's completed responses to its peers.
     pub(crate) fn answer_asks(&mut self, m: usize) {
         let mut cx = Context::from_waker(Waker::noop());
         let mut answered = Vec::new();
@@ -65,10 +65,10 @@ impl World {
         }
     }
 
-    /// A member is down: whatever it was asked stays without an answer.
+    /// Fails the peer requests that a crashed member was serving.
     pub(crate) fn lose_asks(&mut self, m: usize) {
         for Serving { from, answer, .. } in std::mem::take(&mut self.members[m].serving) {
-            self.peer_answers_later(from, Err(Unreached::unanswered("it is down")), answer);
+            self.peer_answers_later(from, Err(Unreached::unanswered("the member crashed")), answer);
         }
     }
 
@@ -78,7 +78,7 @@ impl World {
         }
     }
 
-    /// An answer reaches the member that asked.
+    /// Delivers a peer response.
     pub(crate) fn peer_answers(&mut self, m: usize, result: Result<Vec<u8>, Unreached>, answer: &Answer) {
         answer.give(result);
         self.step_soon(m);

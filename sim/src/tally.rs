@@ -1,11 +1,11 @@
-//! What came about in the runs, counted: a fault that never happened has proved nothing.
+//! Counts faults and outcomes, to show what the runs have actually covered.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 macro_rules! happenings {
     ($($happened:ident = $text:literal,)*) => {
-        /// Something worth a count.
+        /// A kind of event that is counted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Happened {
             $(#[doc = $text] $happened,)*
@@ -24,24 +24,24 @@ macro_rules! happenings {
 happenings! {
     Killed = "members killed",
     PowerCut = "power cuts of a member",
-    PowerCutOfAll = "power cuts of all at once",
+    PowerCutOfAll = "power cuts of all members",
     SyncFailed = "failed syncs",
-    TailCut = "torn tails cut",
-    UnprovableCut = "tails cut at their operator's word",
+    TailCut = "torn tails truncated",
+    UnprovableCut = "tails truncated with the operator's consent",
     DiskFull = "disks full, and cleared",
     DiskStalled = "disks stalled",
     DiskDecayed = "bits flipped at rest",
-    DecayRefused = "decayed disks refused",
+    DecayRefused = "corrupt disks rejected",
     CutInSync = "power lost while a sync was pending",
     CutAfterVote = "power lost right after a vote",
     CutInRename = "power lost at a snapshot's rename",
     Paused = "members paused",
     ClientPaused = "clients paused",
-    NetworkCut = "networks cut",
+    NetworkCut = "network partitions",
     ConnectionBroken = "connections broken",
     ClockStrayed = "clocks outside rho",
     Elected = "elections won",
-    LeadHandedOn = "leads handed on",
+    LeadHandedOn = "leadership transfers",
     ObserverAdded = "observers added",
     VoterPromoted = "voters promoted",
     MemberRemoved = "members removed",
@@ -51,25 +51,25 @@ happenings! {
     DrainEnded = "drains ended",
     SnapshotTaken = "snapshots taken",
     SnapshotInstalled = "snapshots installed",
-    WaitMetSnapshot = "waits that a snapshot came upon",
-    WaitFreedBySnapshot = "of them, whose lease is free by it",
-    SegmentPurged = "log segments given back",
-    Applied = "entries applied first",
+    WaitMetSnapshot = "waits pending when a snapshot was installed",
+    WaitFreedBySnapshot = "waits for a lease that the snapshot freed",
+    SegmentPurged = "log segments purged",
+    Applied = "distinct entries applied",
     Granted = "grants",
     Extended = "extends",
     Released = "releases",
     HandedOn = "transfers",
     Expired = "expiries",
-    Unconfirmed = "grants that nobody confirmed",
+    Unconfirmed = "grants never confirmed",
     Revoked = "revokes",
-    Succeeded = "grants to the next in line",
-    WaitTold = "waits told",
-    WaitEnded = "waits given up or refused",
+    Succeeded = "grants to the next waiter",
+    WaitTold = "waits answered",
+    WaitEnded = "waits cancelled or rejected",
     AcquireEnded = "acquires that ended without a grant",
     Unknown = "unknown answers",
 }
 
-/// What happened in one run.
+/// The counts of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally(BTreeMap<Happened, u64>);
 
@@ -85,12 +85,12 @@ impl Tally {
     }
 }
 
-/// What happened in many runs. Its `Display` is a table: how often, and in how many of the runs.
+/// The counts of many runs. `Display` prints how often each event occurred, and in how many runs.
 #[derive(Clone, Debug, Default)]
 pub struct Totals(BTreeMap<Happened, (u64, u64)>);
 
 impl Totals {
-    /// One run more.
+    /// Adds the counts of a run.
     pub fn add(&mut self, tally: &Tally) {
         for (happened, count) in &tally.0 {
             let (sum, runs) = self.0.entry(*happened).or_default();
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_tells_what_never_happened_too() {
+    fn table_includes_zero_counts() {
         let (mut tally, mut totals) = (Tally::default(), Totals::default());
         tally.count(Happened::Paused);
         tally.count(Happened::Paused);
@@ -127,6 +127,6 @@ mod tests {
         let table = totals.to_string();
         assert!(table.contains("           2         1  members paused\n"), "{table}");
         assert!(table.contains("           0         0  members killed\n"), "{table}");
-        assert_eq!(Totals::default().to_string(), "", "who counts nothing prints no table");
+        assert_eq!(Totals::default().to_string(), "", "empty totals print no table");
     }
 }

@@ -1,9 +1,10 @@
-//! How long a cluster has been in trouble: time for which nobody may be blamed for being late.
+//! Tracks *disruption*: the time during a fault and the recovery from it. Liveness checks exclude
+//! this time.
 
 use crate::chance::MILLI;
 
-/// How long after the end of a trouble the cluster may still be busy with it: what docs/contract.md allows for a change of leader, and the
-/// new one's grace.
+/// Recovery time after a fault: the leader change that docs/contract.md allows, plus the new
+/// leader's grace period.
 pub(crate) const AFTERMATH: u64 = 2_500 * MILLI;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,7 +14,7 @@ pub(crate) struct Trouble {
 }
 
 impl Trouble {
-    /// The cluster is in trouble from `now` until then, and busy with it for a while after.
+    /// Records a fault from `now` to `until`, followed by the recovery time.
     pub(crate) fn lasts(&mut self, now: u64, until: u64) {
         let until = until + AFTERMATH;
         if until > self.until {
@@ -22,12 +23,12 @@ impl Trouble {
         }
     }
 
-    /// How long it has been in trouble up to `now`.
+    /// Total time of disruption up to `now`.
     pub(crate) fn so_far(self, now: u64) -> u64 {
         self.sum - self.until.saturating_sub(now)
     }
 
-    /// When the last one is over.
+    /// When the latest disruption ends.
     pub(crate) fn until(self) -> u64 {
         self.until
     }

@@ -1,4 +1,5 @@
-//! What happens, and when: one queue of events ordered by time and number.
+//! The state and event loop of the leader simulation. Events are ordered by time and sequence
+//! number.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -75,7 +76,7 @@ impl Ord for Item {
     }
 }
 
-/// How the network treats messages, in parts of a thousand or a hundred.
+/// Network fault rates. `lost` and `twice` are per thousand messages, and `late` is per hundred.
 pub(crate) struct Network {
     pub(crate) lost: u64,
     pub(crate) twice: u64,
@@ -94,7 +95,7 @@ pub(crate) struct World {
     /// When faults stop.
     pub(crate) calm: u64,
     pub(crate) end: u64,
-    /// Most milliseconds between two acts of a caller, and between two faults.
+    /// Maximum milliseconds between two calls of a client, and between two faults.
     pub(crate) pace: u64,
     pub(crate) peace: u64,
     pub(crate) keys: usize,
@@ -103,7 +104,7 @@ pub(crate) struct World {
     pub(crate) log: log::Shared,
     pub(crate) log_stalled_until: u64,
     pub(crate) last_commit: u64,
-    /// What the log makes, for the invariants.
+    /// The reference table, with all committed entries applied.
     pub(crate) table: Table,
     pub(crate) snapshot: Option<(usize, Vec<Vec<u8>>)>,
     pub(crate) members: Vec<Member>,
@@ -198,7 +199,7 @@ impl World {
         self.after(50 * MILLI, Event::Look);
     }
 
-    /// The table that every log begins with: short ttls are allowed.
+    /// The initial table, which allows short ttls.
     pub(crate) fn first_table(&self) -> Table {
         let mut table = Table::new(0);
         let settings = NamespaceSettings { ttl_min: lease::TTL_MIN, ..NamespaceSettings::default() };
@@ -289,7 +290,7 @@ impl World {
         }
     }
 
-    /// The cluster is in trouble until then, and busy with it for a while after.
+    /// Records a disruption from now to `until`.
     pub(crate) fn trouble(&mut self, until: u64) {
         self.trouble.lasts(self.now, until);
     }
@@ -317,12 +318,12 @@ impl World {
             }
         }
         let kept = self.invariants.on_time.look(self.now, self.troubled());
-        self.judge("late within the bound", kept);
+        self.judge("expiry is on time", kept);
         for m in 0..self.members.len() {
             let runs =
                 self.members[m].leader.is_some() && self.members[m].stalled_until + 200 * MILLI < self.now;
             if let Some(what) = self.overdue(m).filter(|_| runs) {
-                self.judge("every ask is answered", Err(what));
+                self.judge("every request is answered", Err(what));
             }
         }
         for c in 0..self.clients.len() {
@@ -333,14 +334,14 @@ impl World {
         }
     }
 
-    /// At the end: the table is sound, and the log makes it anew.
+    /// Checks that the final table is consistent, and that replaying the log reproduces it.
     fn look_back(&mut self) {
         let kept = self.table.check();
-        self.judge("the table's own", kept);
+        self.judge("the table is consistent", kept);
         if self.seed.is_multiple_of(4) {
             let committed = self.log.get().committed;
             let again = self.replay(committed);
-            let kept = same_bytes(&again, &self.table, "what a restart reads");
+            let kept = same_bytes(&again, &self.table, "the replayed");
             self.judge("nothing acknowledged is forgotten", kept);
         }
         debug_assert!(self.end < 60 * SECOND, "seeds are short");

@@ -1,10 +1,10 @@
-//! What docs/contract.md names is there: tests by their names, and files by their paths.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on must stop")]
+//! Checks that the tests and files named in docs/contract.md exist.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Every Rust file and script of the rooms, with its text.
+/// Lists every file of the crates, with the text of Rust files.
 fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     let mut folders: Vec<PathBuf> =
@@ -27,19 +27,19 @@ fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// What stands between single backquotes.
+/// The code spans of a Markdown text.
 fn quoted(text: &str) -> impl Iterator<Item = &str> {
     text.split('`').skip(1).step_by(2)
 }
 
-/// Whether it is a test's name, and not a path or a command: some words, in the way in which tests are named.
+/// Whether `word` looks like a test name: at least four words in snake case.
 fn is_a_tests_name(word: &str) -> bool {
     word.matches('_').count() >= 3
         && word.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_')
 }
 
 #[test]
-fn every_test_that_is_named_is_there() {
+fn named_tests_and_files_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let contract = fs::read_to_string(root.join("docs/contract.md")).unwrap();
     let sources = sources(&root);
@@ -49,19 +49,19 @@ fn every_test_that_is_named_is_there() {
     };
     let missing: Vec<&str> =
         quoted(&contract).filter(|word| is_a_tests_name(word) && !is_there(word)).collect();
-    assert!(missing.is_empty(), "docs/contract.md names tests that are not there: {missing:?}");
-    // What is watched by a simulation is named by the last part of its path.
+    assert!(missing.is_empty(), "docs/contract.md names missing tests: {missing:?}");
+    // The contract names invariants by a suffix of their path.
     let ends = |word: &&str| word.ends_with(".rs") && !word.contains([' ', '*']);
     let missing: Vec<&str> = quoted(&contract)
         .filter(ends)
         .filter(|file| !sources.iter().any(|(path, _)| path.ends_with(file)))
         .collect();
-    assert!(missing.is_empty(), "docs/contract.md names files that are not there: {missing:?}");
+    assert!(missing.is_empty(), "docs/contract.md names missing files: {missing:?}");
 }
 
-/// Whoever reads that something is so whatever happens finds in the same paragraph what would fail if it were not.
+/// A paragraph that says "always" or "never" must name the test for that guarantee.
 #[test]
-fn a_paragraph_that_says_always_or_never_names_a_test() {
+fn every_guarantee_names_a_test() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let contract = fs::read_to_string(root.join("docs/contract.md")).unwrap();
     for paragraph in contract.split("\n\n") {

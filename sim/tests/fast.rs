@@ -1,4 +1,4 @@
-//! The fast simulation itself: some seeds are clean, those that once failed among them, and a seed is always the same.
+//! Runs sample and regression seeds of the leader simulation, and checks that it is deterministic.
 
 use sim::{Trace, run};
 
@@ -16,7 +16,7 @@ fn seeds_that_once_failed_are_clean() {
     let seeds = include_str!("../regressions/fast.txt").lines().filter(|line| !line.starts_with('#'));
     for line in seeds {
         let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
-        let seed = seed.unwrap_or_else(|| panic!("{line:?} begins with no seed"));
+        let seed = seed.unwrap_or_else(|| panic!("{line:?} does not start with a seed"));
         if let (_, Err(violation)) = run(seed, Trace::Off) {
             panic!("{violation}");
         }
@@ -32,6 +32,6 @@ fn the_same_seed_gives_the_same_trace() {
         assert!(!first.trace.is_empty() && first == again, "seed {seed} differs");
         assert_ne!(first.trace, other);
         other = first.trace;
-        assert_eq!(run(seed, Trace::Off).0.events, first.events, "to look on changes nothing");
+        assert_eq!(run(seed, Trace::Off).0.events, first.events, "tracing does not affect the run");
     }
 }

@@ -1,4 +1,4 @@
-//! The whole-cluster simulation itself: some seeds are clean, those that once failed among them, and a seed is always the same.
+//! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
 use sim::{Trace, Violation, whole::run, whole::run_outage};
 
@@ -15,8 +15,9 @@ fn a_few_seeds_are_clean() {
 fn seeds_that_once_failed_are_clean() {
     let lines = include_str!("../regressions/whole.txt").lines().filter(|line| !line.starts_with('#'));
     let seed = |line: &str| line.split_whitespace().next().and_then(|seed| seed.parse().ok());
-    let seeds: Vec<u64> =
-        lines.map(|line| seed(line).unwrap_or_else(|| panic!("{line:?} begins with no seed"))).collect();
+    let seeds: Vec<u64> = lines
+        .map(|line| seed(line).unwrap_or_else(|| panic!("{line:?} does not start with a seed")))
+        .collect();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let broken: Vec<Violation> = std::thread::scope(|scope| {
         let of = |core: usize| {
@@ -34,14 +35,14 @@ fn the_same_seed_gives_the_same_trace() {
     let (first, _) = run(3, Trace::Kept);
     let (again, _) = run(3, Trace::Kept);
     assert!(!first.trace.is_empty() && first == again, "seed 3 differs");
-    assert_eq!(run(3, Trace::Off).0.events, first.events, "to look on changes nothing");
+    assert_eq!(run(3, Trace::Off).0.events, first.events, "tracing does not affect the run");
     assert_ne!(run(4, Trace::Kept).0.trace, first.trace);
 }
 
-/// Juju's acceptance case 17: its raft worker is started anew once there was no leader for 60 s. Our members go on by themselves, as the
-/// processes that they were, and serve within 15 s once they hear each other again.
+/// Juju's acceptance case 17: Juju restarts its Raft worker after 60 s without a leader. Tenure's
+/// members need no restart, and serve within 15 s after the partition heals.
 #[test]
-fn members_without_a_leader_for_more_than_a_minute_go_on_by_themselves() {
+fn members_recover_from_a_long_outage_without_restart() {
     let (ran, kept) = run_outage(1, Trace::Off);
     if let Err(violation) = kept {
         panic!("{violation}");

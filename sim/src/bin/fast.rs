@@ -1,4 +1,4 @@
-//! Runs the fast simulation.
+//! Runs the leader simulation.
 
 use std::process::ExitCode;
 

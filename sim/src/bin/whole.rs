@@ -1,4 +1,4 @@
-//! Runs the whole-cluster simulation.
+//! Runs the cluster simulation.
 
 use std::process::ExitCode;
 

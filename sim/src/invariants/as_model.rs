@@ -1,13 +1,14 @@
-//! Every entry's effects are the naive model's: the rules once more, over plain maps, as the tests of `lease` have them.
+//! Every entry has the same effects as in the reference model, a naive implementation of the rules
+//! from the tests of `lease`.
 
-// The twin lives with the tests of the rules, which no other crate can name: here it is compiled once more, and not copied.
+// A crate cannot import another crate's tests, so the model is included by path.
 #[path = "../../../lease/tests/model/twin.rs"]
 #[allow(
     clippy::unwrap_used,
     clippy::expect_used,
     dead_code,
     unreachable_pub,
-    reason = "a test's own code, of which this is a part: where the twin cannot go on, a promise is broken"
+    reason = "partly used test code, in which a panic is a violation"
 )]
 mod twin;
 
@@ -23,12 +24,12 @@ impl Default for AsModel {
 }
 
 impl AsModel {
-    /// An entry is committed: in order, each once.
+    /// Checks a committed entry. Call it once for each entry, in order.
     pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Kept {
         self.0.apply(entry.term, entry.batch);
         if self.0.last != *entry.applied {
             return Err(format!(
-                "the table made {:?} of {:?}, and the model {:?}",
+                "the table produced {:?} from {:?}, but the model produced {:?}",
                 entry.applied, entry.batch, self.0.last
             ));
         }

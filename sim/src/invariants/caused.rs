@@ -1,4 +1,5 @@
-//! Every end has a cause that named its token: a command of its entry, a revoke before it, or its own deadline.
+//! Every end of a grant has a cause: its deadline, or a command that names its token. That command
+//! is in the same entry, or is an earlier revoke.
 
 use lease::{Command, End, Outcome, RevokeWhen, What, Why};
 
@@ -10,7 +11,7 @@ pub(crate) fn committed(ledger: &mut Ledger, entry: &Committed<'_>) -> Kept {
         let What::Ended { key, end } = &event.what else { continue };
         if !is_caused(ledger, entry, end) {
             return Err(format!(
-                "{key}: the grant of token {} ended as {:?}, and nothing named it",
+                "{key}: the grant of token {} ended as {:?} without a cause",
                 end.token, end.why
             ));
         }

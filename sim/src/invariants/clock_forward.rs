@@ -1,4 +1,4 @@
-//! The lease clock never runs back: not from entry to entry, not over a restart, a snapshot or another leader.
+//! The lease clock never goes backwards, even across restarts, snapshots and leader changes.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +8,18 @@ use super::Kept;
 
 #[derive(Default)]
 pub(crate) struct ClockForward {
-    /// By index, the clock behind each entry, as the first member that applied it had it.
+    /// The clock after each log index, as first reported by any member.
     clocks: BTreeMap<u64, Time>,
 }
 
 impl ClockForward {
-    /// A member's table reads `now` behind entry `index`.
+    /// Checks a member's lease clock after entry `index`.
     pub(crate) fn reads(&mut self, member: u64, index: u64, now: Time) -> Kept {
         let before = self.clocks.range(..index).next_back();
         if let Some((earlier, before)) = before.filter(|(_, before)| now < **before) {
             return Err(format!(
-                "at m{member} it reads {now} behind entry {index}, and read {before} behind entry {earlier}"
+                "m{member} reads {now} after entry {index}, but the clock was {before} after entry \
+                 {earlier}"
             ));
         }
         self.clocks.entry(index).or_insert(now);

@@ -1,11 +1,12 @@
-//! No dead waiter holds past its confirmation: a grant that came by waiting and that nobody confirmed ends, pinned or not.
+//! An unconfirmed grant ends at its confirmation deadline, even if the lease is pinned. A dead
+//! waiter therefore cannot keep a lease.
 
 use super::{Committed, Kept, Ledger};
 
 pub(crate) fn committed(ledger: &Ledger, entry: &Committed<'_>) -> Kept {
     match ledger.unconfirmed.first() {
         Some((deadline, token)) if *deadline < entry.table.now() => Err(format!(
-            "the grant of token {token} was to be confirmed by {deadline}, and stands at {}",
+            "the grant of token {token} was not confirmed by {deadline}, but still exists at {}",
             entry.table.now()
         )),
         _ => Ok(()),

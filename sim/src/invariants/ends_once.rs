@@ -1,4 +1,4 @@
-//! Every call, wait and acquire among them, ends exactly once, and in time; and so does every ask of a member.
+//! Every client call, including waits and acquires, completes exactly once and on time.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use super::Kept;
 use crate::chance::MILLI;
 use crate::clock::Shown;
 
-/// How much later than its time a caller may be told.
+/// Allowed lateness of a completion.
 const SLACK: u64 = 20 * MILLI;
 
 #[derive(Default)]
 pub(crate) struct EndsOnce {
-    /// By client and call: when it is to have ended, in true time.
+    /// The deadline of each pending call in true time, by client and call.
     open: BTreeMap<(usize, u64), u64>,
 }
 
@@ -20,7 +20,7 @@ impl EndsOnce {
         self.open.insert((client, op), ends);
     }
 
-    /// The caller gave it up: it is to be told nothing.
+    /// Records that the caller abandoned a call. It must not complete afterwards.
     pub(crate) fn abandoned(&mut self, client: usize, op: u64) {
         self.open.remove(&(client, op));
     }
@@ -28,18 +28,15 @@ impl EndsOnce {
     pub(crate) fn ended(&mut self, client: usize, op: u64) -> Kept {
         match self.open.remove(&(client, op)) {
             Some(_) => Ok(()),
-            None => Err(format!("call {op} of client {client} ended, and was not open")),
+            None => Err(format!("call {op} of client {client} completed, but was not pending")),
         }
     }
 
-    /// Looks at those of a client that is not paused.
+    /// Checks a running client for overdue calls.
     pub(crate) fn look(&self, client: usize, now: u64) -> Kept {
         for ((_, op), ends) in self.open.range((client, 0)..(client + 1, 0)) {
             if *ends + SLACK < now {
-                return Err(format!(
-                    "call {op} of client {client} was to end by {} and did not",
-                    Shown(*ends)
-                ));
+                return Err(format!("call {op} of client {client} did not complete by {}", Shown(*ends)));
             }
         }
         Ok(())

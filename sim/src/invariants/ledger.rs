@@ -1,4 +1,4 @@
-//! What is known of each grant, from the entries committed so far. No promise of its own.
+//! Tracks the state of each grant from committed entries, for use by the invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use super::Committed;
 
 #[derive(Default)]
 pub(crate) struct Ledger {
-    /// When each living grant ends, on the lease clock.
+    /// The deadline of each current grant, on the lease clock.
     pub(crate) deadlines: BTreeMap<Token, Time>,
-    /// Those that are not confirmed.
+    /// Unconfirmed grants, ordered by deadline.
     pub(crate) unconfirmed: BTreeSet<(Time, Token)>,
-    /// Those that a revoke named, to end at their deadline.
+    /// Grants revoked with effect at their deadline.
     pub(crate) ending: BTreeSet<Token>,
-    /// Those that a revoke ended at once.
+    /// Grants revoked with immediate effect.
     pub(crate) cut: BTreeSet<Token>,
 }
 
@@ -30,7 +30,8 @@ impl Ledger {
         entry.moved().for_each(|token| self.look(entry, token));
     }
 
-    /// A grant may be revoked and end in one entry.
+    /// Records revokes. Call it before checking ends, because a grant can be revoked and end in the
+    /// same entry.
     pub(crate) fn note_ending(&mut self, entry: &Committed<'_>) {
         for (request, outcome) in entry.outcomes() {
             if let (Command::Revoke { token, when: RevokeWhen::AtDeadline, .. }, Outcome::Ending { .. }) =

@@ -1,5 +1,5 @@
-//! A holder with more than 1 s left that keeps trying loses nothing: an extend that comes to the leader while its grant has
-//! more than that left finds it, however long the log or the leader stands still.
+//! If an extend reaches the leader with more than 1 s of its grant left, the grant does not expire
+//! first. This holds however long the log or the leader stalls.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,14 @@ use super::{Committed, Kept};
 
 #[derive(Default)]
 pub(crate) struct LosesNothing {
-    /// The leader and its term to which an extend of each token came last, when more than 1 s was left.
+    /// For each token, the leader and term that received its latest extend, if more than 1 s was
+    /// left.
     tried: BTreeMap<Token, (usize, u64)>,
 }
 
 impl LosesNothing {
-    /// An extend comes to a member, which leads in `term` if there is one.
+    /// Records the arrival of an extend. `leads` is the receiving member and its term, if it is the
+    /// leader.
     pub(crate) fn tried(&mut self, token: Token, leads: Option<(usize, u64)>, left_ns: u64) {
         match leads.filter(|_| left_ns > 1_000_000_000) {
             Some(leader) => drop(self.tried.insert(token, leader)),
@@ -33,7 +35,8 @@ impl LosesNothing {
             };
             if self.tried.get(token) == Some(&(entry.by, entry.term)) {
                 return Err(format!(
-                    "the grant of token {token} expired before an extend that came when it had more than 1 s left"
+                    "the grant of token {token} expired although an extend arrived with more than 1 s \
+                     left"
                 ));
             }
         }

@@ -1,4 +1,5 @@
-//! What must hold whatever happens: a file a promise. Each takes in what concerns it and says in a sentence what is broken.
+//! The invariants that must hold under any faults, one per file. Each observes the relevant events
+//! and describes a violation in one sentence.
 
 mod answers;
 mod as_model;
@@ -37,31 +38,31 @@ pub(crate) use replicas_agree::ReplicasAgree;
 pub(crate) use served::{BOUND as SERVED_WITHIN, Served, Who};
 pub(crate) use ticket_order::TicketOrder;
 
-/// Whether a promise was kept, or how it was broken.
+/// The result of a check. The error describes the violation.
 pub(crate) type Kept = Result<(), String>;
 
-/// An entry as it is committed.
+/// A committed entry and its effects.
 pub(crate) struct Committed<'a> {
     pub(crate) at: u64,
-    /// The term of its entry.
+    /// The entry's term.
     pub(crate) term: u64,
     /// The member that proposed it.
     pub(crate) by: usize,
     pub(crate) batch: &'a Batch,
     pub(crate) applied: &'a Applied,
-    /// After it.
+    /// The table after the entry.
     pub(crate) table: &'a Table,
-    /// How long the cluster has been in trouble so far.
+    /// Total time of disruption so far.
     pub(crate) trouble: u64,
 }
 
 impl Committed<'_> {
-    /// Its commands, each with what came of it.
+    /// Pairs each request with its outcome.
     pub(crate) fn outcomes(&self) -> impl Iterator<Item = (&Request, &Outcome)> {
         self.batch.requests.iter().zip(&self.applied.outcomes)
     }
 
-    /// The grants that its claims and extends gave or moved.
+    /// The tokens of the grants that its claims and extends created or extended.
     pub(crate) fn moved(&self) -> impl Iterator<Item = Token> {
         self.outcomes().filter_map(|(request, outcome)| match (&request.command, outcome) {
             (
@@ -85,29 +86,28 @@ pub(crate) struct Invariants {
     pub(crate) served: Served,
     pub(crate) loses_nothing: LosesNothing,
     pub(crate) no_absent_holder: no_absent_holder::NoAbsentHolder,
-    /// A clock runs at a rate outside rho: nothing is said of who believes, and of when a grant ends.
+    /// A clock drifts by more than rho, so beliefs and expiry times are not checked.
     pub(crate) strays: bool,
 }
 
 impl Invariants {
-    /// Looks at a committed entry.
+    /// Checks a committed entry.
     pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Result<(), (&'static str, String)> {
         let named = |name: &'static str| move |what: String| (name, what);
         not_after::committed(entry).map_err(named("no command takes effect after its not_after"))?;
         self.tokens_rise.committed(entry).map_err(named("tokens rise"))?;
-        caused::committed(&mut self.ledger, entry)
-            .map_err(named("every end has a cause that named its token"))?;
+        caused::committed(&mut self.ledger, entry).map_err(named("every end has a cause"))?;
         let judged = |kept: Kept| if self.strays { Ok(()) } else { kept };
         judged(self.never_early.committed(&self.ledger, entry)).map_err(named("never early"))?;
-        judged(self.on_time.committed(entry)).map_err(named("late within the bound"))?;
-        self.loses_nothing.committed(entry).map_err(named("who had more than 1 s left loses nothing"))?;
-        self.no_absent_holder.committed(entry).map_err(named("nobody holds a lease that is gone"))?;
+        judged(self.on_time.committed(entry)).map_err(named("expiry is on time"))?;
+        self.loses_nothing.committed(entry).map_err(named("a timely extend keeps its grant"))?;
+        self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
-        dead_waiter::committed(&self.ledger, entry)
-            .map_err(named("no dead waiter holds past its confirmation"))
+        dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
     }
 
-    /// Looks at a key, and whom it keeps waiting while it is free, in line and by waits: since when is not known.
+    /// Checks that a free key is served in time. `waits` says whether it has pending acquires and
+    /// pending waits. Their arrival times are unknown.
     pub(crate) fn look(
         &mut self,
         key: usize,

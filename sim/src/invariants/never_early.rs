@@ -1,5 +1,5 @@
-//! Never early: no grant ends before D / (1 + rho) of true time after its holder sent what was answered last, but by the
-//! holder's own release or transfer, or an operator's revoke at once.
+//! No grant ends early. It lasts at least ttl / (1 + rho) of true time from when its last
+//! acknowledged request was sent. The exceptions are a release, a transfer and an immediate revoke.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(crate) struct NeverEarly {
 }
 
 impl NeverEarly {
-    /// A member answers a claim or extend that left at `sent`: the grant lasts `ttl` nanoseconds.
+    /// Records an acknowledged claim or extend that was sent at `sent`. `ttl` is in nanoseconds.
     pub(crate) fn answered(&mut self, token: Token, sent: u64, ttl: u64) {
         let least = sent + (u128::from(ttl) * 1_000 / u128::from(1_000 + lease::RHO_PER_MILLE)) as u64;
         let until = self.stands_until.entry(token).or_default();
@@ -29,7 +29,7 @@ impl NeverEarly {
             let own = matches!(end.why, Why::Released | Why::Transferred) || ledger.cut.contains(&end.token);
             if !own && entry.at < until {
                 return Err(format!(
-                    "{key}: the grant of token {} ended as {:?}, and its holder was told of time until {}",
+                    "{key}: the grant of token {} ended as {:?}, but was promised until {}",
                     end.token,
                     end.why,
                     Shown(until)

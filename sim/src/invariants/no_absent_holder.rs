@@ -1,5 +1,5 @@
-//! No absent holder: an acquire takes a free lease for no longer than a holder may take to confirm. It is held for the whole ttl only
-//! once its member has seen that the caller still waits.
+//! An acquire of a free lease is first granted for at most the confirmation timeout. It gets the
+//! full ttl only after its member has seen that the caller is still there.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,12 @@ use lease::{CONFIRM_MAX, Claim, Command, Holder, Instance, Outcome, Seq, What};
 
 use super::{Committed, Kept};
 
-/// The claims that acquires came with.
+/// The claims that belong to acquires.
 #[derive(Default)]
 pub(crate) struct NoAbsentHolder(BTreeSet<(Holder, Instance, Seq)>);
 
 impl NoAbsentHolder {
-    /// A member is asked for this by an acquire.
+    /// Records the claim of an acquire.
     pub(crate) fn acquires(&mut self, claim: &Claim) {
         self.0.insert((claim.holder.clone(), claim.instance, claim.seq));
     }

@@ -10,7 +10,7 @@ pub(crate) fn committed(entry: &Committed<'_>) -> Kept {
         let Some(not_after) = request.not_after.filter(|not_after| *not_after < now) else { continue };
         if !matches!(outcome, Outcome::Refused(Refusal::Late | Refusal::Retry)) {
             return Err(format!(
-                "{:?} was answered {outcome:?} at {now}, and might not take effect after {not_after}",
+                "{:?} had the outcome {outcome:?} at {now}, after its not_after {not_after}",
                 request.command
             ));
         }

@@ -1,5 +1,5 @@
-//! Nothing that was acknowledged is forgotten: the same log gives the same table to the byte, from the start or from a
-//! snapshot, on every member.
+//! Acknowledged changes are durable. The same log produces a byte-identical table on every member,
+//! whether replayed from the start or from a snapshot.
 
 use lease::Table;
 
@@ -8,6 +8,6 @@ use super::Kept;
 pub(crate) fn same_bytes(a: &Table, b: &Table, whose: &str) -> Kept {
     match a.freeze().sections().eq(b.freeze().sections()) {
         true => Ok(()),
-        false => Err(format!("{whose} is another table than the log makes")),
+        false => Err(format!("{whose} table differs from the table that the log produces")),
     }
 }

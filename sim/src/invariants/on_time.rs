@@ -1,5 +1,5 @@
-//! Late within the bound: a grant that nobody pins ends by D / (1 - rho) after what was applied last, a tick and a commit, and
-//! the time in which the cluster was in trouble.
+//! An unpinned grant expires on time: within ttl / (1 - rho) of its last applied claim or extend.
+//! The bound also allows for a tick, a commit and any time of disruption.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::{Committed, Kept};
 use crate::chance::MILLI;
 use crate::clock::Shown;
 
-/// A tick, a commit, and what the lease clock lags behind while nothing asks for a batch.
+/// Allowance for a tick, a commit, and the lag of the lease clock on an idle leader.
 const SLACK: u64 = 600 * MILLI;
 
 struct Due {
@@ -32,7 +32,7 @@ impl OnTime {
                         check(end.token, &due, entry.at, entry.trouble)?;
                     }
                 }
-                // Pins come and go: of a lease that was ever pinned nothing is said.
+                // Stop tracking a grant once its pins change.
                 What::Pinned { key, .. } | What::Unpinned { key, .. } => {
                     let grant = entry.table.get(key).and_then(|view| view.grant);
                     if let Some(grant) = grant {
@@ -46,7 +46,7 @@ impl OnTime {
         Ok(())
     }
 
-    /// Looks at those that live.
+    /// Checks for overdue grants.
     pub(crate) fn look(&self, now: u64, trouble: u64) -> Kept {
         self.due.iter().try_for_each(|(token, due)| check(*token, due, now, trouble))
     }
@@ -67,7 +67,7 @@ fn check(token: Token, due: &Due, now: u64, trouble: u64) -> Kept {
     let by = due.by + (trouble - due.trouble);
     match now > by {
         true => Err(format!(
-            "the grant of token {token} stood until {}, and was due by {}",
+            "the grant of token {token} lasted until {}, but was due to end by {}",
             Shown(now),
             Shown(by)
         )),

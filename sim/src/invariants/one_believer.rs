@@ -1,17 +1,17 @@
-//! One believer: at every instant of true time at most one client may act as the holder of a lease, but for a grant that an
-//! operator revoked at once. It compares clients, not tokens.
+//! Mutual exclusion: at any instant of true time, at most one client believes that it holds a
+//! lease. Grants revoked with immediate effect are exempt. The check compares clients, not tokens.
 
 use lease::Token;
 
 use super::{Kept, Ledger};
 use crate::clock::Shown;
 
-/// What one client believes of one lease.
+/// A client's belief that it holds a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Believed {
     pub(crate) key: usize,
     pub(crate) token: u64,
-    /// Until when, in true time.
+    /// When the belief ends, in true time.
     pub(crate) until: u64,
 }
 
@@ -21,7 +21,7 @@ pub(crate) struct OneBeliever {
 }
 
 impl OneBeliever {
-    /// What `client` believes from `now` on.
+    /// Replaces the beliefs of `client`.
     pub(crate) fn believes(&mut self, client: usize, beliefs: &[Believed]) {
         if self.clients.len() <= client {
             self.clients.resize_with(client + 1, Vec::new);
@@ -30,7 +30,8 @@ impl OneBeliever {
         self.clients[client].extend_from_slice(beliefs);
     }
 
-    /// Beliefs begin only where a client takes something in, so that to look at that client then is enough.
+    /// Checks one client against all others. Calling this after each input is enough, because only
+    /// an input can start a belief.
     pub(crate) fn check(&self, client: usize, now: u64, ledger: &Ledger) -> Kept {
         let lives =
             |belief: &&Believed| now < belief.until && !ledger.cut.contains(&Token::from_u64(belief.token));

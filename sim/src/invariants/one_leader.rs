@@ -1,21 +1,24 @@
-//! One leader a term: no two members of one term name different leaders. A term fences what its leader proposes.
+//! All members agree on the leader of a term. Proposals are fenced by term, so a term must have at
+//! most one leader.
 
 use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(crate) struct OneLeader {
-    /// By term.
+    /// The leader of each term.
     leaders: BTreeMap<u64, u64>,
 }
 
 impl OneLeader {
-    /// A member knows `leader` as that of `term`. An `Ok(true)` is news.
+    /// Records a member's view of the leader of `term`. Returns true for the first report of that
+    /// term.
     pub(crate) fn known(&mut self, member: u64, term: u64, leader: u64) -> Result<bool, String> {
         match self.leaders.insert(term, leader) {
             None => Ok(true),
             Some(other) if other == leader => Ok(false),
             Some(other) => Err(format!(
-                "m{member} knows m{leader} as the leader of term {term}, which m{other} was before"
+                "m{member} reports m{leader} as the leader of term {term}, but m{other} was reported \
+                 earlier"
             )),
         }
     }

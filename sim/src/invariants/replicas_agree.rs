@@ -1,5 +1,5 @@
-//! Replicas agree: every member makes of an entry what the first one made of it, and what is read from a disk or comes from another
-//! member as a snapshot is what the entries up to there make.
+//! Replicas agree. An entry has the same effects on every member. A table loaded from disk or from
+//! another member's snapshot equals the result of replaying the log.
 
 use std::collections::BTreeMap;
 
@@ -16,12 +16,12 @@ struct Entry {
 
 #[derive(Default)]
 pub(crate) struct ReplicasAgree {
-    /// By index: what the first member that applied it made of it. Entries without commands are not here.
+    /// The first result reported for each log index. Entries without a batch are omitted.
     entries: BTreeMap<u64, Entry>,
 }
 
 impl ReplicasAgree {
-    /// A member has applied an entry; whether it is the first.
+    /// Checks an applied entry. Returns true if this member is the first to apply it.
     pub(crate) fn applied(
         &mut self,
         member: u64,
@@ -37,19 +37,19 @@ impl ReplicasAgree {
         match first.id == id && first.batch == *batch && first.applied == *applied {
             true => Ok(false),
             false => Err(format!(
-                "m{member} made {applied:?} of entry {id}, and it was {:?} as {}",
+                "m{member} got {applied:?} from entry {id}, but the first result was {:?} from entry {}",
                 first.applied, first.id
             )),
         }
     }
 
-    /// A member has a state that it did not make itself, up to entry `index`.
+    /// Checks a table that a member has restored up to entry `index`.
     pub(crate) fn restored(&self, member: u64, index: Option<u64>, table: &Table) -> Kept {
         let mut made = Table::new(0);
         for entry in self.entries.range(..=index.unwrap_or(0)).map(|(_, entry)| entry) {
             made.apply(entry.id.term, &entry.batch);
         }
         let upto = index.unwrap_or(0);
-        same_bytes(table, &made, &format!("what m{member} has read up to entry {upto}"))
+        same_bytes(table, &made, &format!("at entry {upto}, m{member}'s restored"))
     }
 }

@@ -1,32 +1,35 @@
-//! No claimable key with a live waiter stays free, and no wait on a free key goes without its answer, while the leader is past
-//! its grace and the log moves.
+//! Liveness: a free lease is granted to a live waiter, and waits for it are answered. This applies
+//! while the leader is past its grace period and the log makes progress.
 
 use std::collections::BTreeMap;
 
 use super::Kept;
 use crate::chance::MILLI;
 
-/// How long it may take over a quick network: some batches and barriers.
+/// Time allowed on a fast network: a few batches and read barriers.
 pub(crate) const BOUND: u64 = 250 * MILLI;
 
-/// Since when each key is free and somebody waits for it, all the while.
+/// For each key, the time since which it has been continuously free with a waiter.
 #[derive(Default)]
 pub(crate) struct Served {
     waiting: BTreeMap<(usize, Who), u64>,
 }
 
-/// Whom a free key keeps waiting.
+/// The kind of request that waits for a free key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Who {
     InLine,
     Waiting,
-    /// Who waits, and has been looked at since it came.
+    /// A wait that its member has certainly registered.
     LookedAt,
 }
 
 impl Served {
-    /// Whether somebody waits for a key that is free, and since when the one who waits longest does, at a leader that has not been
-    /// in trouble since `calm_since`. It may last for `bound` nanoseconds: for each of them, since others come while some are told.
+    /// Checks that no request waits for a free key for more than `bound` nanoseconds after
+    /// `calm_since`.
+    ///
+    /// `waits` is the arrival time of the oldest such request. The bound applies to each request
+    /// separately, because new ones arrive while others are answered.
     pub(crate) fn look(
         &mut self,
         key: usize,
@@ -44,7 +47,7 @@ impl Served {
         let since = (*self.waiting.entry(place).or_insert(now)).max(came).max(calm_since);
         match since + bound < now {
             true => Err(format!(
-                "lease {} is free, and {who:?} there is one who has not been told for {} ms",
+                "lease {} is free, but a waiter ({who:?}) has had no response for {} ms",
                 crate::door::NAMES[key],
                 (now - since) / MILLI
             )),

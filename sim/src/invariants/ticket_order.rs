@@ -1,4 +1,4 @@
-//! Queue grants follow ticket order within a leader's life, and no plain claim passes those that wait.
+//! Within a leader's term, waiters are served in ticket order, and no plain claim overtakes them.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use replica::simulation::InLine;
 
 use super::Kept;
 
-/// Who was first in line when a claim came to a leader, and when that was.
+/// When a claim reached a leader, and the head of the queue at that time.
 struct Came {
     at: u64,
     term: u64,
@@ -16,25 +16,26 @@ struct Came {
 
 #[derive(Default)]
 pub(crate) struct TicketOrder {
-    /// By member and claim. The first time that it came counts: a repeat's may be under way already.
+    /// Keyed by member and claim. Only the first arrival counts, because it may already be in
+    /// flight when a retry arrives.
     claims: BTreeMap<(usize, Instance, Seq), Came>,
-    /// When somebody last left a line of a member.
+    /// When a waiter last left any queue of each member.
     left: BTreeMap<usize, u64>,
 }
 
 impl TicketOrder {
-    /// A leader's batch is on its way: each succession in it goes to the first in line.
+    /// Checks that a proposed grant goes to the first live waiter.
     pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), line: &[InLine]) -> Kept {
         match line.iter().find(|waiter| waiter.live) {
             Some(first) if (&first.holder, first.instance) != to => Err(format!(
-                "{key} goes to {} of instance {}, and {} of instance {} is before it in line",
+                "{key} goes to {} of instance {}, but {} of instance {} is ahead in the queue",
                 to.0, to.1.0, first.holder, first.instance.0
             )),
             _ => Ok(()),
         }
     }
 
-    /// A claim comes to a member, whose line is empty where nobody could be passed by.
+    /// Records the arrival of a claim. Pass an empty queue if the claim cannot overtake a waiter.
     pub(crate) fn came(
         &mut self,
         member: usize,
@@ -53,12 +54,13 @@ impl TicketOrder {
         self.left.insert(member, at);
     }
 
-    /// The claims that are among those that a claim's entry may answer.
+    /// The claims in a batch that created new grants.
     pub(crate) fn claims<'a>(
         batch: &'a lease::Batch,
         applied: &'a lease::Applied,
     ) -> impl Iterator<Item = (&'a lease::Claim, lease::Token)> {
-        // What came to an heir is unconfirmed, whoever takes it over then.
+        // A grant to a successor starts unconfirmed, so it is excluded even if a claim then takes
+        // it over.
         let new = |token| {
             let is_new = |what: &What| matches!(what, What::Granted { token: it, confirmed: true, .. } if *it == token);
             applied.events.iter().any(|event| is_new(&event.what))
@@ -73,12 +75,13 @@ impl TicketOrder {
         })
     }
 
-    /// A claim was granted what was free by an entry of `term`, while `line` stands at the member that made it. In another term
-    /// than the one that it came in, those who wait through other members may have had to come again.
+    /// Checks that a granted claim did not overtake a waiter that is still queued at the proposing
+    /// member. Claims that arrived in another term are exempt, because followers may have had to
+    /// register their waiters again.
     pub(crate) fn granted(&self, member: usize, term: u64, claim: &lease::Claim, line: &[InLine]) -> Kept {
         let came = self.claims.get(&(member, claim.instance, claim.seq)).filter(|came| came.term == term);
         let Some(Came { at, first: Some(first), .. }) = came else { return Ok(()) };
-        // Its own place was kept since an earlier term, and came back.
+        // The claimant may have regained an older ticket from an earlier term.
         let is_first = |waiter: &InLine| {
             (&waiter.holder, waiter.instance) == (&claim.holder, claim.instance)
                 && waiter.ticket < first.ticket
@@ -90,7 +93,7 @@ impl TicketOrder {
             && self.left.get(&member).is_none_or(|left| left < at);
         match stayed {
             true => Err(format!(
-                "{}: a claim of {} passed {}, who waits with ticket {:?}",
+                "{}: a claim of {} overtook {}, which waits with ticket {:?}",
                 claim.key, claim.holder, first.holder, first.ticket
             )),
             false => Ok(()),

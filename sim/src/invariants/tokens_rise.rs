@@ -1,4 +1,4 @@
-//! Tokens rise: each grant's is higher than every earlier one's.
+//! Each grant has a higher token than all earlier grants.
 
 use lease::{Token, What};
 

@@ -1,7 +1,7 @@
-//! What a client's frame asks of a member's handle, and the answer on its way back.
+//! Submits client frames to a member's handle, and sends the responses back.
 //!
-//! Every ask is noted with the judge, and so is its answer. One that is dropped unanswered, by a member that lives on, is a broken
-//! promise.
+//! The checker records every request and response. It is a violation if a running member drops a
+//! request.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,13 +20,13 @@ use crate::chance::MILLI;
 use crate::door::{self, NAMES, Put, Told, Words};
 use crate::tally::Happened;
 
-/// Where an answer goes.
+/// The destination of a response.
 #[derive(Clone)]
 pub(crate) struct From {
     pub(crate) inbox: UnboundedSender<Input>,
     pub(crate) link: LinkId,
     pub(crate) frame: u64,
-    /// When the frame left.
+    /// When the request was sent.
     pub(crate) sent: u64,
     pub(crate) cluster: Cluster,
 }
@@ -52,7 +52,7 @@ impl From {
     }
 }
 
-/// The one answer that is owed to whoever asked.
+/// Sends the one response to a request. Reports to the checker if it is dropped unused.
 struct Owed {
     ask: u64,
     key: usize,
@@ -82,7 +82,7 @@ impl Drop for Owed {
     }
 }
 
-/// Who waits where: by a member's life, a lease, and a number of its own.
+/// The pending waiters, by incarnation, lease and arrival order.
 #[derive(Clone, Default)]
 pub(crate) struct Standing(Arc<Mutex<Places>>);
 
@@ -97,10 +97,10 @@ struct Place {
     looked_at: LookedAt,
 }
 
-/// Whether a wait has surely been looked at since it came.
+/// Whether the member has certainly registered a wait.
 type LookedAt = Arc<AtomicBool>;
 
-/// One who waits; until it is dropped.
+/// Removes a waiter from the registry when dropped.
 struct Stands {
     standing: Standing,
     at: (Incarnation, usize, u64),
@@ -120,7 +120,7 @@ impl Standing {
         Stands { standing: self.clone(), at }
     }
 
-    /// The one that came last.
+    /// The flag of the newest waiter for a lease at a member.
     fn newest(&self, incarnation: Incarnation, key: usize) -> Option<LookedAt> {
         let places = self.places();
         places
@@ -130,12 +130,12 @@ impl Standing {
             .map(|(_, it)| Arc::clone(&it.looked_at))
     }
 
-    /// How many wait for a lease at a member.
+    /// Counts the waiters for a lease at a member.
     pub(crate) fn count(&self, incarnation: Incarnation, key: usize) -> usize {
         self.places().waits.range((incarnation, key, 0)..(incarnation, key + 1, 0)).count()
     }
 
-    /// When the one came who has waited longest for a lease, of one of these lives.
+    /// The arrival time of the oldest waiter for a lease in any of these incarnations.
     pub(crate) fn longest(&self, lives: &[Incarnation], key: usize) -> Option<u64> {
         let places = self.places();
         let firsts = lives.iter().filter_map(|incarnation| {
@@ -144,7 +144,7 @@ impl Standing {
         firsts.map(|(_, place)| place.came).min()
     }
 
-    /// The same, of those who have surely been looked at.
+    /// The arrival time of the oldest wait that the member has certainly registered.
     pub(crate) fn longest_looked_at(&self, incarnation: Incarnation, key: usize) -> Option<u64> {
         let places = self.places();
         let mut of = places.waits.range((incarnation, key, 0)..(incarnation, key + 1, 0));
@@ -159,7 +159,7 @@ impl Drop for Stands {
     }
 }
 
-/// Puts a frame to a member.
+/// Submits a frame to a member.
 pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
     let transferred = match &frame.call {
         Call::Transfer(transfer) => Some(transfer.token),
@@ -221,7 +221,8 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
             });
             let wait = handle.wait(of, after, reply);
             let handle = handle.clone();
-            // The door waits no longer than its caller. What is cancelled is not answered: the door does it.
+            // Enforce the caller's timeout. The replica does not answer a cancelled wait, so the
+            // front end does.
             spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
@@ -247,8 +248,8 @@ fn taken(owed: &Mutex<Option<Owed>>) -> Option<Owed> {
     owed.lock().unwrap_or_else(PoisonError::into_inner).take()
 }
 
-/// Waits at every member for every lease, and for longer than a session's caller would: whoever stands there while its member is cut
-/// off may be told by what a snapshot says, and by no entry.
+/// Keeps a long wait pending for every lease at every member. On a partitioned member, such a wait
+/// may have to be answered from a snapshot instead of an entry.
 pub(crate) async fn stand_by(cluster: Cluster) {
     let words = Words::new();
     let pace = chance(|it| it.pick(&[200, 1_000, 3_000]));
@@ -265,10 +266,10 @@ pub(crate) async fn stand_by(cluster: Cluster) {
     }
 }
 
-/// Waits for a lease, and reads behind that: once the read is answered the wait has been looked at, and from then on whatever frees the
-/// lease at this member tells it.
+/// Sends a wait and then a read. Once the read is answered, the wait is registered. From then on,
+/// anything that frees the lease at this member must answer it.
 fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, incarnation: Incarnation) {
-    // It hears no answer: what it is owed is judged when it is given.
+    // The response is discarded. The checker sees it when it is sent.
     let (inbox, _) = unbounded_channel();
     let to = From { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
     let timeout_ms = Some(chance(|it| it.pick(&[2_000, 10_000, 30_000])));
@@ -285,7 +286,8 @@ fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, inca
     handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
 }
 
-/// Reads at any member, and often at one that leads or thinks so: what was told before a read is asked for, it has seen.
+/// Checks linearizability: a read must reflect every revision reported before it began. Reads go to
+/// random members, with a bias towards current and deposed leaders.
 pub(crate) async fn read(cluster: Cluster) {
     loop {
         sleep(chance(|it| it.millis(10, 200))).await;
@@ -296,7 +298,10 @@ pub(crate) async fn read(cluster: Cluster) {
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };
             let kept = match at.revision.0 < before {
-                true => Err(format!("a read at revision {} came after {before} was told", at.revision.0)),
+                true => Err(format!(
+                    "a read returned revision {} after revision {before} was reported",
+                    at.revision.0
+                )),
                 false => Ok(()),
             };
             judge::judge("no read is stale", kept);

@@ -1,5 +1,6 @@
-//! A client: the real session's machine on a clock of its own rate, and a caller that claims, waits in line, waits, keeps, lets go
-//! and hands on at random. Its frames go to a member's handle through the smallest door ([`super::asks`]).
+//! A simulated client: the real session state machine on a drifting clock. It randomly claims,
+//! acquires, waits, extends, releases and transfers. Its frames reach a member through
+//! [`super::asks`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,10 +22,10 @@ use crate::clock::Rate;
 use crate::door::{NAMES, Words};
 use crate::invariants::Believed;
 
-/// Clients of one run, at most.
+/// Maximum clients in a run.
 pub(crate) const CLIENTS_MAX: usize = 4;
 
-/// The holders that there may be. One may have several sessions, each an instance of its own.
+/// The holder names. Several clients may share a name, as different instances.
 pub(crate) const HOLDERS: [&str; CLIENTS_MAX] = ["h0", "h1", "h2", "h3"];
 
 struct Client {
@@ -36,18 +37,18 @@ struct Client {
     cluster: Cluster,
     words: Words,
     inbox: UnboundedSender<Input>,
-    /// Its links, each with the member and the life that it leads to.
+    /// The member and incarnation behind each connection.
     links: BTreeMap<LinkId, (u64, Incarnation)>,
     op_last: u64,
     calls: BTreeMap<OpId, usize>,
-    /// The claim, acquire or wait under way for each lease.
+    /// The pending claim, acquire or wait for each lease.
     busy: BTreeMap<usize, OpId>,
     held: BTreeMap<usize, u64>,
     pace: u64,
     lines: Lines,
 }
 
-/// Lives as one client.
+/// Runs one client.
 pub(crate) async fn live(number: usize, rate: Rate, cluster: Cluster) {
     let (instance, seed) = chance(|it| (it.next() | 1, it.next()));
     let holder = HOLDERS[if chance(|it| it.one_in(4)) { 0 } else { number }];
@@ -159,7 +160,7 @@ impl Client {
         });
     }
 
-    /// An endpoint is a seat: whichever member has it now.
+    /// Opens a connection. An endpoint is an index into the current list of members.
     fn open(&mut self, link: LinkId, endpoint: usize) {
         let ids = self.cluster.ids();
         let member = ids[(endpoint + self.number) % ids.len()];
@@ -173,7 +174,7 @@ impl Client {
         }
     }
 
-    /// A member that goes takes its connections with it.
+    /// Breaks the connection when the member's incarnation ends.
     fn watch_life(&self, link: LinkId, member: u64, incarnation: Incarnation) {
         let (inbox, cluster) = (self.inbox.clone(), self.cluster.clone());
         spawn_in(0, async move {
@@ -200,7 +201,7 @@ impl Client {
     }
 
     fn act(&mut self) {
-        // What has come to an end while it was paused is told first.
+        // First complete the calls that timed out while the client was paused.
         self.input(Input::Wake);
         judge::look_at_client(self.number);
         let key = chance(|it| it.index(NAMES.len()));
@@ -222,7 +223,7 @@ impl Client {
             self.busy.insert(key, OpId(self.op_last + 1));
             return self.call(key, asking);
         };
-        // A lease that is let go at every other look would never be extended.
+        // Release rarely, or no grant would last long enough to be extended.
         if chance(|it| it.one_in(3))
             && let Some(asking) = chance(|it| lease.let_go(it, token, &HOLDERS))
         {

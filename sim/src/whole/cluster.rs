@@ -1,9 +1,9 @@
-//! The members, as a cluster: who there is, who leads, and whether all of them serve.
+//! The state of the simulated cluster: its members, its leader and its health.
 //!
 //! ```text
-//!   place ── disks ──▶ a life ──kill, power cut──▶ disks ──▶ the next life ...
-//!     │                  └── disks that decayed and are refused: ruined, until another takes its place
-//!     └── gone, once the cluster has removed it
+//!   host ── disks ──▶ incarnation ── kill, power cut ──▶ disks ──▶ next incarnation ...
+//!     │                  └── corrupt disks are rejected: the member must be replaced
+//!     └── deleted once the cluster has removed the member
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,22 +22,22 @@ use crate::chance::MILLI;
 use crate::clock::Rate;
 use crate::trouble::AFTERMATH;
 
-/// How long a cluster that is let alone may take until it serves.
+/// Time allowed for the cluster to recover after faults stop.
 pub(crate) const HEALS_WITHIN: u64 = 15_000 * MILLI;
 
-/// What a member has over its lives.
+/// A member's machine: the state that outlasts its incarnations.
 pub(crate) struct Place {
     pub(crate) disks: Disks,
     pub(crate) trap: Trap,
     pub(crate) incarnation: Incarnation,
     pub(crate) handle: Option<Handle>,
-    /// Since when it has been up.
+    /// When the current incarnation finished starting.
     pub(crate) up_at: u64,
     pub(crate) first: First,
     pub(crate) begun: bool,
-    /// A bit of its disks has changed, and they have not been read since.
+    /// A bit on its disks has flipped since its last successful start.
     pub(crate) decayed: bool,
-    /// Its disks were refused: it will not come back.
+    /// It has rejected its corrupt disks and will not restart.
     pub(crate) ruined: bool,
     /// It may have been removed.
     pub(crate) leaves: bool,
@@ -45,7 +45,7 @@ pub(crate) struct Place {
     pub(crate) strays: bool,
 }
 
-/// How large everything is, and whether anybody lines up, from the seed.
+/// The parameters of a run, drawn from the seed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sizes {
     pub(crate) voters: u64,
@@ -54,25 +54,25 @@ pub(crate) struct Sizes {
     pub(crate) lines: Lines,
 }
 
-/// All of them. Clones are the same cluster.
+/// The simulated cluster. Clones share its state.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) wires: Wires,
-    /// Who waits in line, and who waits until a lease is free.
+    /// Pending acquires, and pending waits.
     pub(crate) lines: Standing,
     pub(crate) waits: Standing,
     pub(crate) sizes: Sizes,
     places: Arc<Mutex<BTreeMap<u64, Place>>>,
     ids_last: Arc<Mutex<u64>>,
     lives: Arc<Mutex<Incarnation>>,
-    /// The members, when somebody last looked, and whether each has a vote.
+    /// The membership as last listed. The value is true for voters.
     members: Arc<Mutex<BTreeMap<u64, bool>>>,
-    /// Who votes may be about to change.
+    /// A change of voters may be in progress.
     revoting: Arc<AtomicBool>,
 }
 
 impl Cluster {
-    /// As many first voters as the seed says; none has started.
+    /// Creates the initial voters without starting them.
     pub(crate) fn new(sizes: Sizes) -> Cluster {
         let cluster = Cluster {
             wires: Wires::default(),
@@ -98,7 +98,7 @@ impl Cluster {
         cluster
     }
 
-    /// A place for a member more, with empty disks and an id that none had.
+    /// Adds a host with empty disks, and returns its new member id.
     pub(crate) fn add(&self, first: First) -> u64 {
         let id = next(&self.ids_last);
         let place = Place {
@@ -127,12 +127,12 @@ impl Cluster {
         self.places.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Looks at a member's place, or changes it; none where it is gone.
+    /// Calls `act` on a member's host. Returns `None` if the host has been deleted.
     pub(crate) fn place<T>(&self, member: u64, act: impl FnOnce(&mut Place) -> T) -> Option<T> {
         self.places().get_mut(&member).map(act)
     }
 
-    /// The run is over: nothing of it stays in memory.
+    /// Breaks reference cycles at the end of a run, so that its memory is freed.
     pub(crate) fn end(&self) {
         self.places().values().for_each(|place| place.disks.calm());
         let places = std::mem::take(&mut *self.places());
@@ -140,7 +140,7 @@ impl Cluster {
         self.wires.end();
     }
 
-    /// Its place is no more.
+    /// Deletes a member's host.
     pub(crate) fn leave(&self, member: u64) {
         let gone = self.places().remove(&member);
         drop(gone);
@@ -168,12 +168,13 @@ impl Cluster {
         self.place(member, |place| place.up_at + AFTERMATH < executor::now()) == Some(true)
     }
 
-    /// The cluster's members are these, each with whether it votes.
+    /// Records the membership. The value is true for voters.
     pub(crate) fn note_members(&self, members: BTreeMap<u64, bool>) {
         *self.members() = members;
     }
 
-    /// Whether a change of who votes may be halfway done: then it takes a majority of those before too.
+    /// Whether the cluster may be in joint consensus, which also needs a majority of the old
+    /// voters.
     pub(crate) fn is_revoting(&self) -> bool {
         self.revoting.load(Ordering::Relaxed)
     }
@@ -191,12 +192,12 @@ impl Cluster {
         2 * voters.iter().filter(runs).count() > voters.len()
     }
 
-    /// Those whose disks have decayed, and may be refused.
+    /// The members with corrupt disks, rejected or not yet read.
     pub(crate) fn ruined(&self) -> BTreeSet<u64> {
         self.places().iter().filter(|(_, place)| place.ruined || place.decayed).map(|(id, _)| *id).collect()
     }
 
-    /// The life of a member, and a way to ask it.
+    /// The incarnation and handle of a member, if it is up.
     pub(crate) fn door(&self, member: u64) -> Option<(Incarnation, Handle)> {
         let places = self.places();
         let place = places.get(&member)?;
@@ -207,13 +208,13 @@ impl Cluster {
         self.places().get(&member).map_or(0, |place| place.incarnation)
     }
 
-    /// The one that leads in the newest term.
+    /// The leader with the highest term.
     pub(crate) fn leader(&self) -> Option<u64> {
         let status = self.status().into_iter().filter_map(|(id, status)| Some((id, status?)));
         status.filter(|(_, it)| it.leads).max_by_key(|(_, it)| it.term).map(|(id, _)| id)
     }
 
-    /// Those that lead, or think so.
+    /// All members that consider themselves leader.
     pub(crate) fn leading(&self) -> Vec<u64> {
         let status = self.status().into_iter();
         status.filter(|(_, it)| it.as_ref().is_some_and(|it| it.leads)).map(|(id, _)| id).collect()
@@ -224,7 +225,8 @@ impl Cluster {
         ids.map(|id| (id, self.door(id).map(|(_, handle)| handle.status()))).collect()
     }
 
-    /// Why not all of them serve, and have applied as much as the leader.
+    /// Explains why the cluster is unhealthy. Returns `None` if all members serve and have caught
+    /// up.
     pub(crate) fn lacks(&self) -> Option<String> {
         let status = self.status();
         let newest = status.values().flatten().map(|it| it.applied).max().unwrap_or(0);
@@ -234,7 +236,7 @@ impl Cluster {
         let voters = self.voters();
         let other = |leader: &u64| voters.iter().any(|id| id != leader && !self.drains(*id));
         if let Some(id) = self.leader().filter(|id| self.drains(*id) && other(id)) {
-            return Some(format!("m{id} drains, and leads"));
+            return Some(format!("m{id} leads while it is draining"));
         }
         let lags = status
             .iter()
@@ -242,12 +244,12 @@ impl Cluster {
         lags.map(|(id, it)| match it {
             None => format!("m{id} is not up"),
             Some(it) => {
-                format!("m{id} has applied {} of {newest}, and its trouble is {:?}", it.applied, it.trouble)
+                format!("m{id} has applied {} of {newest}, and reports {:?}", it.applied, it.trouble)
             }
         })
     }
 
-    /// Whether a member knows that it is to be left alone.
+    /// Whether a member knows that it is draining.
     pub(crate) fn drains(&self, member: u64) -> bool {
         self.door(member).is_some_and(|(_, handle)| handle.status().drains)
     }
@@ -258,7 +260,7 @@ impl Cluster {
     }
 }
 
-/// Where a member is reached at first.
+/// The initial peer address of a member.
 pub(crate) fn address(id: u64) -> String {
     format!("m{id}:7401")
 }

@@ -1,8 +1,9 @@
-//! What writes a member's log: the real pump over a disk in memory, stepped by a task that takes as long as a disk would.
+//! Simulated disks. A task drives the real log writer over an in-memory disk, with realistic
+//! delays.
 //!
-//! A batch waits in the queue until the disk comes to it: whoever crashes then has lost it. One that crashes in a sync keeps those
-//! sectors of it that chance picks; a sync that fails ends the member, as it ends the process. A [`Trap`] takes the power at a certain
-//! act, and what lies there may decay.
+//! A crash loses queued batches. A power cut during a sync keeps a random subset of the sectors. A
+//! failed sync ends the member, as it ends a real process. A [`Trap`] cuts the power at a chosen
+//! disk operation. Bits can also flip at rest.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -34,22 +35,22 @@ fn drive<T>(incarnation: Incarnation, act: impl FnOnce(&mut Drive) -> T) -> T {
     DRIVES.with_borrow_mut(|drives| act(drives.entry(incarnation).or_default()))
 }
 
-/// The disk of `incarnation` does nothing until then.
+/// Stalls the disk of `incarnation` until the given time.
 pub(crate) fn stall(incarnation: Incarnation, until: u64) {
     drive(incarnation, |it| it.stalled_until = until);
 }
 
-/// Whether something of `incarnation` waits for its sync.
+/// Whether `incarnation` has a pending sync.
 pub(crate) fn is_pending(incarnation: Incarnation) -> bool {
     drive(incarnation, |it| it.pending)
 }
 
-/// Forgets all drives: another run begins.
+/// Resets all drives for a new run.
 pub(crate) fn clear() {
     DRIVES.with_borrow_mut(BTreeMap::clear);
 }
 
-/// Starts what writes the log of the life that is running.
+/// Starts the log writer of the current incarnation.
 pub(crate) fn start_log(writer: Writer, on_fatal: OnFatal) -> Log {
     let (log, pump) = Log::manual_by(writer, on_fatal, || Duration::from_nanos(now()));
     let incarnation = executor::incarnation();
@@ -57,14 +58,14 @@ pub(crate) fn start_log(writer: Writer, on_fatal: OnFatal) -> Log {
     log
 }
 
-/// How often a full disk is asked for room again.
+/// Interval between retries on a full disk.
 const ROOM_RETRY: u64 = 500 * MILLI;
 
 async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
     loop {
         let work = poll_fn(|cx| pump.poll_work(cx));
         match log.no_room() {
-            // Also where nothing is queued: as long as it is full, nothing will be.
+            // Retry even with an empty queue, because nothing is queued while the disk is full.
             Some(_) => {
                 let _: Select2<(), ()> = Simulated::select2(work, executor::sleep(ROOM_RETRY)).await;
                 pump.retry_room();
@@ -93,7 +94,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
     }
 }
 
-/// What a member keeps over its lives.
+/// A member's persistent storage.
 #[derive(Clone, Default)]
 pub(crate) struct Disks {
     pub(crate) log: MemoryDisk,
@@ -101,18 +102,18 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
-    /// Nobody watches over them any more. A hook holds the disks that hold it.
+    /// Removes the hooks, which form reference cycles with the disks.
     pub(crate) fn calm(&self) {
         self.log.calm();
         self.snapshots.calm();
     }
 
-    /// What is left after a kill: everything.
+    /// The disks after a kill, which loses nothing.
     pub(crate) fn killed(&self) -> Disks {
         Disks { log: self.log.fork(), snapshots: self.snapshots.fork() }
     }
 
-    /// What is left after a power cut: what was synced, and of the rest what chance picks.
+    /// The disks after a power cut: all synced data, and a random part of the rest.
     pub(crate) fn power_cut(&self) -> Disks {
         let cut = |disk: &MemoryDisk| {
             let keeps = chance(|it| it.below(4));
@@ -124,19 +125,19 @@ impl Disks {
         Disks { log: cut(&self.log), snapshots: cut(&self.snapshots) }
     }
 
-    /// Whether a snapshot is on its way in.
+    /// Whether a snapshot is being received.
     fn is_incoming(&self) -> bool {
         self.snapshots.list().unwrap_or_default().iter().any(|name| name.starts_with("incoming"))
     }
 
-    /// Whether they are full.
+    /// Makes the disks full, or frees them.
     pub(crate) fn set_full(&self, full: bool) {
         let room = full.then_some(0);
         self.log.set_room(room);
         self.snapshots.set_room(room);
     }
 
-    /// One bit of what lies there is another one; false where there is nothing.
+    /// Flips a random stored bit. Returns false if the chosen disk has no files.
     pub(crate) fn decay(&self) -> bool {
         let disk = if chance(|it| it.one_in(3)) { &self.snapshots } else { &self.log };
         let names = disk.list().unwrap_or_default();
@@ -144,7 +145,7 @@ impl Disks {
             return false;
         };
         disk.damage(&names[name], |bytes| {
-            // Beyond it nothing was ever written.
+            // Skip the preallocated zeros.
             let written = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
             if written > 0 {
                 let (at, bit) = chance(|it| (it.index(written), it.below(8)));
@@ -155,18 +156,18 @@ impl Disks {
     }
 }
 
-/// When a disk is to be struck.
+/// The disk operation at which the power fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum At {
     /// The next sync of the log, which fails.
     LogSync,
-    /// A snapshot is about to get its name.
+    /// Just before a snapshot is renamed.
     Rename,
-    /// It has its name, which is not synced.
+    /// After that rename, and before the folder is synced.
     NameSync,
 }
 
-/// What is to befall a member's disks, and what is left of them once it has.
+/// A scheduled power cut, and the state of the disks once it has happened.
 #[derive(Clone, Default)]
 pub(crate) struct Trap(Arc<Mutex<(Option<At>, Option<Disks>)>>);
 
@@ -175,24 +176,25 @@ impl Trap {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Power fails at that act. One trap at a time.
+    /// Arms the trap, replacing any earlier setting.
     pub(crate) fn set(&self, at: At) {
         self.state().0 = Some(at);
     }
 
-    /// Power fails at no act any more.
+    /// Cancels the power cut.
     pub(crate) fn disarm(&self) {
         self.state().0 = None;
     }
 
-    /// What was left when it struck.
+    /// Disarms the trap. If it has fired, returns the disks as it left them.
     pub(crate) fn take(&self) -> Option<Disks> {
         let mut state = self.state();
         state.0 = None;
         state.1.take()
     }
 
-    /// Watches over the disks of a life, and strikes: `struck` then ends it.
+    /// Installs the hooks on an incarnation's disks. When the trap fires, `struck` must end the
+    /// incarnation.
     pub(crate) fn watch(&self, disks: &Disks, struck: impl Fn(At) + Clone + Send + Sync + 'static) {
         let hook = |is_log: bool| {
             let (trap, disks, struck) = (self.clone(), disks.clone(), struck.clone());

@@ -1,15 +1,17 @@
-//! Tasks over a time of our own: nothing passes but what is asked for, and nothing runs but in the order that the seed gives.
+//! A deterministic async executor with simulated time. The seed decides the order in which tasks
+//! run.
 //!
 //! ```text
-//!   wake ─▶ ready (a set) ──chance picks──▶ poll ──▶ wake, sleep, spawn
-//!              ▲                                        │
-//!              └──────── the next timer, when nothing is ready: time jumps there
+//!   wake ─▶ ready set ── random choice ──▶ poll ──▶ wake, sleep, spawn
+//!              ▲                                      │
+//!              └──── if no task is ready, time jumps to the next timer
 //! ```
 //!
-//! Every task belongs to a life of a member, or to none. A life that ends takes its tasks with it, wherever they are: that is a
-//! crash. One that is paused is not polled until it is over, while the time of all others goes on: that is SIGSTOP.
+//! A task belongs to an *incarnation*, one run of a process, or to the simulation itself. Killing
+//! an incarnation drops its tasks, which models a crash. Pausing it stops polling them while time
+//! advances, which models SIGSTOP.
 //!
-//! Because the ready tasks are a set, the order in which a channel wakes those who wait for it decides nothing.
+//! The ready tasks are a set, so the order in which a channel wakes them has no effect.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,10 +22,10 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use crate::chance::Chance;
 
-/// What a task is: it answers nobody.
+/// A task's future.
 type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A member from its start to its end; zero for what belongs to nobody.
+/// Identifies one run of a process. Zero is the simulation itself.
 pub(crate) type Incarnation = u64;
 
 /// The ready tasks of one run.
@@ -57,24 +59,24 @@ struct Executor {
     tasks: BTreeMap<u64, Task>,
     timers: BTreeMap<(u64, u64), Waker>,
     paused: BTreeMap<Incarnation, BTreeSet<u64>>,
-    /// When each was last resumed.
+    /// When each incarnation was last resumed.
     resumed: BTreeMap<Incarnation, u64>,
     dead: BTreeSet<Incarnation>,
-    /// The run is: nobody lives any more.
+    /// The run has ended, so all incarnations count as dead.
     over: bool,
     polls: u64,
     /// Polls at this instant.
     polls_now: u64,
 }
 
-/// Polls of tasks and sleeps at one instant, at most: more is a task that spins, and time would never pass.
+/// Maximum polls at one instant. More indicates a busy loop, which would stop simulated time.
 const POLLS_AT_ONCE_MAX: u64 = 1_000_000;
 
 impl Executor {
     fn note_poll(&mut self) {
         self.polls_now += 1;
         let (incarnation, at) = (self.incarnation, self.now);
-        assert!(self.polls_now < POLLS_AT_ONCE_MAX, "a task of life {incarnation} spins at {at} ns");
+        assert!(self.polls_now < POLLS_AT_ONCE_MAX, "a task of incarnation {incarnation} spins at {at} ns");
     }
 }
 
@@ -94,22 +96,22 @@ pub(crate) fn now() -> u64 {
     with(|it| it.now)
 }
 
-/// The life of the task that is running.
+/// The incarnation of the current task.
 pub(crate) fn incarnation() -> Incarnation {
     with(|it| it.incarnation)
 }
 
-/// How often a task was polled.
+/// Total number of task polls.
 pub(crate) fn polls() -> u64 {
     with(|it| it.polls)
 }
 
-/// Asks chance.
+/// Draws from the run's random number generator.
 pub(crate) fn chance<T>(ask: impl FnOnce(&mut Chance) -> T) -> T {
     with(|it| ask(&mut it.chance))
 }
 
-/// Starts a task in the life of the one that is running.
+/// Starts a task in the current incarnation.
 pub(crate) fn spawn(body: impl Future<Output = ()> + Send + 'static) {
     let incarnation = with(|it| it.incarnation);
     spawn_in(incarnation, body);
@@ -125,7 +127,7 @@ pub(crate) fn spawn_in(incarnation: Incarnation, body: impl Future<Output = ()> 
     });
 }
 
-/// Does something as `incarnation` would.
+/// Runs `act` with `incarnation` as the current incarnation.
 pub(crate) fn live<T>(incarnation: Incarnation, act: impl FnOnce() -> T) -> T {
     let before = with(|it| std::mem::replace(&mut it.incarnation, incarnation));
     let done = act();
@@ -133,9 +135,9 @@ pub(crate) fn live<T>(incarnation: Incarnation, act: impl FnOnce() -> T) -> T {
     done
 }
 
-/// Ends a life, and every task in it but the one that is running.
+/// Ends an incarnation and drops its tasks. The current task first finishes its poll.
 pub(crate) fn kill(incarnation: Incarnation) {
-    assert!(incarnation != 0, "what belongs to nobody does not end");
+    assert!(incarnation != 0, "incarnation 0 cannot be killed");
     let dead = with(|it| {
         it.dead.insert(incarnation);
         it.paused.remove(&incarnation);
@@ -143,29 +145,29 @@ pub(crate) fn kill(incarnation: Incarnation) {
             it.tasks.iter().filter(|(_, task)| task.incarnation == incarnation).map(|(id, _)| *id).collect();
         of.iter().filter_map(|id| it.tasks.remove(id)).collect::<Vec<_>>()
     });
-    // What a task leaves behind may wake others.
+    // Drop outside the borrow, because destructors may use the executor.
     drop(dead);
 }
 
-/// Whether a life has not ended.
+/// Whether an incarnation has not ended.
 pub(crate) fn is_alive(incarnation: Incarnation) -> bool {
     EXECUTOR.with_borrow(|it| it.as_ref().is_some_and(|it| !it.over && !it.dead.contains(&incarnation)))
 }
 
-/// Since when a life has run without a pause; none where it is paused or over.
+/// When an incarnation last resumed. Returns `None` if it is paused or dead.
 pub(crate) fn runs_since(incarnation: Incarnation) -> Option<u64> {
     let runs = is_alive(incarnation) && with(|it| !it.paused.contains_key(&incarnation));
     runs.then(|| with(|it| it.resumed.get(&incarnation).copied().unwrap_or(0)))
 }
 
-/// Nothing of `incarnation` runs until [`resume`].
+/// Pauses an incarnation until [`resume`].
 pub(crate) fn pause(incarnation: Incarnation) {
     with(|it| {
         it.paused.entry(incarnation).or_default();
     });
 }
 
-/// What was paused runs on.
+/// Resumes a paused incarnation.
 pub(crate) fn resume(incarnation: Incarnation) {
     with(|it| {
         let Some(parked) = it.paused.remove(&incarnation) else { return };
@@ -174,18 +176,18 @@ pub(crate) fn resume(incarnation: Incarnation) {
     });
 }
 
-/// Comes back at a time.
+/// A future that completes at a simulated time.
 pub(crate) struct Sleep {
     at: u64,
     timer: Option<(u64, u64)>,
 }
 
-/// Comes back at `at`.
+/// Sleeps until `at`.
 pub(crate) fn sleep_until(at: u64) -> Sleep {
     Sleep { at, timer: None }
 }
 
-/// Comes back `nanos` later.
+/// Sleeps for `nanos`.
 pub(crate) fn sleep(nanos: u64) -> Sleep {
     sleep_until(now().saturating_add(nanos))
 }
@@ -216,7 +218,7 @@ impl Future for Sleep {
 impl Drop for Sleep {
     fn drop(&mut self) {
         let timer = self.timer;
-        // One that outlives its run has no timer any more.
+        // The executor may already have been dropped.
         let _ = EXECUTOR.try_with(|executor| {
             if let (Some(executor), Some(key)) = (&mut *executor.borrow_mut(), timer) {
                 executor.timers.remove(&key);
@@ -225,7 +227,7 @@ impl Drop for Sleep {
     }
 }
 
-/// Runs `first`, and what it starts, until simulated time `end` or until `broken` says so.
+/// Runs `first` and the tasks that it spawns, until time `end` or until `broken` returns true.
 pub(crate) fn run(
     seed: u64,
     end: u64,
@@ -252,14 +254,14 @@ pub(crate) fn run(
     while !broken() && (poll_one() || jump(end)) {}
 }
 
-/// Drops what the run has left.
+/// Drops the remaining tasks and the executor.
 pub(crate) fn clear() {
     let left = with(|it| {
         it.over = true;
         std::mem::take(&mut it.tasks)
     });
     drop(left);
-    // The borrow is over before what is left is dropped.
+    // Release the borrow before destructors run.
     let executor = EXECUTOR.take();
     drop(executor);
 }
@@ -276,7 +278,7 @@ fn poll_one() -> bool {
             task.body = Some(body);
             return None;
         }
-        // It ended, or its life did while it was polled.
+        // The task completed, or its incarnation was killed during the poll.
         Some((it.tasks.remove(&id), body))
     });
     drop(over);
@@ -306,7 +308,7 @@ fn next(it: &mut Executor) -> Option<(u64, Body, Waker)> {
     }
 }
 
-/// Time passes until the next timer; false where that is past the end.
+/// Advances time to the next timer. Returns false if there is none up to `end`.
 fn jump(end: u64) -> bool {
     let waker = with(|it| {
         let ((at, _), waker) = it.timers.pop_first()?;

@@ -1,5 +1,5 @@
-//! What goes wrong until faults stop: crashes of one, of all, and at aimed points; pauses, cuts of every shape; disks that are slow,
-//! full, fail, or decay.
+//! Injects faults: crashes of one or all members, power cuts at critical points, pauses and
+//! partitions. Disks stall, fill up, fail and corrupt data.
 
 use super::cluster::Cluster;
 use super::disk::{self, At};
@@ -10,7 +10,7 @@ use crate::chance::{MICRO, MILLI};
 use crate::clock::Shown;
 use crate::tally::Happened;
 
-/// Lives through faults until `calm`.
+/// Injects random faults until `calm`.
 pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u64) {
     let (breaks, slow) = chance(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.wires.worsen(breaks, slow);
@@ -34,7 +34,7 @@ pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u6
 async fn one(cluster: &Cluster, clients: &[Incarnation]) {
     let ids = cluster.ids();
     let any = chance(|it| it.pick(&ids));
-    // What leads is hit as often as all the others together.
+    // Aim half of the faults at the leader.
     let member = cluster.leader().filter(|_| chance(|it| it.one_in(2))).unwrap_or(any);
     let length = chance(|it| match it.one_in(3) {
         true => it.millis(500, 4_000),
@@ -50,7 +50,7 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
             crash(cluster, member, Ends::PowerCut);
         }
         3 => {
-            // In the middle of a sync of one of them, where that comes about.
+            // If possible, cut the power during one member's sync.
             until_pending(cluster, member).await;
             judge::say(|| "all members lose power".to_owned());
             judge::count(Happened::PowerCutOfAll);
@@ -75,7 +75,7 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
 
 fn crash(cluster: &Cluster, member: u64, how: Ends) {
     let incarnation = cluster.incarnation(member);
-    // Since it was chosen it may have gone for good, and has no life then.
+    // The member may have been removed since it was chosen.
     if incarnation != 0 && executor::is_alive(incarnation) {
         judge::count(if how == Ends::Killed { Happened::Killed } else { Happened::PowerCut });
         cluster.crash(member, how);
@@ -83,7 +83,7 @@ fn crash(cluster: &Cluster, member: u64, how: Ends) {
     }
 }
 
-/// Waits until a sync is pending; false where none is for a while.
+/// Waits until a sync is pending. Returns false on timeout.
 async fn until_pending(cluster: &Cluster, member: u64) -> bool {
     for _ in 0..200 {
         if disk::is_pending(cluster.incarnation(member)) {
@@ -95,23 +95,24 @@ async fn until_pending(cluster: &Cluster, member: u64) -> bool {
 }
 
 fn set_trap(cluster: &Cluster, member: u64, at: At) {
-    judge::say(|| format!("m{member} is to lose power at {at:?}"));
+    judge::say(|| format!("m{member} will lose power at {at:?}"));
     cluster.place(member, |place| place.trap.set(at));
 }
 
-/// The leader goes; the first that votes for another loses power as its answer leaves, and the candidate is cut off: if that vote is
-/// forgotten, the same term may have two leaders.
+/// Tests that votes are durable. Kills the leader, cuts the first voter's power as it responds, and
+/// isolates the candidate. If the vote is lost, the term can have two leaders.
 fn crash_at_vote(cluster: &Cluster) {
     let Some(leader) = cluster.leader() else { return };
     let voted = cluster.wires.await_vote();
     judge::count(Happened::Killed);
     cluster.crash(leader, Ends::Killed);
-    // Until somebody has voted: one that is back before gives its vote too, and whoever has forgotten its own finds nobody.
+    // Keep the old leader down until the vote. If it also voted for the candidate, a second
+    // candidate could not win that term.
     cluster.restart_after(leader, chance(|it| it.millis(2_000, 4_000)));
     let cluster = cluster.clone();
     spawn_in(0, async move {
         let Some((candidate, voter, answer)) = voted.await else { return };
-        judge::say(|| format!("m{voter} loses power as its vote for m{candidate} leaves"));
+        judge::say(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
         judge::count(Happened::CutAfterVote);
         cluster.crash(voter, Ends::PowerCut);
         cluster.restart_after(voter, chance(|it| it.millis(5, 100)));
@@ -140,12 +141,12 @@ fn mend_later(cluster: &Cluster, length: u64) {
     });
 }
 
-/// SIGSTOP, and SIGCONT.
+/// Pauses a process for `length`, like SIGSTOP followed by SIGCONT.
 fn hold(incarnation: Incarnation, length: u64, what: Happened) {
     if !executor::is_alive(incarnation) {
         return;
     }
-    judge::say(|| format!("life {incarnation} is paused for {}", Shown(length)));
+    judge::say(|| format!("incarnation {incarnation} is paused for {}", Shown(length)));
     judge::count(what);
     judge::trouble(now() + length);
     pause(incarnation);
@@ -167,9 +168,10 @@ fn fill(cluster: &Cluster, member: u64, length: u64) {
     });
 }
 
-/// A bit of what a member has at rest changes, while it is down; of one member at a time, and only where others have a majority.
+/// Kills a member and flips a bit on its disks. At most one member is corrupt at a time, and the
+/// others must form a majority.
 fn decay(cluster: &Cluster, member: u64) {
-    // One that is ruined while its cluster forms leaves none that could replace it.
+    // A member that is lost during bootstrap cannot be replaced.
     if cluster.leader().is_none()
         || cluster.voters().len() < 3
         || cluster.is_revoting()
@@ -185,17 +187,17 @@ fn decay(cluster: &Cluster, member: u64) {
         place.decayed
     }) == Some(true)
     {
-        judge::say(|| format!("m{member}'s disks decay"));
+        judge::say(|| format!("a bit flips on m{member}'s disks"));
         judge::count(Happened::DiskDecayed);
     }
     cluster.restart_later(member);
 }
 
-/// A full cut of one member, a cut one way, or a bridge: two that hear only a third.
+/// Partitions one member: completely, in the outgoing direction, or from all but one other member.
 fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
     let other = chance(|it| it.pick(ids));
     let shape = chance(|it| it.below(3));
-    judge::say(|| format!("cut of shape {shape} at m{member} for {}", Shown(length)));
+    judge::say(|| format!("partition of shape {shape} at m{member} for {}", Shown(length)));
     judge::count(Happened::NetworkCut);
     for id in ids.iter().filter(|id| **id != member) {
         match shape {

@@ -1,4 +1,4 @@
-//! What was applied, believed and promised in a run, and the first promise that was broken.
+//! Passes the events of a run to the invariants, writes the trace, and keeps the first violation.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,16 +34,16 @@ struct Judge {
     as_model: AsModel,
     one_leader: OneLeader,
     answers: Answers,
-    /// By member, and for the line at the leader under 0.
+    /// Keyed by member. Key 0 is the leader's queue.
     served: BTreeMap<u64, Served>,
     trouble: Trouble,
-    /// Who waits until a lease is free, and the leases.
+    /// The pending waits.
     waits: Standing,
     keys: Vec<Key>,
-    /// Clients whose clocks run at rates outside rho: what they believe is not judged.
+    /// Clients with clock drift above rho. Their beliefs are not checked.
     stray_clients: BTreeSet<usize>,
     granted: u64,
-    /// The newest state that anybody was told of.
+    /// The highest revision reported to any client.
     heard: u64,
 }
 
@@ -51,28 +51,28 @@ thread_local! {
     static JUDGE: RefCell<Judge> = RefCell::default();
 }
 
-/// Another run begins.
+/// Resets the checker for a new run.
 pub(crate) fn begin(seed: u64, trace: Trace) {
     JUDGE.set(Judge { seed, tracing: trace == Trace::Kept, ..Judge::default() });
 }
 
-/// The run is over.
+/// Returns the results of the run.
 pub(crate) fn end() -> (Ran, Result<(), Violation>) {
     let judge = JUDGE.take();
     (judge.ran, judge.broken.map_or(Ok(()), Err))
 }
 
-/// All that was to be seen was seen.
+/// Marks the scenario as complete.
 pub(crate) fn close() {
     JUDGE.with_borrow_mut(|it| it.closed = true);
 }
 
-/// Whether the run may end: all was seen, or a promise was broken.
+/// Whether the scenario is complete or an invariant is violated.
 pub(crate) fn is_over() -> bool {
     JUDGE.with_borrow(|it| it.closed || it.broken.is_some())
 }
 
-/// Writes a line of the trace, where there is one.
+/// Counts an event, and writes its line if tracing is on.
 pub(crate) fn say(line: impl FnOnce() -> String) {
     let at = now();
     JUDGE.with_borrow_mut(|it| {
@@ -83,17 +83,17 @@ pub(crate) fn say(line: impl FnOnce() -> String) {
     });
 }
 
-/// The cluster begins with so many voters.
+/// Records the initial number of voters.
 pub(crate) fn voters(voters: u64) {
     JUDGE.with_borrow_mut(|it| it.ran.voters = voters);
 }
 
-/// Something happened.
+/// Increments a counter.
 pub(crate) fn count(happened: Happened) {
     JUDGE.with_borrow_mut(|it| it.ran.tally.count(happened));
 }
 
-/// Remembers the first promise that was broken.
+/// Records the result of a check. Only the first violation is kept.
 pub(crate) fn judge(invariant: &'static str, kept: Kept) {
     let Err(what) = kept else { return };
     let at = now();
@@ -109,25 +109,25 @@ pub(crate) fn judge(invariant: &'static str, kept: Kept) {
     });
 }
 
-/// The cluster is in trouble until then.
+/// Records a disruption from now to `until`.
 pub(crate) fn trouble(until: u64) {
     let at = now();
     JUDGE.with_borrow_mut(|it| it.trouble.lasts(at, until));
 }
 
-/// A member's clock runs at a rate outside rho.
+/// Records that a member's clock drifts by more than rho.
 pub(crate) fn member_strays() {
     count(Happened::ClockStrayed);
     JUDGE.with_borrow_mut(|it| it.invariants.strays = true);
 }
 
-/// A client's clock does.
+/// Records that a client's clock drifts by more than rho.
 pub(crate) fn client_strays(client: usize) {
     count(Happened::ClockStrayed);
     JUDGE.with_borrow_mut(|it| it.stray_clients.insert(client));
 }
 
-/// A member has applied an entry: for the first time, or as others before it.
+/// Checks an entry that a member has applied.
 pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, table: &Table) {
     say(|| {
         let (now, outcomes) = (table.now(), &applied.outcomes);
@@ -136,7 +136,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
     let at = now();
     let kept = JUDGE.with_borrow_mut(|it| {
         let reads = it.clock_forward.reads(member, id.index, table.now());
-        reads.map_err(|what| ("the lease clock never runs back", what))?;
+        reads.map_err(|what| ("the lease clock is monotonic", what))?;
         let is_first = it.replicas_agree.applied(member, id, batch, applied);
         if !is_first.map_err(|what| ("replicas agree", what))? {
             return Ok(());
@@ -145,7 +145,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
         let trouble = it.trouble.so_far(at);
         let committed = Committed { at, term: id.term, by: 0, batch, applied, table, trouble };
         let modelled = it.as_model.committed(&committed);
-        modelled.map_err(|what| ("every entry's effects are the naive model's", what))?;
+        modelled.map_err(|what| ("every entry matches the reference model", what))?;
         it.invariants.committed(&committed)
     });
     if let Err((invariant, what)) = kept {
@@ -177,7 +177,7 @@ fn tally(ran: &mut Ran, batch: &Batch, applied: &Applied) {
     }
 }
 
-/// A member has a state that it did not make itself: from a snapshot that came, or from its disk.
+/// Checks a table that a member has loaded from its disk or from a received snapshot.
 pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
     let kept = JUDGE.with_borrow_mut(|it| {
         it.clock_forward.reads(member, index.unwrap_or(0), table.now())?;
@@ -186,12 +186,12 @@ pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
     judge("a snapshot or a restart forgets nothing", kept);
 }
 
-/// Who waits until a lease is free is counted there.
+/// Gives the checker access to the pending waits.
 pub(crate) fn watches_over(waits: Standing) {
     JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Words::new().keys));
 }
 
-/// A snapshot has come to those who wait at the member of `incarnation`.
+/// Counts the waits that are pending when `incarnation` installs a snapshot.
 pub(crate) fn came_upon(incarnation: Incarnation, table: &Table) {
     JUDGE.with_borrow_mut(|it| {
         for (key, of) in it.keys.iter().enumerate() {
@@ -204,7 +204,7 @@ pub(crate) fn came_upon(incarnation: Incarnation, table: &Table) {
     });
 }
 
-/// What a client believes from now on.
+/// Records and checks a client's current beliefs.
 pub(crate) fn believes(client: usize, beliefs: &[Believed]) {
     let at = now();
     let kept = JUDGE.with_borrow_mut(|it| {
@@ -217,7 +217,7 @@ pub(crate) fn believes(client: usize, beliefs: &[Believed]) {
     judge("one believer", kept);
 }
 
-/// A member answers what left at `sent`: the grant stands for `ttl` nanoseconds.
+/// Records an acknowledged grant of `ttl` nanoseconds, requested at `sent`.
 pub(crate) fn granted(token: u64, sent: u64, ttl: u64) {
     JUDGE.with_borrow_mut(|it| {
         it.granted += 1;
@@ -230,7 +230,7 @@ pub(crate) fn grants() -> u64 {
     JUDGE.with_borrow(|it| it.granted)
 }
 
-/// Somebody was told of a state with so many events; with what was the newest before.
+/// Records a revision reported to a client. Returns the previous maximum.
 pub(crate) fn heard(revision: u64) -> u64 {
     JUDGE.with_borrow_mut(|it| {
         let before = it.heard;
@@ -239,63 +239,63 @@ pub(crate) fn heard(revision: u64) -> u64 {
     })
 }
 
-/// A client asks its session for something, which ends by then.
+/// Records a client call with deadline `by`.
 pub(crate) fn calls(client: usize, op: u64, by: u64) {
     JUDGE.with_borrow_mut(|it| it.invariants.ends_once.asked(client, op, by));
 }
 
-/// It gives it up.
+/// Records that a client abandoned a call.
 pub(crate) fn abandons(client: usize, op: u64) {
     JUDGE.with_borrow_mut(|it| it.invariants.ends_once.abandoned(client, op));
 }
 
-/// It is told.
+/// Records that a call completed.
 pub(crate) fn called(client: usize, op: u64) {
     let kept = JUDGE.with_borrow_mut(|it| it.invariants.ends_once.ended(client, op));
     judge("every call ends exactly once", kept);
 }
 
-/// A client that is not paused is looked at.
+/// Checks a running client for overdue calls.
 pub(crate) fn look_at_client(client: usize) {
     let at = now();
     let kept = JUDGE.with_borrow_mut(|it| it.invariants.ends_once.look(client, at));
     judge("every call ends exactly once", kept);
 }
 
-/// Something is asked of a member.
+/// Records a request to a member, and returns its id.
 pub(crate) fn asks(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64 {
     let at = now();
     JUDGE.with_borrow_mut(|it| it.answers.asked(at, incarnation, what, by))
 }
 
-/// The member answers it.
+/// Records the response to a request.
 pub(crate) fn told(ask: u64) {
     let kept = JUDGE.with_borrow_mut(|it| it.answers.told(ask));
-    judge("every ask is answered once", kept);
+    judge("every request is answered once", kept);
 }
 
-/// The member has dropped it.
+/// Records that a member dropped a request.
 pub(crate) fn dropped(ask: u64) {
     let kept = JUDGE.with_borrow_mut(|it| it.answers.dropped(ask, executor::is_alive));
-    judge("every ask is answered once", kept);
+    judge("every request is answered once", kept);
 }
 
-/// Looks at what is due: answers, and grants that should be over.
+/// Checks for overdue responses and expiries.
 pub(crate) fn look() {
     let at = now();
     let (told, on_time) = JUDGE.with_borrow_mut(|it| {
-        // A deadline is one by the member's clock.
+        // Deadlines follow the member's clock, so excessive drift voids these checks.
         if it.invariants.strays {
             return (Ok(()), Ok(()));
         }
         let on_time = it.invariants.on_time.look(at, it.trouble.so_far(at));
         (it.answers.look(at, executor::runs_since), on_time)
     });
-    judge("every ask is answered once", told);
-    judge("late within the bound", on_time);
+    judge("every request is answered once", told);
+    judge("expiry is on time", on_time);
 }
 
-/// A member knows that leader of a term: true where that is news.
+/// Records a member's view of the leader. Returns true for the first report of that term.
 pub(crate) fn leads(member: u64, term: u64, leader: u64) -> bool {
     let known = JUDGE.with_borrow_mut(|it| it.one_leader.known(member, term, leader));
     let news = known.as_ref().is_ok_and(|news| *news);
@@ -303,30 +303,30 @@ pub(crate) fn leads(member: u64, term: u64, leader: u64) -> bool {
         count(Happened::Elected);
         say(|| format!("m{leader} leads term {term}"));
     }
-    judge("one leader a term", known.map(drop));
+    judge("one leader per term", known.map(drop));
     news
 }
 
-/// Whether somebody whom a member has looked at waits there for `key`, which is free in its own table, and since when: whatever
-/// freed it has told them, in trouble or not.
+/// Checks that a registered wait is answered as soon as `key` is free in its member's table, even
+/// during a disruption. `waits` is the arrival time of the oldest such wait.
 pub(crate) fn stands(member: u64, key: usize, waits: Option<u64>) {
     let at = now();
     let kept = JUDGE.with_borrow_mut(|it| {
         it.served.entry(member).or_default().look(key, Who::LookedAt, waits, at, 0, 2 * lookout::EVERY)
     });
-    judge("whoever waits is told by what frees the lease", kept);
+    judge("freeing a lease answers its waits", kept);
 }
 
-/// Whether `who` waits at a member for `key`, which is free there, and since when, over a network that may take `slow` nanoseconds
-/// a frame.
+/// Checks that waiters for a free `key` are served in time. `waits` is the oldest arrival time, and
+/// `slow` is the maximum extra latency of a frame.
 pub(crate) fn waits(member: u64, key: usize, who: Who, waits: Option<u64>, slow: u64) {
     let at = now();
-    // Barriers and forwards, one behind the other, each some ways over the network.
+    // Allow for consecutive read barriers and forwards, each with several network hops.
     let bound = SERVED_WITHIN + 12 * slow;
     let kept = JUDGE.with_borrow_mut(|it| {
         let calm_since = it.trouble.until();
         let waits = waits.filter(|_| calm_since < at);
         it.served.entry(member).or_default().look(key, who, waits, at, calm_since, bound)
     });
-    judge("no free lease keeps anybody waiting", kept);
+    judge("waiters for a free lease are served", kept);
 }

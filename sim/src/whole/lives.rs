@@ -1,4 +1,5 @@
-//! A member's lives: it starts on what its disks have kept, runs, and ends: by a kill, a power cut, or by itself.
+//! Starts, crashes and restarts members. Each incarnation starts from the disks that the previous
+//! one left.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use super::{Whole, judge};
 use crate::clock::Rate;
 use crate::tally::Happened;
 
-/// A member's clock: what the replica reads.
+/// The clock that a member's replica reads.
 struct Skewed {
     rate: Rate,
     strays: bool,
@@ -29,7 +30,7 @@ impl Clock for Skewed {
     }
 }
 
-/// Where in a segment its checkpoint is: docs/format.md.
+/// The offset of a segment's checkpoint. See docs/format.md.
 const CHECKPOINT_AT: u64 = 512;
 /// Bytes of a batch without records.
 const SEAL_BYTES: u64 = 64;
@@ -37,9 +38,9 @@ const SEAL_BYTES: u64 = 64;
 /// How a member's process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ends {
-    /// What was written stays.
+    /// All written data survives.
     Killed,
-    /// What was synced stays.
+    /// Only synced data is sure to survive.
     PowerCut,
 }
 
@@ -60,7 +61,7 @@ impl Cluster {
         };
         let marked = self.clone();
         let on_begun = Arc::new(move || {
-            // What a life that is over has asked for does not reach its disk.
+            // A dead incarnation cannot write the mark.
             marked.place(member, |place| place.begun |= place.incarnation == incarnation);
             Ok(())
         });
@@ -73,7 +74,7 @@ impl Cluster {
             on_fatal,
             on_begun,
         };
-        judge::say(|| format!("m{member} starts, life {incarnation}"));
+        judge::say(|| format!("m{member} starts, incarnation {incarnation}"));
         let cluster = self.clone();
         spawn_in(incarnation, async move {
             match replica::start(options, parts).await {
@@ -89,7 +90,8 @@ impl Cluster {
             member,
             first,
             begun,
-            // After a power cut its operator says that what lies beyond what was synced may go. After decay nobody may say so.
+            // An operator allows truncating an unprovable tail after a power cut, but must not
+            // after corruption.
             unprovable_tail: if decayed { UnprovableTail::Refuse } else { UnprovableTail::Cut },
             segment_bytes: Some(self.sizes.segment_bytes),
             window: Window { events: 0, bytes: 0, ..Window::default() },
@@ -98,9 +100,9 @@ impl Cluster {
         }
     }
 
-    /// It did not start: rightly, where its disks have decayed.
+    /// Handles a failed start. It is expected if the disks are corrupt.
     fn refuses(&self, member: u64, incarnation: Incarnation, why: &str) {
-        judge::say(|| format!("m{member} refuses its disks: {why}"));
+        judge::say(|| format!("m{member} rejects its disks: {why}"));
         let decayed = self.place(member, |place| {
             place.ruined |= place.decayed;
             place.decayed
@@ -110,29 +112,29 @@ impl Cluster {
                 judge::count(Happened::DecayRefused);
                 executor::kill(incarnation);
             }
-            // It was struck while it started.
+            // A fault killed it during startup.
             _ if !executor::is_alive(incarnation) => {}
             _ => {
                 let kept = Err(format!("m{member}: {why}"));
-                judge::judge("a member starts on what its disk has kept", kept);
+                judge::judge("a member restarts from intact disks", kept);
             }
         }
     }
 
-    /// A member runs until it ends by itself, as a process would.
+    /// Checks a started member and connects it to the cluster. Then waits until it exits.
     async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<Whole>) {
         if let Some(cut) = started.cut() {
-            judge::say(|| format!("m{member} has cut its log: {cut}"));
+            judge::say(|| format!("m{member} truncated its log: {cut}"));
             judge::count(match cut.kind {
                 CutKind::Torn => Happened::TailCut,
                 CutKind::Unprovable => Happened::UnprovableCut,
             });
-            // The checkpoint that a segment begins with repeats what is known without it, and a seal, a header alone, has nothing in it.
+            // A segment's checkpoint is redundant and a seal has no records, so truncating them
+            // loses nothing.
             let matters = cut.offset > CHECKPOINT_AT && cut.bytes > SEAL_BYTES;
             if matters && self.place(member, |place| place.decayed) == Some(true) {
-                let kept =
-                    Err(format!("m{member}'s disks decayed, and it goes on without what it has cut: {cut}"));
-                judge::judge("what has decayed is refused", kept);
+                let kept = Err(format!("m{member} truncated corrupt data and continued: {cut}"));
+                judge::judge("corrupt disks are rejected", kept);
             }
         }
         let handle = started.handle();
@@ -149,10 +151,10 @@ impl Cluster {
         spawn_in(0, async move { cluster.die(member, incarnation, &why) });
     }
 
-    /// Its process ends.
+    /// Ends a member's process.
     pub(crate) fn crash(&self, member: u64, how: Ends) {
         match self.incarnation(member) {
-            // It has never lived, or is gone for good.
+            // The member has never started, or has been removed.
             0 => return,
             incarnation => executor::kill(incarnation),
         }
@@ -171,7 +173,7 @@ impl Cluster {
         judge::say(|| format!("m{member} is down"));
     }
 
-    /// The trap at its disks has sprung.
+    /// Ends a member after its disk trap has fired.
     fn strike(&self, member: u64, incarnation: Incarnation, at: At) {
         judge::count(match at {
             At::LogSync => Happened::SyncFailed,
@@ -182,7 +184,7 @@ impl Cluster {
 
     fn die(&self, member: u64, incarnation: Incarnation, why: &str) {
         judge::say(|| format!("m{member} dies: {why}"));
-        // Nobody in it is to hear of the failure: the process is gone.
+        // Kill it first, so that none of its tasks can observe the failure.
         executor::kill(incarnation);
         let cluster = self.clone();
         spawn_in(0, async move {
@@ -198,10 +200,11 @@ impl Cluster {
         self.restart_after(member, after);
     }
 
-    /// It starts again, unless it has by then, or never will.
+    /// Schedules a restart. It is skipped if the member has restarted by then, or has rejected its
+    /// disks.
     pub(crate) fn restart_after(&self, member: u64, after: u64) {
         let (cluster, incarnation) = (self.clone(), self.incarnation(member));
-        debug_assert!(!executor::is_alive(incarnation), "a life follows another");
+        debug_assert!(!executor::is_alive(incarnation), "incarnations do not overlap");
         spawn_in(0, async move {
             sleep(after).await;
             let is_down = cluster.place(member, |place| place.incarnation == incarnation && !place.ruined);
@@ -211,10 +214,10 @@ impl Cluster {
         });
     }
 
-    /// It leaves the cluster for good.
+    /// Stops a member and deletes its host.
     pub(crate) fn retire(&self, member: u64) {
         self.crash(member, Ends::Killed);
         self.leave(member);
-        judge::say(|| format!("m{member} is gone for good"));
+        judge::say(|| format!("m{member} is retired"));
     }
 }

@@ -1,5 +1,5 @@
-//! Looks at the members from outside, fifty times a second: who leads, whether the cluster is in trouble, and whom a free lease
-//! keeps waiting.
+//! Polls the members 50 times per simulated second. It reports leaders, disruptions and waiters for
+//! free leases to the checker.
 
 use lease::Key;
 
@@ -12,7 +12,7 @@ use crate::invariants::Who;
 
 pub(crate) const EVERY: u64 = 20 * MILLI;
 
-/// The member that leads, in which life and term.
+/// The leader's id, incarnation and term.
 type Lead = (u64, Incarnation, u64);
 
 pub(crate) async fn look(cluster: Cluster) {
@@ -60,7 +60,7 @@ pub(crate) async fn look(cluster: Cluster) {
     }
 }
 
-/// Whether the leader could grant it.
+/// Whether the lease is free in the leader's table.
 fn is_free(cluster: &Cluster, leads: Option<Lead>, key: &Key) -> bool {
     let door = leads.and_then(|(member, _, _)| cluster.door(member));
     door.is_some_and(|(_, handle)| handle.peek(|table, _| table.is_free(key)))

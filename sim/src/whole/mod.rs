@@ -1,20 +1,22 @@
-//! The whole-cluster simulation: from one seed, real members over real Raft, with a time, a network and disks of our own.
+//! The cluster simulation: real members and real Raft, over simulated time, network and disks.
 //!
 //! ```text
-//!   seed ─▶ chance ─▶ faults: crashes, power cuts at aimed points, pauses, cuts; disks that stall, fill up, fail, decay
-//!                        │
-//!   client::Machine ─▶ door ─▶ replica::Member ─▶ openraft ─▶ log (real bytes) ─▶ disk in memory
-//!      (real)                     ▲    └──frames──▶ network ──▶ the other members
-//!                                 └─ tasks, sleeps and chance: `executor`, in the order that the seed gives
+//!   seed ─▶ faults: crashes, power cuts, pauses, partitions; slow, full and corrupt disks
+//!                                        │
+//!   client::Machine ─▶ front end ─▶ replica::Member ─▶ openraft ─▶ log ─▶ in-memory disk
+//!                                        ▲    └── frames ──▶ network ──▶ other members
+//!                                        └─ executor: tasks, timers and randomness
 //! ```
 //!
-//! What is real: everything from the handle down to the bytes of log and snapshot, the frames between members, and the session's
-//! machine. What is not: sockets, the log's thread, the server's doors. A minute passes in faults; then they stop, and the cluster
-//! has to serve within a bound. A run is a function of its seed, to the byte of the trace.
+//! Everything from the replica's handle down to the bytes of logs, snapshots and peer frames is
+//! real. So is the client's state machine. Sockets, the log thread and the server's front ends are
+//! simulated. Faults are injected for one minute. The cluster must then recover within a time
+//! limit.
 //!
-//! The rooms: `executor` is time and order, `runtime` what openraft asks of it; `cluster` is who there is, `lives` how they start and
-//! end, over `network` and `disk`. `clients` use them through `asks`, the `operator` meddles, the `steward` changes who belongs to the
-//! cluster, `faults` strike. The `lookout` looks on; `judge` hears of everything and asks the invariants.
+//! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
+//! * Members: `cluster` and `lives`.
+//! * Load: `clients`, `asks`, `operator`, `steward` and `faults`.
+//! * Checks: `lookout` polls the members, and `judge` evaluates the invariants.
 
 mod asks;
 mod clients;
@@ -46,7 +48,7 @@ use crate::clock::Rate;
 use crate::tally::Happened;
 use crate::{Ran, Trace, Violation};
 
-/// What a simulated member runs in.
+/// The environment of a simulated member.
 pub(crate) struct Whole;
 
 impl World for Whole {
@@ -77,23 +79,23 @@ thread_local! {
     static ENTRIES_KEPT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Faults strike for so long.
+/// How long faults are injected.
 const FAULTS: u64 = 60 * SECOND;
 
-/// Lives through one seed, on a thread of its own.
+/// Runs one seed on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
     let end = FAULTS + 2 * cluster::HEALS_WITHIN;
     on_a_thread(seed, || run_here(seed, trace, end, live()))
 }
 
-/// The same, of a seed in which nothing goes wrong but that three members hear nothing of each other for 75 s.
+/// Runs one seed in which the only fault is a complete partition of three members for 75 s.
 pub fn run_outage(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, outage::END, outage::live()))
 }
 
 fn on_a_thread<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
     let ran = std::thread::scope(|scope| scope.spawn(run).join());
-    ran.unwrap_or_else(|_| panic!("seed {seed}: what a run leaves behind cannot be cleared away"))
+    ran.unwrap_or_else(|_| panic!("seed {seed}: panic during cleanup"))
 }
 
 fn run_here(
@@ -108,14 +110,14 @@ fn run_here(
     if let Err(panic) = lived {
         let what = panic.downcast_ref::<String>().cloned();
         let what = what.or_else(|| panic.downcast_ref::<&str>().map(|it| (*it).to_owned()));
-        judge::judge("nothing panics", Err(what.unwrap_or_else(|| "a panic without words".to_owned())));
+        judge::judge("nothing panics", Err(what.unwrap_or_else(|| "a panic without a message".to_owned())));
     }
     let polls = executor::polls();
     judge::say(|| format!("the end, after {polls} polls"));
     let lived = Duration::from_nanos(executor::now());
     executor::clear();
     let (mut ran, kept) = judge::end();
-    // The thread is the run's own.
+    // The thread has run only this seed.
     (ran.lived, ran.took) = (lived, crate::busy());
     (ran, kept)
 }
@@ -144,11 +146,11 @@ async fn live() {
     faults::strike(cluster.clone(), clients, FAULTS).await;
     heals(&cluster).await;
     judge::close();
-    // The cluster goes with the run.
+    // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;
 }
 
-/// Ends a run, however it comes to its end.
+/// Frees the cluster when dropped, however the run ends.
 struct Over(Cluster);
 
 impl Drop for Over {
@@ -170,7 +172,8 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
     incarnation
 }
 
-/// Nothing goes wrong any more: the cluster serves within a bound, with nobody's help but the steward's.
+/// Checks that the cluster recovers in time after faults stop. Only the membership operator may
+/// help it.
 async fn heals(cluster: &Cluster) {
     executor::sleep(cluster::HEALS_WITHIN).await;
     if let Some(lacks) = cluster.lacks() {

@@ -1,4 +1,5 @@
-//! The network between members: frames over connections that keep their order, are slow, break, and are cut one way or both.
+//! The simulated network between members. Connections deliver frames in order, but can be slow,
+//! break, or be partitioned in either direction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -17,7 +18,7 @@ use super::runtime::Simulated;
 use crate::chance::{MICRO, MILLI};
 use crate::tally::Happened;
 
-/// Where the members' links end.
+/// The network. Clones share its state.
 #[derive(Clone, Default)]
 pub(crate) struct Wires(Arc<Mutex<State>>);
 
@@ -25,21 +26,21 @@ pub(crate) struct Wires(Arc<Mutex<State>>);
 struct State {
     up: BTreeMap<u64, (Incarnation, Peers<Whole>)>,
     connections: BTreeMap<(u64, u64), Wire>,
-    /// What is on its way between two, over their present connection or the first one yet to be.
+    /// Delivery state for each sender and receiver, even before they connect.
     ways: BTreeMap<(u64, u64), Way>,
-    /// Nothing gets from the first to the second.
+    /// Partitioned pairs of sender and receiver.
     cut: BTreeSet<(u64, u64)>,
-    /// Where each member listens: at two addresses while it moves from one to the other.
+    /// The addresses of each member. A member has two while it moves.
     listens: BTreeMap<u64, BTreeSet<String>>,
-    /// Of a thousand frames so many break their connection.
+    /// The probability that a frame breaks its connection, per thousand.
     breaks: u64,
-    /// The most nanoseconds that a frame may take besides.
+    /// Maximum extra latency of a frame, in nanoseconds.
     slow: u64,
-    /// Who is to hear of the next vote that is given.
+    /// Receives the next vote.
     aim: Option<oneshot::Sender<Voted>>,
 }
 
-/// A candidate, who has voted for it, and how many nanoseconds the answer takes.
+/// The candidate, the voter, and the latency of the response in nanoseconds.
 type Voted = (u64, u64, u64);
 
 struct Wire {
@@ -49,18 +50,18 @@ struct Wire {
 
 #[derive(Default)]
 struct Way {
-    /// How many connections between the two are over: what was sent over one of them is lost with it.
+    /// Number of closed connections. Frames sent on a closed connection are lost.
     over: u64,
-    /// When the last frame arrives: none passes another.
+    /// The arrival time of the last frame. Later frames must not overtake it.
     last: u64,
 }
 
-/// One member's side of it.
+/// One member's access to the network.
 #[derive(Clone)]
 pub(crate) struct Port {
     pub(crate) from: u64,
     pub(crate) to: u64,
-    /// Where the one that is called is looked for.
+    /// The address to connect to.
     pub(crate) address: String,
     pub(crate) wires: Wires,
 }
@@ -78,16 +79,16 @@ impl Link for Port {
         let (answer, answered) = oneshot::channel();
         let port = self.clone();
         let (at, over) = self.wires.arrives(self.from, self.to);
-        // A frame outlives who sent it.
+        // A frame in flight survives its sender's crash.
         spawn_in(0, async move {
             sleep_until(at).await;
             if port.wires.over(port.from, port.to) == over {
                 port.deliver(frame, answer);
             }
         });
-        let lost = || Unreached::unanswered("the wire is cut");
+        let lost = || Unreached::unanswered("the connection is lost");
         Box::pin(async move {
-            // A socket that hears nothing for so long is given up.
+            // Model the socket's read timeout.
             match Simulated::select2(answered, executor::sleep(3_000 * MILLI)).await {
                 Select2::First(Ok(answer)) => Ok(answer),
                 _ => Err(lost()),
@@ -104,7 +105,7 @@ impl Port {
         let Some((incarnation, connection)) = self.wires.connection(self.from, self.to) else { return };
         let answering =
             live(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
-        let answering = answering.unwrap_or_else(|error| panic!("a frame of ours: {error}"));
+        let answering = answering.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
         let aim = if asks_for_vote(&frame) { self.wires.state().aim.take() } else { None };
         spawn_in(incarnation, async move {
             let said = answering.await;
@@ -129,7 +130,7 @@ impl State {
 }
 
 impl Wires {
-    /// The run is over. Who is up has ports, which lead here: neither would ever go.
+    /// Breaks the reference cycle between the network and the members at the end of a run.
     pub(crate) fn end(&self) {
         let state = std::mem::take(&mut *self.state());
         drop(state);
@@ -139,7 +140,7 @@ impl Wires {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The most nanoseconds that a frame takes besides its own time.
+    /// Maximum extra latency of a frame, in nanoseconds.
     pub(crate) fn slow(&self) -> u64 {
         self.state().slow
     }
@@ -149,12 +150,12 @@ impl Wires {
         chance(|it| it.between(50 * MICRO, 800 * MICRO) + if slow > 0 { it.below(slow) } else { 0 })
     }
 
-    /// When what is sent now arrives, if its connection lasts.
+    /// Returns the arrival time of a frame sent now, and the generation of its connection.
     fn arrives(&self, from: u64, to: u64) -> (u64, u64) {
         let at = now() + self.latency();
         let mut state = self.state();
         let way = state.ways.entry((from, to)).or_default();
-        // At the same instant either might be taken first.
+        // Frames that arrived at the same instant could be reordered.
         way.last = at.max(way.last + 1);
         (way.last, way.over)
     }
@@ -163,7 +164,7 @@ impl Wires {
         self.state().ways.get(&(from, to)).map_or(0, |way| way.over)
     }
 
-    /// The connection between two members, where a frame gets through.
+    /// Returns the connection for a frame, or `None` if the frame is lost.
     fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<Whole>>>)> {
         let breaks = self.state().breaks;
         if breaks > 0 && chance(|it| it.below(1_000)) < breaks {
@@ -185,7 +186,7 @@ impl Wires {
         self.state().connections.get(&(from, to)).map(|wire| (incarnation, Arc::clone(&wire.connection)))
     }
 
-    /// Makes the next vote that is given known: who voted, for whom, and how long its answer takes.
+    /// Waits for the next response to a vote request.
     pub(crate) fn await_vote(&self) -> impl Future<Output = Option<Voted>> + Send + use<> {
         let (aim, voted) = oneshot::channel();
         let old = self.state().aim.replace(aim);
@@ -201,12 +202,12 @@ impl Wires {
         self.state().listens.get(&member).is_some_and(|at| at.contains(address))
     }
 
-    /// A member listens at an address, too.
+    /// Adds an address to a member.
     pub(crate) fn listen(&self, member: u64, address: String) {
         self.state().listens.entry(member).or_default().insert(address);
     }
 
-    /// It listens there and nowhere else.
+    /// Replaces all addresses of a member.
     pub(crate) fn listen_only(&self, member: u64, address: String) {
         self.state().listens.insert(member, BTreeSet::from([address]));
     }
@@ -226,17 +227,17 @@ impl Wires {
         drop(gone);
     }
 
-    /// Nothing gets from one to the other.
+    /// Blocks all frames in one direction.
     pub(crate) fn cut(&self, from: u64, to: u64) {
         self.state().cut.insert((from, to));
     }
 
-    /// Everything gets through again.
+    /// Heals all partitions.
     pub(crate) fn mend(&self) {
         self.state().cut.clear();
     }
 
-    /// How bad the network is.
+    /// Sets the rate of broken connections and the extra latency.
     pub(crate) fn worsen(&self, breaks: u64, slow: u64) {
         let mut state = self.state();
         (state.breaks, state.slow) = (breaks, slow);

@@ -1,4 +1,4 @@
-//! The operator: pins, unpins and revokes, at any member; when faults have stopped, every pin goes.
+//! The simulated operator. It sends pins, unpins and revokes to random members.
 
 use replica::{Proposal, TransferPolicy};
 
@@ -10,7 +10,7 @@ use crate::chance::MILLI;
 use crate::door::Words;
 use crate::operates;
 
-/// Operates until `calm`, and then takes every pin away.
+/// Sends random commands until `calm`, and then removes all pins.
 pub(crate) async fn live(cluster: Cluster, calm: u64) {
     let words = Words::new();
     let pace = chance(|it| it.pick(&[1_000, 4_000, 15_000]));

@@ -1,5 +1,6 @@
-//! One trouble by itself: no member hears of a leader for more than a minute, and then all hear each other again. Juju's raft worker is
-//! started anew after a minute without its leader; ours, the very processes, go on by themselves.
+//! A scenario with one fault: all members are partitioned from each other for over a minute. Juju
+//! restarts its Raft worker after a minute without a leader. Tenure's members must recover without
+//! a restart.
 
 use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
 use super::executor::{self, Incarnation, now, sleep};
@@ -7,11 +8,11 @@ use super::{begin_client, heals, judge, lookout};
 use crate::caller::Lines;
 use crate::chance::SECOND;
 
-/// How long nobody leads.
+/// Duration of the partition.
 const OUTAGE: u64 = 75 * SECOND;
-/// How long all of it takes, at most: a cluster that begins takes as long as one that heals.
+/// Time limit of the scenario. Bootstrap gets as long as recovery.
 pub(super) const END: u64 = OUTAGE + 4 * HEALS_WITHIN;
-/// A member that has heard no leader for so long serves nobody.
+/// A member must stop serving after this long without a leader.
 const BEHIND: u64 = 5 * SECOND;
 
 pub(super) async fn live() {
@@ -28,7 +29,7 @@ pub(super) async fn live() {
     executor::spawn_in(0, lookout::look(cluster.clone()));
     sleep(HEALS_WITHIN).await;
     if let Some(lacks) = cluster.lacks() {
-        judge::judge("the cluster begins", Err(lacks));
+        judge::judge("the cluster bootstraps", Err(lacks));
     }
 
     let lives = lives(&cluster);
@@ -37,25 +38,25 @@ pub(super) async fn live() {
     for from in &ids {
         ids.iter().filter(|to| from != *to).for_each(|to| cluster.wires.cut(*from, *to));
     }
-    judge::say(|| "nobody hears anybody".to_owned());
+    judge::say(|| "all members are partitioned".to_owned());
     sleep(BEHIND).await;
     for _ in 0..(OUTAGE - BEHIND) / SECOND {
         let serves = |id: &u64| cluster.door(*id).is_some_and(|(_, handle)| handle.status().serving);
         if let Some(id) = ids.iter().find(|id| serves(id)) {
-            judge::judge("who has no leader serves nobody", Err(format!("m{id} does")));
+            judge::judge("a member without a leader does not serve", Err(format!("m{id} serves")));
         }
         sleep(SECOND).await;
     }
     cluster.wires.mend();
     judge::trouble(now());
-    judge::say(|| "all hear each other again".to_owned());
+    judge::say(|| "the partition heals".to_owned());
     heals(&cluster).await;
     if self::lives(&cluster) != lives {
-        let kept = Err("a member was started anew".to_owned());
-        judge::judge("members go on by themselves", kept);
+        let kept = Err("a member restarted".to_owned());
+        judge::judge("members recover without a restart", kept);
     }
     judge::close();
-    // The cluster goes with the run.
+    // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;
 }
 

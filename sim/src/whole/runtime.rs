@@ -1,4 +1,5 @@
-//! openraft's runtime over our own executor: its tasks, sleeps and chance are ours, its channels tokio's, which need no runtime.
+//! Implements openraft's runtime on the deterministic executor, which provides tasks, timers and
+//! randomness. The channels are tokio's, which need no runtime.
 
 use std::future::Future;
 use std::io;
@@ -16,7 +17,8 @@ use super::executor;
 #[derive(Debug)]
 pub(crate) struct Simulated;
 
-/// A simulated instant, in nanoseconds. It begins late enough that what is subtracted from it stays positive.
+/// A simulated instant, in nanoseconds. It has a large offset, so that subtracting a duration stays
+/// positive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment(u64);
 
@@ -68,18 +70,18 @@ impl openraft_rt::Instant for Moment {
     }
 }
 
-/// What a task came to.
+/// Resolves to a task's output.
 pub(crate) struct Joining<T>(tokio::sync::oneshot::Receiver<T>);
 
 impl<T> Future for Joining<T> {
     type Output = Result<T, io::Error>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(cx).map_err(|_| io::Error::other("the task's life is over"))
+        Pin::new(&mut self.0).poll(cx).map_err(|_| io::Error::other("the task's incarnation has ended"))
     }
 }
 
-/// A future that may take too long.
+/// A future with a timeout.
 pub(crate) struct Timeout<F> {
     future: Pin<Box<F>>,
     sleep: executor::Sleep,
@@ -96,7 +98,7 @@ impl<F: Future> Future for Timeout<F> {
     }
 }
 
-/// The run's chance, as openraft asks it.
+/// Gives openraft the run's random number generator.
 pub(crate) struct Dice;
 
 impl rand::TryRng for Dice {
@@ -139,7 +141,7 @@ impl AsyncRuntime for Simulated {
     {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         executor::spawn(async move {
-            // Whoever started it need not wait for it.
+            // The join handle may have been dropped.
             let _ = sender.send(future.await);
         });
         Joining(receiver)
@@ -186,7 +188,7 @@ impl AsyncRuntime for Simulated {
         unreachable!("a simulation is run by its executor")
     }
 
-    // There is one thread.
+    // Run it inline, because the simulation has only one thread.
     fn spawn_blocking<F, T>(act: F) -> impl Future<Output = Result<T, io::Error>> + Send
     where
         F: FnOnce() -> T + Send + 'static,

@@ -1,8 +1,9 @@
-//! The steward: members come and go, drain, and move to other addresses; voters are replaced, the lead is handed on; and who is ruined
-//! gets a successor.
+//! A simulated operator that changes the membership. It adds, promotes, removes, drains, moves and
+//! replaces members, and transfers leadership. It also replaces members with corrupt disks.
 //!
-//! It asks the cluster itself, at its leader or at any other member, and does by what it is told. When faults have stopped it goes on
-//! until the cluster has the members that there are, and no others. Who drains then is left so in half of the runs: it must not lead.
+//! It sends its requests to the leader or a random member, and acts on the responses. After faults
+//! stop, it reconciles the membership with the existing hosts. In half of the runs it leaves drains
+//! in place, and a draining member must not lead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,26 +18,26 @@ use super::runtime::Simulated;
 use crate::chance::MILLI;
 use crate::tally::Happened;
 
-/// Members of one run at a time, at most.
+/// Maximum number of members at a time.
 const MEMBERS_MAX: usize = 7;
-/// An observer that lacks more is not made a voter yet.
+/// An observer is promoted only if it lags by fewer entries than this.
 const LACKS_MAX: u64 = 50;
 
 struct Steward {
     cluster: Cluster,
-    /// Who was surely removed.
+    /// Members with an acknowledged removal.
     removed: Vec<u64>,
-    /// Addresses are numbered, and none is given twice.
+    /// A counter that makes new addresses unique.
     address_last: u64,
-    /// Once faults have stopped, nobody drains any more.
+    /// Whether to end all drains after faults stop.
     ends_drains: bool,
-    /// When they have stopped.
+    /// When faults stop.
     calm: u64,
 }
 
 type Members = BTreeMap<u64, MemberView>;
 
-/// Keeps the house: changes of its own accord until `calm`.
+/// Makes random changes until `calm`, and only repairs after that.
 pub(crate) async fn live(cluster: Cluster, calm: u64) {
     let ends_drains = chance(|it| it.one_in(2));
     let mut steward = Steward { cluster, removed: Vec::new(), address_last: 0, ends_drains, calm };
@@ -65,15 +66,16 @@ impl Steward {
         now() >= self.calm
     }
 
-    /// Asks the leader, or any that runs; once faults have stopped, the leader: one that was never taken in would only wait until the
-    /// deadline for a leader to hear of, and the cluster's time to heal is short.
+    /// Sends a change to the leader or a random member. After faults stop, it always prefers the
+    /// leader. A host that never joined would wait until the deadline, and use up the recovery
+    /// time.
     async fn ask(&self, change: MemberChange) -> Result<Members, Unchanged> {
         let any = chance(|it| it.pick(&self.cluster.ids()));
         let leader = self.cluster.leader().filter(|_| chance(|it| !it.one_in(4)) || self.is_calm());
         let member = leader.unwrap_or(any);
         let Some((_, handle)) = self.cluster.door(member) else { return Err(Unchanged::NoLeader) };
         if change != MemberChange::List {
-            judge::say(|| format!("the steward to m{member}: {change:?}"));
+            judge::say(|| format!("membership request to m{member}: {change:?}"));
         }
         let votes = matches!(
             change,
@@ -86,25 +88,25 @@ impl Steward {
             let _ = answer.send(told);
         });
         handle.change_members(change.clone(), Ttl::from_millis(5_000), reply);
-        // A member that goes answers nobody.
+        // A crashed member never responds.
         let told = Simulated::select2(answered, sleep(6_000 * MILLI)).await;
         let told = match told {
             Select2::First(Ok(told)) => told,
             _ => Err(Unchanged::Unknown),
         };
         match &told {
-            // No change is made while another is halfway: so none is now.
+            // Changes do not overlap, so success means that none is in progress.
             Ok(_) if votes => self.cluster.note_revoting(false),
             Err(Unchanged::Refused(_) | Unchanged::NoLeader) => self.cluster.note_revoting(before),
             _ => {}
         }
         if change != MemberChange::List {
-            judge::say(|| format!("the steward is told {:?}", told.as_ref().map(Vec::len)));
+            judge::say(|| format!("membership response: {:?}", told.as_ref().map(Vec::len)));
         }
         told.map(|members| members.into_iter().map(|member| (member.id, member)).collect())
     }
 
-    /// Something that an operator might do.
+    /// Makes a random change.
     async fn change(&mut self, members: &Members) {
         let (observers, voters) = self.observers_and_voters(members);
         let followers: Vec<u64> = voters.iter().copied().filter(|id| !members[id].leads).collect();
@@ -130,8 +132,8 @@ impl Steward {
                 let id = chance(|it| it.pick(&self.removed));
                 let again = self.ask(MemberChange::Add { id, address: address(id) }).await;
                 if again.is_ok() {
-                    let kept = Err(format!("m{id} was removed, and is taken in again under the same id"));
-                    judge::judge("an id is one member's for good", kept);
+                    let kept = Err(format!("m{id} was removed, and then added again with the same id"));
+                    judge::judge("member ids are never reused", kept);
                 }
             }
             8 => {
@@ -155,12 +157,11 @@ impl Steward {
         }
     }
 
-    /// Observers, and voters.
     fn observers_and_voters(&self, members: &Members) -> (Vec<u64>, Vec<u64>) {
         members.keys().partition(|id| !members[id].is_voter)
     }
 
-    /// Has a new member started, and added.
+    /// Starts a new member and adds it as an observer.
     async fn observe(&mut self) {
         let id = self.cluster.add(First::Added);
         self.cluster.start(id);
@@ -186,14 +187,14 @@ impl Steward {
         }
     }
 
-    /// It listens at a new address first, and at its old one until the others surely know the new one.
+    /// Moves a member to a new address. It listens on both until the change is acknowledged.
     async fn move_to_another(&mut self, id: u64) {
         self.address_last += 1;
         let address = format!("m{id}-{}:7401", self.address_last);
         self.cluster.wires.listen(id, address.clone());
         if self.ask(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
             judge::count(Happened::MemberMoved);
-            judge::say(|| format!("m{id} listens at {address} alone"));
+            judge::say(|| format!("m{id} listens only at {address}"));
             judge::trouble(now());
             self.cluster.wires.listen_only(id, address);
         }
@@ -205,12 +206,12 @@ impl Steward {
         }
     }
 
-    /// Of one that may have been removed nobody expects anything.
+    /// Marks a member as possibly removed, which exempts it from liveness checks.
     fn leaves(&self, id: u64, leaves: bool) {
         self.cluster.place(id, |place| place.leaves = leaves);
     }
 
-    /// One that was removed may go on for a while, and must disturb nobody.
+    /// Retires a removed member after a delay. It must not disrupt the cluster in the meantime.
     fn removed(&mut self, id: u64) {
         judge::count(Happened::MemberRemoved);
         self.removed.push(id);
@@ -221,7 +222,7 @@ impl Steward {
         });
     }
 
-    /// Whoever is ruined gets a successor with empty disks, under an id of its own.
+    /// Replaces a member that has rejected its disks. The new member has empty disks and a new id.
     async fn mend(&mut self, members: &Members, ruined: u64) {
         let is_ruined = self.cluster.place(ruined, |place| place.ruined).unwrap_or(false);
         let Some(member) = members.get(&ruined).filter(|_| is_ruined) else { return };
@@ -237,7 +238,7 @@ impl Steward {
         }
     }
 
-    /// The members and their places become the same.
+    /// Reconciles the membership with the existing hosts.
     async fn tidy(&mut self, members: &Members) {
         if self.ends_drains
             && let Some(draining) = members.values().find(|it| it.drains)
@@ -249,7 +250,7 @@ impl Steward {
         }
         let ids = self.cluster.ids();
         let stray: BTreeSet<u64> = members.keys().copied().filter(|id| !ids.contains(id)).collect();
-        // It was added, or was to be removed, and nobody was told.
+        // These members remain from changes with an unknown outcome.
         if !stray.is_empty() {
             self.remove(stray).await;
         }
