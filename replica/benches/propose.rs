@@ -1,6 +1,7 @@
-//! Durable proposals on one node: closed-loop proposers, each extending a lease of its own, every entry synced.
+//! Measures durable proposals per second on one node. Each closed-loop proposer extends its own
+//! lease, and every entry is synced.
 //!
-//! The replica has a thread of its own, as in the server; the proposers have another. Throughput is proposals a second.
+//! The replica runs on its own thread, as in the server. The proposers share another thread.
 
 #![allow(clippy::expect_used, missing_docs, reason = "a benchmark that cannot go on must stop")]
 
@@ -32,7 +33,7 @@ impl Clock for ProcessClock {
     }
 }
 
-/// A replica on a thread of its own; dropping it stops the replica.
+/// A replica on its own thread. Dropping it stops the replica.
 struct Node {
     handle: Handle,
     stop: Option<oneshot::Sender<()>>,
@@ -130,7 +131,7 @@ fn extend(token: Token) -> Command {
     Command::Extend { token, ttl: Ttl::from_millis(3_600_000) }
 }
 
-/// `proposers` closed loops make `total` extends in all; answers how long it took. Each extend's outcome is checked.
+/// Times `total` extends, made by one closed loop for each token. Checks every outcome.
 fn run(handle: &Handle, tokens: &[Token], total: u64) -> Duration {
     let rounds = total.div_ceil(tokens.len() as u64);
     current_thread().block_on(async {
@@ -158,7 +159,7 @@ fn run(handle: &Handle, tokens: &[Token], total: u64) -> Duration {
     })
 }
 
-/// Two closed loops, each asking for 256 extends at a time.
+/// Times two closed loops that each propose 256 extends at a time.
 fn run_bulk(handle: &Handle, tokens: &[Token], total: u64) -> Duration {
     const BULK: usize = 256;
     let rounds = total.div_ceil(2 * BULK as u64);

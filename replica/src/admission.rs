@@ -1,17 +1,19 @@
-//! Admission: how much may wait for its turn, and who is turned away first where not all can be served in time.
+//! Admission control: limits how many requests may wait, and which are rejected first under
+//! overload.
 //!
 //! ```text
-//!   extend, release   a room of its own each, as large as the queue: never refused while anything below is let in
-//!   wait              the same; acquires that find their lease free, and what operators ask
-//!   claim             what is carried out within 500 ms, as measured, and within its own deadline
-//!   read              1,024; and 16 once claims fill half of their room: the member is pressed
+//!   extend, release   each has its own full-size queue; never rejected in favour of a lower class
+//!   wait              the same; holds acquires of free leases and operators' commands
+//!   claim             as many as the measured rate serves within 500 ms and within their deadline
+//!   read              1,024; only 16 under pressure, when the claim queue is half full
 //! ```
 //!
-//! How fast claims are carried out is measured while some are always left behind: so long as none are, nobody waits. What is not
-//! let in is told so at once, and when to come back: once those before it are done. The room for claims holds at least one bulk
-//! frame, however slow the member is; whose deadline would pass in it is refused by that.
+//! The service rate of claims is measured only while batches leave claims behind, because otherwise
+//! there is no backlog. A request that is not admitted is rejected at once, with the time that the
+//! backlog needs as a retry hint. The claim queue always has room for one bulk frame, however slow
+//! the member is. A claim that would time out in the queue is still rejected.
 //!
-//! Pure: time comes in as an argument.
+//! This module reads no clock: the caller passes the time in.
 
 use lease::{
     BATCH_COMMANDS_MAX, CLAIMS_WAIT_MAX, FRAME_OPERATIONS_MAX, RETRY_AFTER_MAX, RETRY_AFTER_MIN, Ttl,
@@ -19,17 +21,17 @@ use lease::{
 
 use crate::clock::Mono;
 
-/// How far one measurement moves the average: an eighth of the way.
+/// Each sample has a weight of 1/8 in the moving average.
 const WEIGHT: u64 = 8;
 
-/// Who is let in to wait for a batch, or for a frame to the leader.
+/// Decides whether a command may wait for a batch, or for a frame to the leader.
 #[derive(Debug)]
 pub(crate) struct Admission {
-    /// Commands of a kind that may wait at all.
+    /// The most commands that may wait in each class.
     limit: usize,
-    /// How long one claim takes, in ns, where it has been measured.
+    /// The average service time of one claim in ns; `None` until it is measured.
     a_claim: Option<u64>,
-    /// Since when claims are always left behind.
+    /// When the last batch left claims behind; `None` if there is no backlog.
     busy: Option<Mono>,
 }
 
@@ -38,12 +40,12 @@ impl Admission {
         Admission { limit, a_claim: None, busy: None }
     }
 
-    /// Commands of a kind that may wait.
+    /// The most commands that may wait in each class.
     pub(crate) fn limit(&self) -> usize {
         self.limit
     }
 
-    /// A batch goes with so many claims, and leaves so many behind.
+    /// Records that a batch took `claims` claims and left `left` behind.
     pub(crate) fn went(&mut self, at: Mono, claims: usize, left: usize) {
         if let Some(since) = self.busy.filter(|_| claims > 0) {
             let each = (at.since(since).as_nanos() / claims as u64).min(CLAIMS_WAIT_MAX.as_nanos());
@@ -54,7 +56,7 @@ impl Admission {
         }
     }
 
-    /// No claim waits any more, whatever became of those that did.
+    /// Records that the backlog of claims is gone, served or not.
     pub(crate) fn rests(&mut self) {
         self.busy = None;
     }
@@ -67,24 +69,25 @@ impl Admission {
         measured.map_or(self.limit, |room| room.clamp(least, self.limit))
     }
 
-    /// How long a claim waits for its turn behind so many.
+    /// The expected wait of a claim behind `claims` others.
     pub(crate) fn wait_behind(&self, claims: usize) -> Ttl {
         Ttl::from_nanos(self.a_claim.unwrap_or(0).saturating_mul(claims as u64))
     }
 
-    /// Whether a claim that stops waiting after `deadline` is let in behind so many others. What fits in the next batch is, however
-    /// slow the last ones were: how fast claims are is seen by them alone.
+    /// Whether a claim with the timeout `deadline` is admitted behind `claims` others. A claim that
+    /// fits into the next batch is admitted at any measured rate, because only admitted claims can
+    /// correct the measurement.
     pub(crate) fn lets_in(&self, claims: usize, deadline: Ttl) -> bool {
         let in_time = claims < BATCH_COMMANDS_MAX || self.wait_behind(claims) < deadline;
         claims < self.room_for_claims() && in_time
     }
 
-    /// When another try is likelier to pass, with so many claims waiting.
+    /// The retry hint while `claims` claims wait.
     pub(crate) fn retry_after(&self, claims: usize) -> Ttl {
         self.wait_behind(claims).clamp(RETRY_AFTER_MIN, RETRY_AFTER_MAX)
     }
 
-    /// How pressed the member is, with so many claims waiting.
+    /// The load level while `claims` claims wait.
     pub(crate) fn load(&self, claims: usize) -> Load {
         let room = self.room_for_claims();
         match claims {
@@ -95,15 +98,15 @@ impl Admission {
     }
 }
 
-/// How much waits at a member.
+/// The load level of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Load {
-    /// Whatever comes is let in.
+    /// All requests are admitted.
     #[default]
     Light,
-    /// Claims fill half of their room: few reads are let in, and newcomers one by one.
+    /// The claim queue is half full. Few reads are admitted, and new connections one at a time.
     Pressed,
-    /// And all of it: claims are turned away.
+    /// The claim queue is full, and claims are rejected.
     Full,
 }
 
@@ -116,7 +119,7 @@ mod tests {
     const MS: u64 = 1_000_000;
     const PATIENT: Ttl = Ttl::from_millis(60_000);
 
-    /// A member that carries out so many claims a millisecond, and has been seen to.
+    /// Admission control that has measured `each_ms` claims per millisecond.
     fn measured(each_ms: usize) -> Admission {
         let mut admission = Admission::new(QUEUE_MAX);
         (0..100).for_each(|at| admission.went(Mono(at * MS), each_ms, 1));
@@ -124,23 +127,23 @@ mod tests {
     }
 
     #[test]
-    fn before_anything_is_measured_the_queue_is_the_bound() {
+    fn queue_limit_applies_until_the_rate_is_measured() {
         let admission = Admission::new(100);
         assert!(admission.lets_in(99, Ttl::from_millis(1)) && !admission.lets_in(100, PATIENT));
         assert_eq!(admission.retry_after(100), RETRY_AFTER_MIN);
     }
 
     #[test]
-    fn so_many_claims_may_wait_as_are_done_in_time() {
+    fn claim_capacity_follows_the_measured_rate() {
         let quick = measured(40);
         assert_eq!(quick.room_for_claims(), 20_000, "40 a millisecond, for 500 ms");
         assert!(quick.lets_in(19_999, PATIENT) && !quick.lets_in(20_000, PATIENT));
         assert_eq!(quick.retry_after(20_000), Ttl::from_millis(500));
-        assert_eq!(measured(1_000).room_for_claims(), QUEUE_MAX, "and never more than the queue holds");
+        assert_eq!(measured(1_000).room_for_claims(), QUEUE_MAX, "capped by the queue limit");
     }
 
     #[test]
-    fn a_slow_member_takes_one_bulk_frame_but_nobody_whose_deadline_would_pass() {
+    fn slow_member_admits_one_bulk_frame_within_deadlines() {
         let slow = measured(2);
         assert_eq!(slow.room_for_claims(), FRAME_OPERATIONS_MAX);
         assert!(slow.lets_in(9_000, PATIENT));
@@ -148,11 +151,11 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_measured_where_nobody_is_left_behind() {
+    fn rate_is_measured_only_with_a_backlog() {
         let mut admission = Admission::new(QUEUE_MAX);
         (0..10).for_each(|at| admission.went(Mono(at * 1_000 * MS), 1, 0));
-        assert_eq!(admission.room_for_claims(), QUEUE_MAX, "one claim a second is what was asked for");
-        // What waits behind extends alone has waited all the same.
+        assert_eq!(admission.room_for_claims(), QUEUE_MAX, "a low arrival rate is not a low service rate");
+        // Time spent behind a batch of only extends counts too.
         admission.went(Mono(20_000 * MS), 1, 5);
         admission.went(Mono(20_001 * MS), 0, 5);
         admission.went(Mono(20_002 * MS), 4, 1);
@@ -160,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_stood_still_takes_claims_again_and_forgets_how_slow_it_was() {
+    fn measured_rate_recovers_after_a_stall() {
         let mut admission = Admission::new(QUEUE_MAX);
         admission.went(Mono(0), 1, 5);
         admission.rests();
         admission.went(Mono(600_000 * MS), 1, 1);
-        assert_eq!(admission.wait_behind(1), Ttl::ZERO, "ten minutes in which nobody waited");
+        assert_eq!(admission.wait_behind(1), Ttl::ZERO, "idle time is not measured");
         admission.went(Mono(1_200_000 * MS), 1, 1);
-        assert_eq!(admission.wait_behind(1), CLAIMS_WAIT_MAX, "ten minutes in which one did");
+        assert_eq!(admission.wait_behind(1), CLAIMS_WAIT_MAX, "a stall with a backlog is measured");
         assert!(admission.lets_in(BATCH_COMMANDS_MAX - 1, Ttl::from_millis(5_000)));
         assert!(!admission.lets_in(BATCH_COMMANDS_MAX, Ttl::from_millis(5_000)));
         (0..100).for_each(|at| admission.went(Mono((1_200_001 + at) * MS), 10, 1));
@@ -175,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_pressed_from_half_of_its_room_on() {
+    fn pressure_begins_at_half_capacity() {
         let admission = Admission::new(100);
         let loads = [49, 50, 99, 100].map(|claims| admission.load(claims));
         assert_eq!(loads, [Load::Light, Load::Pressed, Load::Pressed, Load::Full]);

@@ -1,25 +1,26 @@
-//! How a member gets from an empty folder to its first vote.
+//! Bootstrap: how a member gets from an empty data folder to its first vote.
+//!
+//! A voter that has lost its data folder has forgotten its votes and the entries it acknowledged.
+//! If it took part again, committed entries could be lost, or one term could have two leaders. A
+//! member therefore writes a *mark* to its folder before its first vote, and only if it cannot have
+//! voted before. Without the mark it neither votes nor asks for votes. With the mark it refuses to
+//! start without its log.
 //!
 //! ```text
-//!  first voters  forming ──every other one forms, too──▶ ready ─all others are, or one begun─▶ begun
-//!                   │                                      ▲                                   ▲
-//!                   │ another has begun: lost              └── a mark on the disk ──┐          │
-//!  added         waiting ──it has all that the cluster has, as an observer──────────┴──────────┘
-//!                   │ it is a voter already: lost
+//!  initial  forming ──no other has begun──▶ ready ──all others ready, or one begun──▶ begun
+//!  voter       │       (writes the mark)                                                ▲
+//!              └─ another has begun: data lost                                          │
+//!  added    waiting ──caught up as an observer (writes the mark)────────────────────────┘
+//!  member      └─ it is already a voter: data lost
 //! ```
 //!
-//! A voter that has lost its folder may have voted, and acknowledged entries, and knows of neither: if it took part again, what the
-//! cluster has acknowledged could be lost, or two could lead in one term. So before its first vote a member's folder bears a mark,
-//! which is made only where it cannot have voted before:
-//!
-//! * A first voter makes it once every other first voter has said, since this one started, that it has not begun; and nobody
-//!   begins before all the others bear the mark. So whoever finds another begun and has no mark is not the folder that was there.
-//!   Were this one's lost and another's too, both at once while they form, nobody could tell.
-//! * A member that was added makes it once it has all that was committed when it looked, in the term of a leader that has committed
-//!   something in it, and is an observer by that. A voter is asked whether it bears the mark before it is made one. So whoever is a
-//!   voter and has no mark is not the folder that was there.
-//!
-//! Without the mark a member gives no vote and asks for none. Once it is there, the log must be there too.
+//! * An initial voter writes the mark once every other initial voter has reported, since this
+//!   process started, that it has not begun. No voter begins before all others have the mark. An
+//!   unmarked member that finds a begun one has therefore lost its folder. The loss of two folders
+//!   at once during formation cannot be detected.
+//! * An added member writes the mark once it has applied all committed entries, including one of
+//!   the current leader's term, and they show it as an observer. The leader checks for the mark
+//!   before a promotion. An unmarked voter has therefore lost its folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -34,45 +35,46 @@ use crate::raft::{Peer, Place, Raft, frame_of, said_of};
 use crate::shared::Shared;
 use crate::{First, StartError, World};
 
-/// How often the other voters are asked, and how often it is looked whether a member is in step.
+/// The interval for polling the other voters, and for checking whether this member has caught up.
 const ASK_EVERY: Duration = Duration::from_millis(50);
-/// How long one may take to answer.
+/// The timeout of one request.
 const PATIENCE: Duration = Duration::from_millis(500);
-/// How often it is said who is waited for.
+/// The number of polls between two log lines that say what bootstrap is waiting for.
 const SAY_EVERY: u32 = 100;
 
-/// Makes the mark durable: from now on this member may vote, and must have its log. It blocks.
+/// Writes the bootstrap mark durably, and may block. Afterwards this member may vote and must have
+/// its log.
 pub type OnBegun = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
 
-/// How far a member is.
+/// The progress of a member's bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Far {
-    /// It votes.
+    /// The member votes.
     #[default]
     Begun,
-    /// It bears the mark, and waits until all first voters do.
+    /// The member has the mark, and waits until all initial voters have it.
     Ready,
-    /// It waits for the other first voters.
+    /// The member waits for the other initial voters.
     Forming,
-    /// It was added, or will be, and is not in step yet.
+    /// The member was added, or will be, and has not caught up yet.
     Waiting,
 }
 
 impl Far {
     const NUMBERED: [Far; 4] = [Far::Waiting, Far::Forming, Far::Ready, Far::Begun];
 
-    /// Its number on the wire.
+    /// The stage's number on the wire.
     pub(crate) fn number(self) -> u8 {
         Far::NUMBERED.iter().zip(0..).find_map(|(far, at)| (*far == self).then_some(at)).unwrap_or_default()
     }
 
-    /// What has that number.
+    /// The stage with this number on the wire.
     pub(crate) fn numbered(number: u8) -> Option<Far> {
         Far::NUMBERED.get(usize::from(number)).copied()
     }
 }
 
-/// Has a member begin, or go on where it was.
+/// Starts bootstrap, or resumes it after a restart.
 pub(crate) async fn begin<W: World>(
     raft: &Raft<W>,
     (me, begun): (u64, bool),
@@ -84,7 +86,8 @@ pub(crate) async fn begin<W: World>(
     let at_once = |why: String| StartError::Engine(why);
     match (has_members, begun, first) {
         (true, true, _) => {}
-        // Whoever has members and no mark was fed by a leader, whatever its configuration says now: a mark comes before a first entry.
+        // An initial voter writes the mark before its first entry. A membership without a mark
+        // therefore came from a leader, whatever the configuration says now.
         (true, false, _) | (false, _, First::Added) => {
             shared.set_far(Far::Waiting);
             spawn::<W>(&shared, wait(raft.clone(), me, mark));
@@ -104,7 +107,7 @@ pub(crate) async fn begin<W: World>(
     Ok(())
 }
 
-/// What goes on beside the member's start, and ends it where it says why.
+/// Runs a bootstrap task in the background. If it fails, the member stops with its error.
 fn spawn<W: World>(shared: &Arc<Shared>, goes_on: impl Future<Output = Result<(), String>> + Send + 'static) {
     let shared = Arc::clone(shared);
     drop(W::Runtime::spawn(async move {
@@ -119,13 +122,14 @@ fn make<W: World>(mark: OnBegun) -> Pin<Box<dyn Future<Output = Result<(), Strin
     Box::pin(async move {
         made.await.and_then(|made| made).map_err(|error| {
             format!(
-                "it could not be written that this member begins: {error}; make room on the disk, or repair it, and start again"
+                "cannot write this member's bootstrap mark: {error}; free space on the disk or repair \
+                 it, then start again"
             )
         })
     })
 }
 
-/// Makes `voters` a cluster once each of them bears the mark; or tells why this member can be none of them.
+/// Forms a cluster of `voters` once all have the mark. Fails if this member cannot be one of them.
 async fn form<W: World>(
     raft: Raft<W>,
     me: u64,
@@ -137,8 +141,9 @@ async fn form<W: World>(
         voters.iter().filter(|(id, _)| **id != me).map(|(id, at)| (*id, at.clone())).collect();
     if shared.far() == Far::Forming {
         until(&raft, &others, |other, far| match far {
-            Far::Begun => Err(lost(me, other, "has begun")),
-            // It was started as one to be added, and is one of the first: whoever looks at who is missing will see it.
+            Far::Begun => Err(lost(me, other, "is already in a running cluster")),
+            // This initial voter was configured as an added member. The log will list it as
+            // missing.
             Far::Waiting => Ok(Next::Ask),
             Far::Forming | Far::Ready => Ok(Next::Others),
         })
@@ -147,7 +152,7 @@ async fn form<W: World>(
         shared.set_far(Far::Ready);
     }
     until(&raft, &others, |_, far| match far {
-        // Nobody begins before all the others bear the mark.
+        // No voter begins before all others have the mark.
         Far::Begun => Ok(Next::Nobody),
         Far::Ready => Ok(Next::Others),
         Far::Forming | Far::Waiting => Ok(Next::Ask),
@@ -159,17 +164,17 @@ async fn form<W: World>(
     Ok(())
 }
 
-/// Who is to be asked yet, after one has said how far it is.
+/// How polling continues after a voter has reported its stage.
 enum Next {
-    /// The others, and that one again.
+    /// Poll this voter again, and the others.
     Ask,
-    /// The others.
+    /// Poll only the others.
     Others,
-    /// Nobody.
+    /// Stop polling.
     Nobody,
 }
 
-/// Asks the others in turn, until nobody is to be asked any more.
+/// Polls the other voters in turn, until `next` is satisfied with all of them or stops early.
 async fn until<W: World>(
     raft: &Raft<W>,
     others: &BTreeMap<u64, Peer>,
@@ -191,8 +196,8 @@ async fn until<W: World>(
         if round % SAY_EVERY == SAY_EVERY - 1 {
             tracing::warn!(
                 ?missing,
-                "a new cluster begins once all its voters have said that they are there: start those of these that do not run, and see that \
-                 peer.voters is the same at each voter"
+                "a new cluster forms once all its voters respond: start the missing voters, and check \
+                 that peer.voters is the same on every voter"
             );
         }
         W::Runtime::sleep(ASK_EVERY).await;
@@ -200,7 +205,7 @@ async fn until<W: World>(
     Ok(())
 }
 
-/// How far another member says that it is; none where it has not said.
+/// Requests another member's bootstrap stage. Returns `None` if it does not respond.
 pub(crate) async fn how_far<W: World>(raft: &Raft<W>, member: u64, address: &str) -> Option<Far> {
     let asked = raft.ask_at(member, address, frame_of(&Ask::HowFar), PATIENCE).await;
     match said_of(&asked.ok()?) {
@@ -209,7 +214,8 @@ pub(crate) async fn how_far<W: World>(raft: &Raft<W>, member: u64, address: &str
     }
 }
 
-/// Which cluster version another member says that it knows; none where it has not said.
+/// Requests the highest cluster version that another member supports. Returns `None` if it does not
+/// respond.
 pub(crate) async fn knows<W: World>(raft: &Raft<W>, member: u64, address: &str) -> Option<u32> {
     let asked = raft.ask_at(member, address, frame_of(&Ask::Knows), PATIENCE).await;
     match said_of(&asked.ok()?) {
@@ -218,7 +224,8 @@ pub(crate) async fn knows<W: World>(raft: &Raft<W>, member: u64, address: &str) 
     }
 }
 
-/// Makes the mark once this member is in step as an observer; or tells that it is a voter, and so not the one that was added.
+/// Writes the mark once this member has caught up as an observer. Fails if it is already a voter,
+/// because it has then lost its data.
 async fn wait<W: World>(raft: Raft<W>, me: u64, mark: OnBegun) -> Result<(), String> {
     for round in 0_u32.. {
         match raft.place() {
@@ -228,60 +235,64 @@ async fn wait<W: World>(raft: Raft<W>, me: u64, mark: OnBegun) -> Result<(), Str
         }
         if round % SAY_EVERY == SAY_EVERY - 1 {
             tracing::warn!(
-                "member {me} waits to be taken into its cluster, or to have what the others have. Where it is not yet in `tenure members list`, \
-                 type `tenure join` here, with a token of `tenure members invite {me}`; this server may go on meanwhile"
+                "member {me} is waiting to be added to its cluster, or to catch up. If `tenure \
+                 members list` does not show it, run `tenure join` here with a token from `tenure \
+                 members invite {me}`; this server can keep running meanwhile"
             );
         }
     }
     make::<W>(mark).await?;
     raft.vote_from_now_on();
-    tracing::info!("in step for the first time: this member may be made a voter");
+    tracing::info!("caught up for the first time: this member can be promoted to a voter");
     Ok(())
 }
 
 fn lost(me: u64, other: u64, what: &str) -> String {
     format!(
-        "member {me} has an empty data folder, and member {other} {what}. If member {me} was never one of that cluster, its peer.voters are \
-         not those that the cluster began with: have it join, as a new member. Otherwise what it had is lost, {}",
+        "member {me} has an empty data folder, but member {other} {what}. If member {me} never \
+         belonged to that cluster, its peer.voters differ from the cluster's initial voters: join it \
+         as a new member. Otherwise its data is lost, {}",
         come_anew(me)
     )
 }
 
-/// Why a member cannot go on that forms a cluster, where another of it has begun.
+/// The fatal error of a forming member that receives Raft traffic from a running cluster.
 pub(crate) fn lost_while_forming(me: u64, caller: u64) -> String {
-    lost(me, caller, "calls it as a member of a cluster that has begun")
+    lost(me, caller, "calls it as a member of a running cluster")
 }
 
-/// Why a member cannot go on that was to be added, where it is a voter already.
+/// The fatal error of a member that waits to be added but is already a voter.
 pub(crate) fn lost_vote(me: u64) -> String {
     format!(
-        "member {me} has a vote in this cluster, and its data folder knows of none that it gave: what it had is lost, {}",
+        "member {me} has a vote in this cluster, but its data folder has no record of voting. Its \
+         data is lost, {}",
         come_anew(me)
     )
 }
 
-/// Why a member cannot go on that has nobody but itself, where another calls it.
+/// The fatal error of a single-member cluster that receives Raft traffic from another member.
 pub(crate) fn another_cluster(me: u64, caller: u64) -> String {
     format!(
-        "member {caller} of this cluster calls member {me}, whose data folder knows of no member but itself: it was empty when this one was \
-         started last, and the cluster is another now. What member {me} had is lost, {}",
+        "member {caller} of this cluster contacted member {me}, which knows of no member but itself: \
+         it was started with an empty data folder and formed a separate cluster. The earlier data of \
+         member {me} is lost, {}",
         come_anew(me)
     )
 }
 
-/// Why a member cannot go on that lacks what it had acknowledged.
+/// The fatal error of a member that lacks entries it has acknowledged.
 pub(crate) fn lost_entries(me: u64, had: u64) -> String {
     format!(
-        "member {me} has acknowledged the log up to entry {had}, and lacks some of that: its data folder is an older copy, or was empty. \
-         What it had is lost, {}",
+        "member {me} has acknowledged the log up to entry {had}, but lacks some of those entries: its \
+         data folder is an older copy, or was empty. Its data is lost, {}",
         come_anew(me)
     )
 }
 
 fn come_anew(me: u64) -> String {
     format!(
-        "and its votes with it, so that it may not take part again under this id. Give it its folder back; or have a member with a \
-         new id take its place: `tenure members invite`, then `tenure members replace {me}` where it is a voter, and `tenure members remove {me}` \
-         where it is an observer"
+        "including its votes, so it must not take part again under this id. Put its original data \
+         folder back, or replace it with a member that has a new id: run `tenure members invite`, then \
+         `tenure members replace {me}` for a voter or `tenure members remove {me}` for an observer"
     )
 }

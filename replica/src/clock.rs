@@ -1,31 +1,38 @@
-//! Time (docs/adr/0004 says why): a monotonic reading of this machine goes in, the lease clock's stamp comes out.
+//! The lease clock: turns readings of the leader's monotonic clock into the timestamps (*stamps*)
+//! of batches. docs/adr/0004 gives the reasons.
+//!
+//! A new leader *anchors* the clock: it pairs the table's time `now0` with its own reading `mono0`.
+//! The clock then stands still for the *grace*, so that holders can extend first. Time without a
+//! leader is not counted.
 //!
 //! ```text
 //! stamp = now0 + max(0, mono - mono0 - grace)
 //!
 //!   lease clock
-//!       │                       ╱  one second a second, no faster
-//!  now0 ┼────────────┬─────────╱
-//!       │   grace    │ (holders extend first, and time without a leader is not counted)
-//!       └────────────┴─────────────▶ this machine's clock
-//!     mono0        mono0 + grace
+//!       │                       ╱  one second per second, no faster
+//!  now0 ┼──────────────────────╱
+//!       │         grace        │
+//!       └──────────────────────┴────▶ this machine's clock
+//!     mono0              mono0 + grace
 //! ```
 //!
-//! Promises:
-//! * A stamp is never ahead of `now0` by more than the machine's own elapsed time: expiry is never early.
-//! * A stamp is at most [`CLAMP`] above what is applied. What a stall took beyond it is skipped, and counted.
-//! * Nothing here is stored, and nothing is compared over a restart.
+//! Guarantees:
+//! * A stamp is never ahead of `now0` by more than the machine's elapsed time, so expiry is never
+//!   early.
+//! * A stamp is at most [`CLAMP`] ahead of the applied time. The rest of a stall is skipped and
+//!   counted.
+//! * No reading is stored or compared across a restart.
 
-/// How far a stamp may be above what is applied.
+/// How far a stamp may be ahead of the applied time.
 pub use lease::CLAMP;
 use lease::{Time, Ttl};
 
-/// A reading of one machine's monotonic clock, in nanoseconds since some start that no restart keeps.
+/// A reading of one machine's monotonic clock, in nanoseconds. Its origin changes with a restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mono(pub u64);
 
 impl Mono {
-    /// How long from `earlier` until `self`: zero where that is later.
+    /// The time since `earlier`, or zero if `earlier` is later.
     pub fn since(self, earlier: Mono) -> Ttl {
         Ttl::from_nanos(self.0.saturating_sub(earlier.0))
     }
@@ -36,14 +43,14 @@ impl Mono {
     }
 }
 
-/// A machine's clock: between any two readings it counts what the slower of CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW counted
-/// between them, so that a clock that is slewed fast does not make leases short. It never runs backwards.
+/// A machine's clock, which never runs backwards. Between two readings it advances by the slower of
+/// CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW, so that a clock slewed fast cannot shorten leases.
 pub trait Clock: Send + Sync + 'static {
-    /// What it reads.
+    /// The current reading.
     fn now(&self) -> Mono;
 
-    /// Whether the clocks that it reads from have lately run at rates that differ by more than rho: one of them errs by more than it
-    /// may, and nobody knows which. A leader then hands on.
+    /// Whether the rates of the two underlying clocks recently differed by more than the drift
+    /// bound rho. It is unknown which one is wrong, so a leader then transfers leadership.
     fn strays(&self) -> bool {
         false
     }
@@ -51,7 +58,7 @@ pub trait Clock: Send + Sync + 'static {
 
 /// How long a new leader's lease clock stands still after its first entry is applied.
 pub const GRACE: Ttl = Ttl::from_millis(500);
-/// While anything may expire, an entry at least so often.
+/// The longest interval between two entries while anything can expire.
 pub const TICK: Ttl = Ttl::from_millis(250);
 
 const _: () = assert!(TICK.as_nanos() < CLAMP.as_nanos(), "a healthy leader's ticks must never be clamped");
@@ -67,8 +74,8 @@ pub struct LeaseClock {
 }
 
 impl LeaseClock {
-    /// Anchors the clock in a new term: `applied` is the table's time once the term's first entry is applied, and `mono`
-    /// is read after that.
+    /// Anchors the clock in a new term: `applied` is the table's time once the term's first entry
+    /// is applied, and `mono` is read after that.
     pub fn anchor(term: u64, applied: Time, mono: Mono) -> LeaseClock {
         let grace = GRACE;
         #[cfg(planted)]
@@ -89,18 +96,18 @@ impl LeaseClock {
         self.mono0.after(self.grace)
     }
 
-    /// How much time this clock has left out since it was anchored.
+    /// The time skipped because of stalls since the clock was anchored.
     pub fn skipped(&self) -> Ttl {
         self.skipped
     }
 
-    /// What the lease clock reads, without a batch: for refusals and for what is shown.
+    /// Reads the clock without stamping a batch, for checks and for display.
     pub fn read(&self, applied: Time, mono: Mono) -> Time {
         self.raw(mono).min(applied.after(CLAMP)).max(applied)
     }
 
-    /// The stamp of a batch sealed at `mono`, when the table's time is `applied`. Where more than [`CLAMP`] has passed
-    /// since, the clock re-anchors there, without a new grace.
+    /// The stamp of a batch sealed at `mono`, when the table's time is `applied`. Where more than
+    /// [`CLAMP`] has passed since, the clock re-anchors there, without a new grace.
     pub fn stamp(&mut self, applied: Time, mono: Mono) -> Time {
         let raw = self.raw(mono);
         let highest = applied.after(CLAMP);
@@ -123,8 +130,8 @@ impl LeaseClock {
         highest
     }
 
-    /// Forgets the time in which nothing could expire, when `applied` is the table's time: it was not taken from any lease, so
-    /// it is not counted as skipped.
+    /// Discards idle time, during which nothing could expire. It affected no lease, so it does not
+    /// count as skipped. `applied` is the table's time.
     pub fn rest(&mut self, applied: Time, mono: Mono) {
         if self.raw(mono) > applied.after(CLAMP) {
             *self = LeaseClock { now0: applied.after(CLAMP), mono0: mono, grace: Ttl::ZERO, ..*self };
@@ -174,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_stands_still_for_the_grace_and_goes_on_without_a_jump() {
+    fn clock_resumes_after_the_grace_without_a_jump() {
         let mut clock = clock();
         assert_eq!(clock.stamp(time(0), at(0)), time(0));
         assert_eq!(clock.stamp(time(0), at(500)), time(0));
@@ -184,12 +191,12 @@ mod tests {
     }
 
     #[test]
-    fn a_stamp_is_clamped_and_what_it_leaves_out_is_counted() {
+    fn clamped_time_is_counted_as_skipped() {
         let mut clock = clock();
         // 10 s after the anchor 9.5 s have counted, of which 500 ms may be stamped.
         assert_eq!(clock.stamp(time(0), at(10_000)), time(500));
         assert_eq!(clock.skipped(), Ttl::from_millis(9_000));
-        // From there it goes on at once: a re-anchor has no grace.
+        // Re-anchoring adds no grace.
         assert_eq!(clock.stamp(time(500), at(10_100)), time(600));
     }
 
@@ -197,7 +204,7 @@ mod tests {
     fn two_batches_in_flight_over_a_stall_take_at_most_a_second() {
         let mut clock = clock();
         let first = clock.stamp(time(0), at(60_000));
-        // The first is not applied yet: the second may not go further than 500 ms above what is.
+        // The first batch is not applied yet, so the second has the same limit.
         let second = clock.stamp(time(0), at(60_001));
         assert_eq!((first, second), (time(500), time(500)));
         let third = clock.stamp(second, at(120_000));
@@ -205,39 +212,39 @@ mod tests {
     }
 
     #[test]
-    fn rest_is_not_counted_as_skipped() {
+    fn idle_time_is_not_counted_as_skipped() {
         let mut clock = clock();
         clock.rest(time(0), at(3_600_000));
         assert_eq!(clock.stamp(time(0), at(3_600_000)), time(500));
         assert_eq!(clock.skipped(), Ttl::ZERO);
         clock.rest(time(500), at(3_600_100));
-        assert_eq!(clock.stamp(time(500), at(3_600_100)), time(600), "a short rest changes nothing");
+        assert_eq!(clock.stamp(time(500), at(3_600_100)), time(600), "a short idle period changes nothing");
     }
 
     #[test]
-    fn a_reading_is_what_a_stamp_would_be_and_changes_nothing() {
+    fn reading_equals_the_stamp() {
         let clock = clock();
         for millis in [0, 400, 500, 700, 990, 5_000] {
             let read = clock.read(time(0), at(millis));
             assert_eq!(read, clock.clone().stamp(time(0), at(millis)), "after {millis} ms");
         }
-        assert_eq!(clock.read(time(9), at(0)), time(9), "never behind what is applied");
+        assert_eq!(clock.read(time(9), at(0)), time(9), "never behind the applied time");
     }
 
     #[test]
-    fn the_instant_of_the_next_tick_is_the_first_at_which_the_deadline_is_past() {
+    fn tick_is_due_just_after_the_deadline() {
         let mut clock = clock();
         let due = clock.when_over(time(200));
         assert_eq!(due, Mono(at(700).0 + 1));
         assert_eq!(clock.stamp(time(0), Mono(due.0 - 1)), time(200), "a deadline equal to now still stands");
         assert_eq!(clock.stamp(time(0), due), Time::from_nanos(time(200).as_nanos() + 1));
-        assert_eq!(clock.when_over(Time::ZERO), at(0), "what is past is due at once");
+        assert_eq!(clock.when_over(Time::ZERO), at(0), "a past deadline is due at once");
     }
 
     #[test]
-    fn a_monotonic_clock_that_steps_back_stands_still() {
+    fn backward_step_does_not_advance_the_clock() {
         let mut clock = clock();
         assert_eq!(clock.stamp(time(0), at(700)), time(200));
-        assert_eq!(clock.stamp(time(200), Mono(0)), time(0), "and the table takes the maximum");
+        assert_eq!(clock.stamp(time(200), Mono(0)), time(0), "the table takes the maximum");
     }
 }

@@ -1,72 +1,78 @@
-//! Which other members this one can talk to, and in which direction.
+//! Failure detector: tracks which voters this member can reach, and which can reach it.
 //!
-//! Two members share two connections: each calls the other over its own. A firewall may cut one of them and leave the other, and a
-//! cut connection looks idle for seconds, because packets that are dropped are not refused. So every member asks each voter a small
-//! question in every [`ROUND`]:
+//! Each pair of members has two connections, one for the requests of each. A firewall may cut only
+//! one. A cut connection looks idle for seconds, because dropped packets cause no error. Every
+//! member therefore sends each voter a small *probe* in every [`ROUND`]:
 //!
 //! ```text
-//!   this member ──── question ───▶ voter    an answer comes back:  requests from here arrive there
-//!   this member ◀─── question ──── voter    a question comes:      requests from there arrive here
+//!   this member ──── probe ───▶ voter    a response shows that outgoing requests arrive
+//!   this member ◀─── probe ──── voter    the probe shows that incoming requests arrive
 //! ```
 //!
-//! From that, [`Contacts`] derives a [`Contact`]: which voters are *silent*, and whether this member is *cut off*.
+//! From the probes, [`Contacts`] derives a [`Contact`]: which voters are *silent*, and whether this
+//! member is *cut off*.
 //!
-//! Rounds are counted, and not time: a process that stood still for a second has missed one round, and not ten. Pure: `raft/touch.rs`
-//! sends the questions.
+//! The detector counts rounds instead of time, so a process that was paused for a second has missed
+//! one round, not ten. It does no I/O: `raft/probe.rs` sends the probes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How often each voter is asked.
+/// The interval between two probes of a voter.
 pub(crate) const ROUND: Duration = Duration::from_millis(100);
-/// A voter that has answered nothing for so many rounds is silent. Followers wait longer for their leader, 750 ms at least.
+/// A voter is silent after this many unanswered rounds. The election timeout is longer: at least
+/// 750 ms.
 pub(crate) const SILENT_ROUNDS: u32 = 6;
-/// A voter that has answered nothing for so many rounds is not heard at present. It may only be slow.
+/// A voter is unheard after this many unanswered rounds. It may only be slow.
 const UNHEARD_ROUNDS: u32 = 3;
-/// Voters that a cut takes away together fall silent within so many rounds of each other. One that was down before is no part of it.
+/// Voters lost to the same partition fall silent within this many rounds of each other. A voter
+/// that was down earlier does not count towards it.
 const TOGETHER_ROUNDS: u32 = 4;
-/// A voter that answers, and has asked nothing for so many rounds, cannot reach this member. This needs less patience: the process
-/// that answers is the one that would ask, so that a slow machine is no explanation.
+/// A voter cannot reach this member if it responds but has sent no probe for this many rounds. The
+/// threshold is lower because the responses show that the voter is not slow.
 const UNASKED_ROUNDS: u32 = 4;
-/// A voter that has asked in so many rounds in a row asks in every one. Members of older versions do not.
+/// After probes in this many consecutive rounds, a voter is expected to probe in every round. Older
+/// versions send no probes.
 const REGULAR_ROUNDS: u32 = 5;
 
-/// What came of one round.
+/// The observations of one round.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Round {
-    /// Who has answered.
+    /// The voters that answered a probe.
     pub(crate) answered: BTreeSet<u64>,
-    /// Who has asked.
+    /// The members that sent a probe.
     pub(crate) asked: BTreeSet<u64>,
-    /// Who has made a new connection to this member, perhaps with another version of the program.
+    /// The members that opened a new connection, possibly after a change of version.
     pub(crate) connected: BTreeSet<u64>,
 }
 
-/// How this member stands to the others.
+/// This member's connectivity to the voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Contact {
-    /// Voters that answer nothing.
+    /// The voters that answer no probes.
     pub(crate) silent: BTreeSet<u64>,
-    /// The others can go on without this member: a quorum of them has fallen silent at once, or answers and cannot reach it.
+    /// The others can continue without this member: a quorum of them fell silent together, or
+    /// responds but cannot reach it.
     pub(crate) is_cut_off: bool,
-    /// No quorum answers, whatever the others can do.
+    /// No quorum responds, whether or not the others can continue.
     pub(crate) lacks_quorum: bool,
-    /// No quorum is heard at present. A leader then sends no heartbeats: where it is heard and hears nobody, they would only keep the
-    /// others from electing another.
+    /// No quorum is currently heard. A leader then stops its heartbeats, because in a one-way
+    /// partition they would only prevent an election.
     pub(crate) hears_no_quorum: bool,
 }
 
-/// The rounds so far.
+/// The history of the probe rounds.
 #[derive(Debug, Default)]
 pub(crate) struct Contacts {
     voters: BTreeMap<u64, Voter>,
-    /// A quorum has answered since this member started: before that it is not cut off, but early.
+    /// A quorum has responded since this member started. Until then, the others may not have
+    /// started yet.
     has_met_quorum: bool,
-    /// A quorum without this member fell silent at once, and none has answered since.
+    /// A quorum of other voters fell silent together, and no quorum has responded since.
     is_left: bool,
 }
 
-/// One of the other voters. All counts are of rounds in a row.
+/// The history of another voter. All counts are consecutive rounds.
 #[derive(Debug, Default)]
 struct Voter {
     unanswered: u32,
@@ -84,7 +90,7 @@ impl Voter {
         self.unanswered < UNHEARD_ROUNDS
     }
 
-    /// Whether it lives, and its requests do not arrive here.
+    /// Whether the voter is alive but its requests do not arrive here.
     fn cannot_ask(&self) -> bool {
         self.is_heard() && self.asks_regularly && self.unasked >= UNASKED_ROUNDS
     }
@@ -104,7 +110,7 @@ impl Voter {
 }
 
 impl Contacts {
-    /// Takes in a round of member `me`, in a cluster with these voters.
+    /// Records a round of member `me`, and returns its connectivity to `voters`.
     pub(crate) fn take(&mut self, me: u64, voters: &BTreeSet<u64>, round: &Round) -> Contact {
         self.voters.retain(|id, _| voters.contains(id));
         for id in voters.iter().filter(|id| **id != me) {
@@ -135,7 +141,7 @@ mod tests {
 
     const ALL: [u64; 2] = [2, 3];
 
-    /// Member 1 of three, after so many rounds in which these answered and these asked.
+    /// Runs `count` identical rounds on member 1 of three.
     fn rounds(contacts: &mut Contacts, count: u32, answered: &[u64], asked: &[u64]) -> Contact {
         let round = Round {
             answered: answered.iter().copied().collect(),
@@ -152,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn one_silent_voter_cuts_nobody_off() {
+    fn one_silent_voter_is_no_partition() {
         let mut contacts = in_touch();
         assert_eq!(rounds(&mut contacts, SILENT_ROUNDS - 1, &[3], &[3]), Contact::default());
         let contact = rounds(&mut contacts, 100, &[3], &[3]);
@@ -170,9 +176,10 @@ mod tests {
         assert!(!rounds(&mut contacts, 1, &[2], &ALL).is_cut_off);
     }
 
-    /// One member is down, as in a rolling restart, and the other pauses: nobody else can lead, and those who wait here keep their places.
+    /// One member is down, as in a rolling restart, and the other pauses. No other member can lead,
+    /// so the waiters here keep their positions.
     #[test]
-    fn pause_while_another_is_down_cuts_nobody_off() {
+    fn pause_while_another_is_down_is_no_partition() {
         let mut contacts = in_touch();
         rounds(&mut contacts, 20, &[3], &[3]);
         let contact = rounds(&mut contacts, SILENT_ROUNDS + 2, &[], &[]);
@@ -180,21 +187,21 @@ mod tests {
     }
 
     #[test]
-    fn member_that_nobody_can_ask_is_cut_off() {
+    fn unreachable_member_is_cut_off() {
         let mut contacts = in_touch();
         assert!(!rounds(&mut contacts, UNASKED_ROUNDS - 1, &ALL, &[]).is_cut_off);
         assert!(rounds(&mut contacts, 1, &ALL, &[]).is_cut_off);
         assert!(rounds(&mut contacts, 1, &[], &[]).is_cut_off, "an answer may come a round late");
         assert!(!rounds(&mut contacts, 1, &ALL, &[3]).is_cut_off);
-        // Two that answer nothing either are more likely down.
+        // Voters that neither probe nor respond are more likely down.
         assert!(!rounds(&mut in_touch(), UNASKED_ROUNDS, &[], &[]).is_cut_off);
     }
 
     #[test]
-    fn older_versions_ask_nothing_and_are_reached() {
+    fn older_versions_need_not_probe() {
         let mut contacts = Contacts::default();
         assert_eq!(rounds(&mut contacts, 100, &ALL, &[]), Contact::default());
-        // The same after a member went back to its older version: it has made a new connection.
+        // The same holds after a downgrade, which opens a new connection.
         let mut contacts = in_touch();
         let back = Round { answered: ALL.into(), asked: BTreeSet::new(), connected: ALL.into() };
         contacts.take(1, &BTreeSet::from([1, 2, 3]), &back);

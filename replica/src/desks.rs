@@ -1,16 +1,20 @@
-//! Desks: the leader keeps one for each other member whose clients wait in line.
+//! The leader's side of waiter sync: one *session* for each follower that has waiters.
+//! `waiter_sync` is the follower's side.
 //!
 //! ```text
-//!  member                                      leader
-//!  roster ──roll: changes from number n──────▶ desk: takes in what is new ──▶ queue
-//!         ◀─heard: taken, news from number m── (at once where there is news; else held back a little)
+//!  follower                                                 leader
+//!  waiter_sync ──request: changes from number n───────────▶ session ──new changes──▶ queue
+//!              ◀─response: acknowledgement, updates from m─ (long poll: held until an update)
 //! ```
 //!
-//! A roll is a sign of life too: a member that is silent for [`SILENT_AFTER`] has its waiters passed over, and one that is for
-//! [`PLACE_KEPT`] has them forgotten. Both ways the numbers make sure that each change and each piece of news arrives once, whatever
-//! is lost, doubled or late. A roll that does not fit what the desk knows is answered so, and the member registers anew.
+//! Changes and updates are numbered, so each takes effect once even if messages are lost,
+//! duplicated or late. A request that does not match its session is rejected, and the follower
+//! registers again.
 //!
-//! Pure: time and numbers come in as arguments, what is to be done is handed out.
+//! Requests are also heartbeats. The waiters of a silent follower are skipped after
+//! [`SILENT_AFTER`], and dropped after [`PLACE_KEPT`].
+//!
+//! This module reads no clock and does not touch the queue: it returns commands for the queue.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,14 +25,15 @@ use crate::handle::{Answer, ReplyFn};
 use crate::queue::{PLACE_KEPT, Ticket, Via};
 use crate::raft::asks::{Change, Heard, News, Roll};
 
-/// How long a roll without news is held back: the member sends the next one then.
+/// How long a request is held while there is no update. The follower then sends the next one.
 pub(crate) const HELD: Ttl = Ttl::from_millis(100);
-/// A member that is silent for so long is passed over.
+/// A follower's waiters are skipped after this long without a request.
 pub(crate) const SILENT_AFTER: Ttl = Ttl::from_millis(500);
 
-const _: () = assert!(3 * HELD.as_nanos() < SILENT_AFTER.as_nanos(), "a roll may be late, or lost once");
+const _: () =
+    assert!(3 * HELD.as_nanos() < SILENT_AFTER.as_nanos(), "a sync request may be late, or lost once");
 
-/// The desks of one leader's term.
+/// The sessions of one leader's term, by member id.
 #[derive(Default)]
 pub(crate) struct Desks {
     desks: BTreeMap<u64, Desk>,
@@ -37,27 +42,27 @@ pub(crate) struct Desks {
 
 struct Desk {
     registration: Registration,
-    /// Its number among all that were opened.
+    /// The session's serial number on this leader.
     opened: u64,
     taken: u64,
-    /// The member's numbers of its acquires, and this member's.
+    /// Maps the follower's acquire ids to the leader's.
     asks: BTreeMap<u64, u64>,
     news: VecDeque<News>,
-    /// The number of the first of `news`.
+    /// The sequence number of the first element of `news`.
     first: u64,
     heard: Mono,
     silent: bool,
     held: Option<(Mono, ReplyFn<Heard>)>,
 }
 
-/// Which registration of a member a desk is for: its life, and a number in that.
+/// Identifies one registration of a follower: its incarnation, and a counter within it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Registration {
     pub(crate) incarnation: u64,
     pub(crate) number: u32,
 }
 
-/// What is to be done with the queue.
+/// A change that the driver must make to the queue.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Errand {
     /// A new acquire, whose answer goes to [`Desks::answered`].
@@ -70,12 +75,12 @@ pub(crate) enum Errand {
     },
     GiveUp(u64),
     Leave(u64),
-    /// The waiters of this member are passed over from now on, or no longer.
+    /// Starts or stops skipping the waiters of this member.
     Silent(u64, bool),
 }
 
 impl Desks {
-    /// Takes a roll in. `reply` is called now or later, with what there is to say.
+    /// Handles a sync request. Calls `reply` now, or when the long poll ends.
     pub(crate) fn take(
         &mut self,
         roll: Roll,
@@ -87,12 +92,13 @@ impl Desks {
         let mut errands = Vec::new();
         match self.desks.get(&roll.member).map(|desk| desk.registration) {
             Some(known) if known == registration => {}
-            // Of the same life, an older one has come late.
+            // A delayed request from an older registration of the same incarnation.
             Some(known) if known.incarnation == registration.incarnation && registration < known => {
                 reply(Heard::default());
                 return errands;
             }
-            // What was said from a desk that is forgotten may still be on its way: whoever has heard it cannot go on at another.
+            // The follower continues a dropped session. It must register again, because responses
+            // of that session may still be in flight.
             _ if roll.opened > 0 || roll.from > 0 => {
                 reply(Heard::default());
                 return errands;
@@ -126,7 +132,7 @@ impl Desks {
         errands
     }
 
-    /// The acquire of that number at `via`'s member was answered.
+    /// Sends the answer to an acquire to the follower that it came through.
     pub(crate) fn answered(&mut self, via: Via, registration: Registration, answer: Answer) {
         let desk = self.desks.get_mut(&via.member).filter(|desk| desk.registration == registration);
         if let Some(desk) = desk.filter(|desk| desk.asks.contains_key(&via.id)) {
@@ -135,7 +141,7 @@ impl Desks {
         }
     }
 
-    /// The acquire of that number waits in line.
+    /// Sends the ticket of a queued acquire to the follower that it came through.
     pub(crate) fn placed(&mut self, via: Via, ticket: Ticket) {
         let desk = self.desks.get_mut(&via.member);
         if let Some(desk) = desk.filter(|desk| desk.asks.contains_key(&via.id)) {
@@ -143,7 +149,7 @@ impl Desks {
         }
     }
 
-    /// Looks at the time: gives the rolls back that were held long enough, passes the silent over, and forgets the dead.
+    /// Handles timeouts: ends long polls, marks followers as silent, and drops dead sessions.
     pub(crate) fn look(&mut self, now: Mono) -> Vec<Errand> {
         let mut errands = Vec::new();
         for (member, desk) in &mut self.desks {
@@ -160,17 +166,18 @@ impl Desks {
         errands
     }
 
-    /// Whether anyone is passed over.
+    /// Whether any follower is silent.
     pub(crate) fn has_silent(&self) -> bool {
         self.desks.values().any(|desk| desk.silent)
     }
 
-    /// When to look at the time next.
+    /// When the next timeout is due.
     pub(crate) fn next_look(&self) -> Option<Mono> {
         self.desks.values().map(Desk::next_look).min()
     }
 
-    /// This member leads no more: whoever is registered is told to register anew, elsewhere.
+    /// Closes all sessions after a loss of leadership, so that the followers register with the next
+    /// leader.
     pub(crate) fn close(&mut self) {
         std::mem::take(&mut self.desks).into_values().for_each(|desk| drop(desk.close()));
     }
@@ -199,13 +206,13 @@ impl Desk {
                 let via = Via { member, id };
                 Some(Errand::Ask { id: ours, via, registration: self.registration, claim, ticket })
             }
-            // Its answer says what came of it.
+            // Keep the id: the acquire will still be answered.
             Change::GivenUp(id) => self.asks.get(&id).copied().map(Errand::GiveUp),
             Change::Left(id) => self.asks.remove(&id).map(Errand::Leave),
         }
     }
 
-    /// What the member has heard need not be said again.
+    /// Drops the updates that the follower has acknowledged.
     fn forget_heard(&mut self, heard: u64) {
         let known = heard.saturating_sub(self.first).min(self.news.len() as u64);
         self.news.drain(..known as usize);
@@ -236,7 +243,7 @@ impl Desk {
         held.map_or(next, |held| held.min(next))
     }
 
-    /// Lets whoever asks know that there is no such desk; the numbers of what it has asked here.
+    /// Rejects the held request, if any, and returns the leader's ids of the session's acquires.
     fn close(mut self) -> Vec<u64> {
         if let Some((_, reply)) = self.held.take() {
             reply(Heard::default());
@@ -245,7 +252,7 @@ impl Desk {
     }
 }
 
-/// News in one answer.
+/// The most updates in one response.
 const NEWS_MAX: usize = 1_024;
 
 #[cfg(test)]

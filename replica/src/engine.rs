@@ -1,11 +1,12 @@
-//! Consensus, as the driver sees it: what is proposed, what came of it, who leads, and how the log fares.
+//! The driver's interface to consensus: proposals, leadership, and the health of the log.
 //!
-//! openraft's is in `raft`; a simulation drives the same driver over a log of its own. Promises that the driver
-//! builds on, of whoever implements it:
-//! * A batch is appended to an entry of its own term, or not at all.
-//! * [`Proposed::Applied`] comes after the entry was applied here; [`Proposed::NotAppended`] only where it never will be.
-//! * A barrier that passes was confirmed by a quorum after it was asked for, and everything that was answered before is applied
-//!   here.
+//! `raft` implements it with openraft, and the simulator with a log of its own. An implementation
+//! must guarantee:
+//! * A batch is appended only as an entry of its own term.
+//! * [`Proposed::Applied`] is reported after the entry was applied locally.
+//!   [`Proposed::NotAppended`] is reported only if it will never be applied.
+//! * A barrier passes only after a quorum has confirmed the leader since it was requested, and
+//!   every command answered earlier is applied locally.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -19,72 +20,74 @@ use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::raft::Asked;
 
-/// One group's consensus.
+/// The consensus engine of one group.
 pub trait Engine: Send + Sync + 'static {
-    /// A proposal under way.
+    /// A proposal in flight.
     type Proposing: Future<Output = Proposed> + Send + Unpin;
 
     /// Who leads, as far as this member knows.
     fn leadership(&self) -> Leadership;
 
-    /// Proposes `batch`, for its own term only. None where the engine has ended.
+    /// Proposes `batch`, for its own term only. Returns `None` if the engine has ended.
     fn propose(&self, batch: Arc<Batch>) -> impl Future<Output = Option<Self::Proposing>> + Send;
 
-    /// Passes once every command answered before this call is applied here. False where this member cannot tell.
+    /// Resolves to true once every command answered before this call is applied here, or to false
+    /// if leadership cannot be confirmed.
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>>;
 
-    /// Begins a snapshot; it is made elsewhere.
+    /// Starts a snapshot in the background.
     fn snapshot(&self) -> impl Future<Output = ()> + Send;
 
     /// How long the log's oldest record has waited for its sync.
     fn oldest_unsynced(&self) -> Option<Duration>;
 
-    /// Why the log takes no more records, where its disk is full.
+    /// Why the log accepts no more records, if its disk is full.
     fn no_room(&self) -> Option<NoRoom>;
 
-    /// The last entry of the log, where the engine says so.
+    /// The index of the last log entry, if the engine reports it.
     fn last_index(&self) -> Option<u64> {
         None
     }
 
-    /// Asks another member, which takes the frame as [`Peers`](crate::Peers) do. The answer comes within `patience`, or not.
+    /// Sends a frame to another member's [`Peers`](crate::Peers). Fails if no response arrives
+    /// within `patience`.
     fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked;
 
-    /// Whether this member is to be left alone, by the newest membership in its log.
+    /// Whether this member is draining, according to the newest membership in its log.
     fn drains(&self) -> bool;
 
-    /// How long ago this member had news of a quorum: from a leader, or as the leader from so many others. None where it has had
-    /// none in its present part.
+    /// The time since a follower heard the leader, or since a quorum acknowledged the leader.
+    /// `None` if that has not happened in the current role.
     fn news_age(&self) -> Option<Duration>;
 
-    /// Changes who belongs to the cluster, as the leader, and answers how the members stand then.
+    /// Executes a membership change on the leader, and returns the resulting members.
     fn change(
         &self,
         change: MemberChange,
     ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, Unchanged>> + Send>>;
 
-    /// Has another member take the lead, where this one has it and another is fit, and says whether one is; who leads then is seen by
-    /// who leads.
+    /// If this member leads and another voter is eligible, starts a leadership transfer and returns
+    /// true. [`Engine::leadership`] shows the result later.
     fn transfer_leadership(&self) -> impl Future<Output = bool> + Send;
 }
 
-/// Who leads.
+/// This member's view of leadership.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
     /// The newest term that this member has heard of.
     pub term: u64,
-    /// Who leads it.
+    /// The leader of that term, if known.
     pub leader: Option<u64>,
-    /// Whether this member does.
+    /// Whether this member is the leader.
     pub leads: bool,
 }
 
-/// What came of proposing a batch.
+/// The result of proposing a batch.
 #[derive(Debug)]
 pub enum Proposed {
     /// It was applied.
     Applied(Done),
-    /// It was surely not appended: it may be made anew.
+    /// It was certainly not appended, and may be retried.
     NotAppended,
     /// It may have been appended, and may yet be applied.
     Unknown,
@@ -92,11 +95,11 @@ pub enum Proposed {
     Ended,
 }
 
-/// What applying an entry answers: an outcome for each of its commands, and the state that they were read from.
+/// The result of applying an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Done {
-    /// In order.
+    /// One outcome for each command, in order.
     pub outcomes: Vec<Outcome>,
-    /// After the entry.
+    /// The state after the entry.
     pub reading: Reading,
 }

@@ -1,17 +1,19 @@
-//! Events: what changed lately, and who watches.
+//! A ring of recent events, and the watches that read it.
 //!
 //! ```text
-//!   applied batch ──▶ ring of the last events ◀── pull: from where it had got to ── watch
-//!                        │                                                          ▲
-//!                        └── the first event that concerns it wakes a watch ────────┘
+//!   applied batch ──▶ ring of recent events ◀── pulls from its position ── watch
+//!                        │                                                   ▲
+//!                        └── the first matching event wakes an idle watch ───┘
 //! ```
 //!
-//! A watch is a place in the ring and not a queue of its own: one that is slow costs nobody anything, and is told `compacted`
-//! once its place has been given up. A watch that has seen all is woken once, by the next event that concerns it; then it pulls
-//! until it has seen all again. So events nobody watches wake nobody, and a place is never lost for want of events.
+//! A *watch* is a position in the ring, without a queue of its own, so a slow watch costs nothing.
+//! It ends as `compacted` once the ring has dropped its position.
 //!
-//! The ring keeps every event of the last few minutes, and the newest beyond that, within a bound in bytes. It is this member's own
-//! and not stored: after a restart it begins with what the log still has.
+//! A watch that has seen all events is idle and has no position, so unrelated events neither wake
+//! it nor compact it. The next matching event wakes it once. It then pulls until it is idle again.
+//!
+//! [`Window`] bounds the ring. The ring is local and not stored: after a restart it starts with the
+//! entries that the log still has.
 
 mod ledger;
 
@@ -24,14 +26,15 @@ use crate::clock::Mono;
 pub use ledger::Led;
 use ledger::Ledger;
 
-/// Which events are kept: the newest so many, and any younger than `age`; but never more than `bytes`.
+/// Retention of events: the newest `events` and all younger than `age`, but never more than
+/// `bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// How many are kept whatever their age.
+    /// The number of events kept regardless of age.
     pub events: usize,
-    /// How long all are kept.
+    /// The age up to which all events are kept.
     pub age: Ttl,
-    /// About how much memory they may take together.
+    /// The approximate memory limit.
     pub bytes: usize,
 }
 
@@ -41,45 +44,45 @@ impl Default for Window {
     }
 }
 
-/// What a watch is about.
+/// The leases that a watch covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Watched {
     /// One lease.
     Lease(Key),
-    /// Every lease of a namespace whose name starts so.
+    /// Every lease of a namespace with this name prefix.
     Prefix(Namespace, String),
 }
 
-/// Called when a watch that had seen everything has something to pull. It must be quick; it may pull.
+/// Called when an idle watch has events to pull. It must be quick, and may pull.
 pub type Wake = Arc<dyn Fn() + Send + Sync>;
 
-/// Why a watch cannot begin, or go on.
+/// Why a watch cannot start or continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unwatchable {
-    /// Events that it has not seen are no longer kept: the oldest one that is has this revision.
+    /// Events that the watch has not seen were dropped.
     Compacted {
-        /// From which revision on events are kept.
+        /// The oldest retained revision.
         first: Revision,
     },
-    /// There has been no such revision yet.
+    /// The requested revision does not exist yet.
     Ahead {
-        /// The newest.
+        /// The newest revision.
         newest: Revision,
     },
-    /// This member could not tell.
+    /// This member cannot serve the watch.
     Unavailable(crate::Unavailable),
 }
 
-/// What a watch sees next.
+/// The result of one pull.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pulled {
-    /// Its next events, in order.
+    /// The next events, in order.
     pub events: Vec<Event>,
     /// Whether to pull again; if not, the watch is woken when there is more.
     pub more: bool,
 }
 
-/// Events that one pull looks at, at most: the lock is held meanwhile.
+/// The most events that one pull scans while it holds the lock.
 const PULL_LOOKS_MAX: usize = 4_096;
 
 pub(crate) struct Events {
@@ -98,14 +101,14 @@ pub(crate) struct Events {
 }
 
 struct Kept {
-    /// The event's, as lease writes them: a third of what it takes in pieces.
+    /// The encoded event, which takes a third of the memory of a decoded one.
     bytes: Box<[u8]>,
     at: Mono,
 }
 
 impl Kept {
-    /// The event as it is kept; `scratch` is for its bytes to be written in. They are copied from there, since a vector cut to its
-    /// size leaves the allocator a remnant behind it that nothing fits into: 13 MB of them among a million leases.
+    /// Encodes the event in `scratch` and copies it out. Shrinking a vector instead would fragment
+    /// the heap, by 13 MB for a million leases.
     fn of(event: &Event, at: Mono, scratch: &mut Vec<u8>) -> Kept {
         scratch.clear();
         event.encode(scratch);
@@ -119,7 +122,7 @@ impl Kept {
         }
     }
 
-    /// About how much memory it takes: its bytes, its place in the ring, and what the allocator adds.
+    /// The approximate memory use, including the ring slot and allocator overhead.
     fn size(&self) -> usize {
         const FIXED: usize = size_of::<Kept>() + 16;
         FIXED + self.bytes.len()
@@ -128,10 +131,10 @@ impl Kept {
 
 struct Watch {
     watched: Watched,
-    /// The first event that it has not looked at; none where it has seen all that concerns it.
+    /// The next revision to scan; `None` while the watch is idle.
     next: Option<Revision>,
     wake: Wake,
-    /// Why it cannot go on.
+    /// The error that the next pull reports.
     over: Option<crate::Unavailable>,
 }
 
@@ -151,12 +154,12 @@ impl Events {
         }
     }
 
-    /// How many watch.
+    /// The number of active watches.
     pub(crate) fn watches(&self) -> usize {
         self.watches.len()
     }
 
-    /// Whether one more may be asked for.
+    /// Whether another watch may be requested.
     pub(crate) fn has_room(&self) -> bool {
         self.asked.len() + self.watches.len() < self.room
     }
@@ -166,7 +169,8 @@ impl Events {
         self.room = room;
     }
 
-    /// The state was replaced by one of this revision: nothing is known of what came before it.
+    /// Clears the ring after a snapshot at `revision` has replaced the state. Returns the watches
+    /// to wake.
     pub(crate) fn restart(&mut self, revision: Revision) -> Vec<Wake> {
         let first = self.first();
         if let Some(ledger) = &mut self.ledger {
@@ -183,7 +187,7 @@ impl Events {
             .collect()
     }
 
-    /// No news come here any more: every watch is over, and is to be told so when it pulls.
+    /// Makes the next pull of every watch fail as `behind`. Returns the watches to wake.
     pub(crate) fn fall_behind(&mut self) -> Vec<Wake> {
         let all = self.watches.values_mut();
         all.map(|watch| {
@@ -193,7 +197,7 @@ impl Events {
         .collect()
     }
 
-    /// Keeps what a batch did; gives the watches that have something to pull now.
+    /// Appends the events of a batch. Returns the watches to wake.
     pub(crate) fn take_in(&mut self, events: &[Event], now: Mono) -> Vec<Wake> {
         let (mut wakes, mut scratch) = (Vec::new(), Vec::new());
         for event in events {
@@ -207,17 +211,17 @@ impl Events {
         wakes
     }
 
-    /// Takes note of a watch that is to begin.
+    /// Reserves a slot for a watch that waits for its barrier.
     pub(crate) fn ask(&mut self, id: u64) {
         self.asked.insert(id);
     }
 
-    /// Takes out a watch that was to begin; false where it was given up meanwhile.
+    /// Removes a reservation. Returns false if the watch was cancelled meanwhile.
     pub(crate) fn take_asked(&mut self, id: u64) -> bool {
         self.asked.remove(&id)
     }
 
-    /// Begins a watch that sees every event after `after`, or from now on; gives the revision that it begins behind.
+    /// Starts a watch after revision `after`, by default the newest. Returns that revision.
     pub(crate) fn watch(
         &mut self,
         id: u64,
@@ -262,7 +266,7 @@ impl Events {
         }
     }
 
-    /// The next events of a watch, at most `limit`. One that is told why it cannot go on has ended.
+    /// Returns up to `limit` events of a watch. An error ends the watch.
     pub(crate) fn pull(&mut self, id: u64, limit: usize) -> Result<Pulled, Unwatchable> {
         let first = self.first();
         let Some(watch) = self.watches.get_mut(&id) else { return Ok(Pulled::default()) };
@@ -292,9 +296,9 @@ impl Events {
         Ok(pulled)
     }
 
-    /// The revision from which on events are kept.
+    /// The oldest retained revision.
     fn first(&self) -> Revision {
-        // Each has the number after the one before.
+        // Revisions are consecutive.
         Revision(self.newest.0 + 1 - self.ring.len() as u64)
     }
 
@@ -327,7 +331,7 @@ impl Events {
 }
 
 impl Watched {
-    /// Whether it is about the event of these bytes.
+    /// Whether the encoded event matches.
     fn concerns(&self, event: &[u8]) -> bool {
         let Some((namespace, name)) = Event::encoded_key(event) else { return false };
         match self {
@@ -339,7 +343,7 @@ impl Watched {
     }
 }
 
-/// The sets of those prefixes that `name` starts with.
+/// The watch ids of all prefixes of `name`.
 fn matching<'a>(
     prefixes: &'a BTreeMap<String, BTreeSet<u64>>,
     name: &'a Name,

@@ -1,12 +1,13 @@
-//! What a door asks of the replica, and what it is told.
+//! The interface through which front ends send requests to the replica.
 //!
 //! ```text
-//! door ──submit──▶ inbox ──▶ driver ──▶ batch ──▶ log ──▶ table
-//!   ◀──────────────── reply(Answer) ◀─────────────────────┘
+//! front end ──submit──▶ inbox ──▶ driver ──▶ batch ──▶ log ──▶ table
+//!     ◀─────────────────────────── Answer ◀──────────────────────┘
 //! ```
 //!
-//! A [`Handle`] never blocks on a disk or a peer: it puts the ask in the inbox and wakes the driver. Every ask is
-//! answered exactly once, at its deadline at the latest; one whose replica has stopped is answered `Stopping`.
+//! A [`Handle`] never blocks on a disk or a peer: it puts the request into the inbox and wakes the
+//! driver. Every request is answered exactly once, at its deadline at the latest. A stopped replica
+//! answers `Stopping`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::events::{Led, Pulled, Unwatchable, Wake, Watched};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::shared::Shared;
 
-/// A way to ask one replica. Cheap to clone; any thread may use it.
+/// Sends requests to one replica. It is cheap to clone, and any thread may use it.
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) shared: Arc<Shared>,
@@ -26,124 +27,129 @@ pub struct Handle {
 /// Called exactly once, on the replica's thread: it must not block.
 pub type ReplyFn<T> = Box<dyn FnOnce(T) + Send>;
 
-/// Called exactly once with the table, or with why it could not be had. The table's lock is held: it must be quick.
+/// Called exactly once, with the table or with an error. It runs under the table's lock and must be
+/// quick.
 pub type LookFn = Box<dyn FnOnce(Result<(&Table, Reading), Unavailable>) + Send>;
 
 /// A command to be proposed.
 pub struct Proposal {
-    /// What to do. An extend by a ttl of zero is by the grant's own.
+    /// The command. An extend with a ttl of zero uses the grant's own ttl.
     pub command: Command,
-    /// What the door was told of the grant that `command` names by its token alone.
+    /// The caller's description of the grant, if `command` names one by its token.
     pub named: Option<Named>,
-    /// Whether a transfer may go to one who does not wait; of a revoke's heir it always may.
+    /// Whether the successor of a transfer must be waiting. The successor of a revoke never has to.
     pub heir: TransferPolicy,
-    /// How long the caller waits: the answer comes within it. Has no effect once the lease clock passes its reading on
-    /// arrival + this deadline + 500 ms.
+    /// The timeout for the answer. The command has no effect once the lease clock passes its
+    /// arrival time + this timeout + 500 ms.
     pub deadline: Ttl,
     /// Where the answer goes.
     pub reply: ReplyFn<Answer>,
 }
 
-/// What is asked of the one that a transfer goes to. The leader finds its instance in the line, and the ttl that it asked for
-/// where the command's is zero; what the command itself says of the instance and the confirmation does not count.
+/// The condition on the successor of a transfer.
+///
+/// The leader takes the successor's instance from the queue, and also its ttl if the command's is
+/// zero. It ignores the instance and the confirmation timeout in the command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TransferPolicy {
-    /// It waits in line for the lease.
+    /// The successor must be waiting for the lease.
     #[default]
     Wait,
-    /// It may also make a claim later: the grant is there for the first one.
+    /// The successor need not be waiting: the grant is reserved for its first claim.
     Claim,
 }
 
-/// The lease and instance that the caller says a token belongs to. The leader checks it before it proposes.
+/// The lease and instance that the caller says a token belongs to. The leader checks it before it
+/// proposes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Named {
-    /// On which key.
+    /// The lease.
     pub key: Key,
-    /// Of which instance; none where an operator acts.
+    /// The instance; `None` for an operator.
     pub instance: Option<Instance>,
-    /// Of which holder, where the caller may act for that one alone.
+    /// The holder, if the caller may act only for that one.
     pub holder: Option<Holder>,
 }
 
-/// What came of a proposal.
+/// The response to a proposal or an acquire.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// Agreed: what the table said, refusals among it.
+    /// The table executed or refused the command.
     Decided {
-        /// What it said.
+        /// The table's decision.
         outcome: Outcome,
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
     /// The token belongs to another lease or instance than the caller named.
     NotYours {
-        /// Which of the two.
+        /// Which of the two differs.
         whose: Whose,
-        /// Who holds the lease that the caller named, and under which token.
+        /// The current holder and token of the lease that the caller named.
         held: Option<(Holder, Token)>,
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
-    /// The lease is free, and others wait in line for it.
+    /// The lease is free, but it has waiters.
     Queued {
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
-    /// A transfer to one who does not wait for the lease.
+    /// The successor of a transfer is not waiting for the lease.
     NotWaiting {
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
-    /// An acquire that was given up: no grant comes of it.
+    /// The acquire was cancelled and will not be granted.
     NotItsTurn {
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
-    /// A newer acquire of the same holder and instance waits in this one's place.
+    /// A newer acquire of the same holder and instance took over this one's position.
     Replaced {
-        /// The state that said so.
+        /// The state that the answer is based on.
         at: Reading,
     },
-    /// Surely not done, but of an acquire that waited: what was sent on for it may be granted yet.
+    /// The command was not executed. Exception: an acquire that was already queued may still be
+    /// granted.
     Unavailable(Unavailable),
-    /// An acquire was not begun, and is surely not done: no claim was made of it, and no other member has heard of it.
+    /// The acquire had no effect: no claim was made for it, and no other member knows of it.
     NotBegun(Unavailable),
-    /// It may have been done, or may be yet until the command's `not_after`.
+    /// The command may have been executed, or may still be until its `not_after`.
     Unknown,
 }
 
-/// Whose a token is that is not the caller's.
+/// How a token differs from the grant that the caller named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Whose {
-    /// A grant of another lease than the caller names.
+    /// The token belongs to another lease.
     AnotherLeases,
-    /// A grant of that lease, to another instance.
+    /// The token belongs to another instance on the same lease.
     AnotherInstances,
 }
 
-/// Which state an answer was read from.
+/// Identifies the state that an answer is based on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// Its events so far.
+    /// The revision of its last event.
     pub revision: Revision,
     /// Its lease clock.
     pub now: Time,
 }
 
-/// Why this member could not.
+/// Why this member cannot serve a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unavailable {
     /// The queue is full, or the deadline came first.
     Overloaded {
-        /// When another try is likelier to pass.
+        /// The suggested pause before a retry.
         retry_after: Ttl,
     },
-    /// There is no leader with a quorum that this member knows of.
+    /// This member knows of no leader with a quorum.
     NoLeader,
-    /// This member has no contact with a quorum: it is cut off, or has had no news of a leader for 3 s.
+    /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.
     Behind,
-    /// This member hears the leader, and gets no answers from it: requests from here do not arrive there.
+    /// This member hears the leader, but its own requests do not reach the leader.
     Unanswered,
     /// The member is stopping.
     Stopping,
@@ -169,68 +175,69 @@ impl fmt::Display for Unavailable {
     }
 }
 
-/// A read to be made at the replica.
+/// A request to read the table.
 pub struct Read {
-    /// From this member's state as it is, which may be old. Otherwise from one that has every command answered before the read was
-    /// asked for, which needs a leader with a quorum.
+    /// If true, reads the local state, which may be old. Otherwise the read is linearizable, which
+    /// needs a leader with a quorum.
     pub stale: bool,
     /// How long the caller waits.
     pub deadline: Ttl,
-    /// Where the table goes.
+    /// Receives the table.
     pub reply: LookFn,
 }
 
-/// What a wait ends with.
+/// The outcome of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Waited {
     /// The lease was free at the end of a batch.
     Free(Reading),
-    /// No state is as new as the wait asks for, as a barrier shows.
+    /// A barrier showed that the requested revision does not exist yet.
     Ahead {
-        /// The revision that it names.
+        /// The requested revision.
         after: Revision,
-        /// The newest one.
+        /// The newest revision.
         newest: Revision,
     },
-    /// The wait cannot be kept.
+    /// This member cannot serve the wait.
     Unavailable(Unavailable),
 }
 
-/// A wait's number, to cancel it by.
+/// Identifies a wait, an acquire or a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WaitId(pub(crate) u64);
 
-/// How a member is.
+/// The status of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// Which member this is.
+    /// The member's id.
     pub member: u64,
     /// Raft's term.
     pub term: u64,
-    /// The leader, where this member has had news of it lately: as a follower a heartbeat, as the leader answers of a quorum.
+    /// The leader, if it is confirmed: by a recent heartbeat on a follower, or by a responding
+    /// quorum on the leader.
     pub leader: Option<u64>,
-    /// Whether this member leads, has anchored the lease clock, and had answers of a quorum lately.
+    /// Whether this member leads, has anchored the lease clock, and is confirmed by a quorum.
     pub leads: bool,
-    /// Whether it serves: as the leader, or by one that it knows of.
+    /// Whether this member serves requests, as the leader or through a known leader.
     pub serving: bool,
     /// The last applied entry's index.
     pub applied: u64,
-    /// The log's last entry's index, as of a moment ago.
+    /// The index of the last log entry, as of the driver's last step.
     pub last: u64,
-    /// The state's reading.
+    /// The revision and time of the applied state.
     pub reading: Reading,
-    /// Grants that live.
+    /// Live grants.
     pub held: u64,
     /// Waits registered here.
     pub waits: u64,
-    /// Watches that have begun.
+    /// Active watches.
     pub watches: u64,
-    /// Acquires that are not answered.
+    /// Unanswered acquires.
     pub acquires: u64,
-    /// Those of them whose place in line is known: here, or at the leader.
+    /// Acquires with a known position in a queue, here or at the leader.
     pub in_line: u64,
-    /// Reads that were asked for here since the start, those of old state left out: each took a word of the leader's. It is told before
-    /// the read is answered.
+    /// Linearizable reads since the start, each of which needs a ReadIndex round. A read is counted
+    /// before it is answered.
     pub reads: u64,
     /// Commands that are not yet in a batch.
     pub queued: u64,
@@ -238,29 +245,29 @@ pub struct Status {
     pub lease_clock_skipped: Ttl,
     /// How long the oldest record has waited for its sync.
     pub unsynced_for: Ttl,
-    /// Why this member does not serve; none where it does.
+    /// Why this member does not serve; `None` if it does.
     pub trouble: Option<Unavailable>,
-    /// Whether this member is to be left alone; it serves all the same.
+    /// Whether this member is draining. It still serves requests.
     pub drains: bool,
 }
 
-/// Whose state is read here, and how old it may be.
+/// How stale a member's local state may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Age {
     /// The member.
     pub member: u64,
-    /// How long ago it last heard the leader, or as the leader a quorum: what was done since may be missing, and what was done just
-    /// before. None where it has heard none since it started.
+    /// The time since a follower heard the leader, or the leader a quorum. Changes since then, or
+    /// shortly before, may be missing. `None` if there was no contact since the start.
     pub heard_ago: Option<Ttl>,
 }
 
 impl Handle {
-    /// Asks for one command.
+    /// Proposes one command.
     pub fn propose(&self, proposal: Proposal) {
         self.shared.submit([proposal]);
     }
 
-    /// Asks for many commands, each answered by itself.
+    /// Proposes several commands. Each is answered separately.
     pub fn propose_all(&self, proposals: impl IntoIterator<Item = Proposal>) {
         self.shared.submit(proposals);
     }
@@ -270,44 +277,46 @@ impl Handle {
         self.shared.read(read);
     }
 
-    /// Reads this member's own table as it stands. The table's lock is held: it must be quick.
+    /// Reads the local table at once. `look` runs under the table's lock and must be quick.
     pub fn peek<T>(&self, look: impl FnOnce(&Table, Reading) -> T) -> T {
         self.shared.peek(look)
     }
 
-    /// Registers a wait: `reply` is called once the lease of `key` is free, in a state of at least revision `after`
-    /// where that is given, and otherwise in one that is no older than this call. The answer may come before this
-    /// returns. A revision that does not exist yet is not waited for.
+    /// Calls `reply` once the lease of `key` is free, possibly before this call returns.
+    ///
+    /// The answer is based on a state of at least revision `after`, or by default on a state no
+    /// older than this call. A revision that does not exist yet is rejected.
     pub fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> WaitId {
         self.shared.wait(key, after, reply)
     }
 
-    /// Gives a wait up. False where it has been answered, or is being answered.
+    /// Cancels a wait. Returns false if it has been answered or is being answered.
     pub fn cancel(&self, wait: WaitId) -> bool {
         self.shared.cancel(wait)
     }
 
-    /// Claims a lease, or waits in line for it: `reply` is called once the claim is granted, or a grant has come by waiting,
-    /// or neither can be. There is no deadline: whoever stops waiting gives it up, or leaves.
+    /// Claims a lease, or queues for it. `reply` receives the grant, or the reason why there can be
+    /// none. There is no deadline: the caller ends the wait with [`Handle::give_up`] or
+    /// [`Handle::leave`].
     pub fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> WaitId {
         self.shared.acquire(claim, reply)
     }
 
-    /// Gives an acquire up, and its place in line. It is answered all the same: [`Answer::NotItsTurn`] at once, unless a grant may
-    /// be on its way; then with what comes of that.
+    /// Cancels an acquire and frees its position. It is still answered: with the outcome of a grant
+    /// in flight, or otherwise with [`Answer::NotItsTurn`] at once.
     pub fn give_up(&self, acquire: WaitId) {
         self.shared.give_up(acquire);
     }
 
-    /// The connection that asked for an acquire is gone: its place is kept for [`crate::PLACE_KEPT`], so that the same holder
-    /// and instance may ask again from there.
+    /// Reports that an acquire's connection is gone. Its position is kept for
+    /// [`crate::PLACE_KEPT`], so that the same holder and instance can resume it.
     pub fn leave(&self, acquire: WaitId) {
         self.shared.leave(acquire);
     }
 
-    /// Watches leases: every event after `after`, or from now on. `reply` is given the revision that the watch begins behind;
-    /// from then on `wake` is called when there is something to [`Handle::pull`] after a pull that said there is no more. The
-    /// answer comes within [`lease::DEADLINE_DEFAULT`]; to pull before it is no harm.
+    /// Watches the events after revision `after`, by default the newest. `reply` receives that
+    /// revision within [`lease::DEADLINE_DEFAULT`]; pulling earlier is harmless. After a
+    /// [`Handle::pull`] has reported no more events, the next event calls `wake`.
     pub fn watch(
         &self,
         watched: Watched,
@@ -318,10 +327,10 @@ impl Handle {
         self.shared.watch(watched, after, wake, reply)
     }
 
-    /// The next events of a watch, at most `limit`.
+    /// Returns up to `limit` events of a watch.
     ///
     /// # Errors
-    /// It cannot go on, and has ended.
+    /// The watch cannot continue, and has ended.
     pub fn pull(&self, watch: WaitId, limit: usize) -> Result<Pulled, Unwatchable> {
         self.shared.state().events.pull(watch.0, limit)
     }
@@ -331,18 +340,20 @@ impl Handle {
         self.shared.unwatch(watch);
     }
 
-    /// Keeps a ledger from now on, for one reader: each grant and each end that this member decides while it leads. `wake` is called
-    /// when there is something to [`Handle::pull_ledger`] after a pull that said there is no more. A second one takes the first one's place.
+    /// Starts a ledger of the grants and grant ends that this member decides as leader, replacing
+    /// any previous ledger. After a [`Handle::pull_ledger`] has reported no more events, the next
+    /// event calls `wake`.
     pub fn keep_ledger(&self, wake: Wake) {
         self.shared.state().events.keep_ledger(wake);
     }
 
-    /// The next of the ledger, from at most `limit` events. It can be read after the replica has stopped, too.
+    /// Reads the ledger, scanning up to `limit` events. This also works after the replica has
+    /// stopped.
     pub fn pull_ledger(&self, limit: usize) -> Led {
         self.shared.state().events.pull_led(limit)
     }
 
-    /// Changes who belongs to the cluster, or only looks; `reply` is told how the members stand then, within `deadline`.
+    /// Changes or lists the membership. `reply` receives the resulting members within `deadline`.
     pub fn change_members(
         &self,
         change: MemberChange,
@@ -352,12 +363,12 @@ impl Handle {
         self.shared.change_members(change, deadline, reply);
     }
 
-    /// The members as this one knows them, from the entries that it has applied: without a leader's news of each.
+    /// The members according to the locally applied entries, without their replication progress.
     pub fn members(&self) -> Vec<MemberView> {
         self.shared.members()
     }
 
-    /// How old what is read here may be.
+    /// How stale the local state may be.
     pub fn age(&self) -> Age {
         self.shared.age()
     }
@@ -367,17 +378,17 @@ impl Handle {
         self.shared.state().removed.iter().copied().collect()
     }
 
-    /// Whether so much waits here that claims may soon be turned away: reads and newcomers are to be held back.
+    /// Whether claims may soon be rejected, so that reads and new connections should be throttled.
     pub fn is_pressed(&self) -> bool {
         self.shared.is_pressed()
     }
 
-    /// When to come back, where there is no room for claims.
+    /// The retry hint if the claim queue is full; otherwise `None`.
     pub fn turns_claims_away(&self) -> Option<Ttl> {
         self.shared.is_full().then(|| self.shared.retry_after())
     }
 
-    /// How this member is.
+    /// This member's status.
     pub fn status(&self) -> Status {
         self.shared.status()
     }

@@ -1,6 +1,7 @@
-//! A new member asks to be taken in, before it runs: over a link of its own to whoever leads.
+//! The join request, which a new member sends to the leader before it starts its replica.
 //!
-//! Whoever is asked and does not lead says so, and passes nothing on: the next one is asked.
+//! A member that does not lead rejects the request without forwarding it. The caller then tries the
+//! next member.
 
 use lease::Ttl;
 
@@ -8,19 +9,20 @@ use crate::members::{MemberChange, Unchanged};
 use crate::raft::asks::{Ask, Said};
 use crate::raft::{Link, Unreached, frame_of, said_of};
 
-/// Whether the same data folder has asked before.
+/// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asks {
-    /// It has not: whoever has this id already is another.
+    /// The first attempt: an existing member with this id is a different member.
     First,
-    /// It has, and its answer may be lost: it may be a member by now.
+    /// A retry: the earlier attempt may have succeeded although its response was lost.
     Again,
 }
 
-/// Asks whoever is behind `link` to take in the member `id`, which the others reach at `address`.
+/// Asks the member at `link` to add member `id` with the peer address `address`.
 ///
 /// # Errors
-/// [`Unreached`] where it was not asked, or has not answered; within, why it is no member.
+/// The outer [`Unreached`] means that there was no response. The inner error says why the member
+/// was not added.
 pub async fn ask_to_join(
     link: &impl Link,
     id: u64,
@@ -36,6 +38,6 @@ pub async fn ask_to_join(
     let bytes = link.ask(frame_of(&Ask::Members(change, within))).await?;
     match said_of(&bytes) {
         Ok(Said::Members(done)) => Ok(done.map(drop)),
-        _ => Err(Unreached::unanswered("it answers in words that this program does not know")),
+        _ => Err(Unreached::unanswered("this version cannot decode the member's response")),
     }
 }

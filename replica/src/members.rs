@@ -1,18 +1,18 @@
-//! Who belongs to the cluster, and how that changes: what may be asked is decided here, by what stands.
+//! Cluster membership, and the rules for changing it.
 //!
 //! ```text
-//!              add                    promote, replace
-//!  (nobody) ─────────▶ observer ──────────────────────────▶ voter
-//!                         │ remove                            │ remove, replace
-//!                         ▼                                   ▼
-//!                      removed ◀──────────────────────────────┘
+//!                  add                 promote, replace
+//!  (non-member) ────────▶ observer ───────────────────────▶ voter
+//!                            │ remove                         │ remove, replace
+//!                            ▼                                ▼
+//!                         removed ◀───────────────────────────┘
 //! ```
 //!
-//! A new member is an observer first: it takes the log in and serves clients, and has no vote. Voters change through a joint
-//! configuration, of which there is one at a time. Their number stays odd, because an even one bears no more losses than the odd
-//! one below it, and has one more member to lose.
+//! A new member starts as an *observer* (a Raft learner): it replicates the log and serves clients,
+//! but does not vote. Voters change through joint consensus, one change at a time. Their number
+//! stays odd, because one more voter tolerates no additional failure and can itself fail.
 //!
-//! Pure: [`plan`] says what to ask of Raft.
+//! This module is pure: [`plan`] returns the step that Raft must execute.
 
 mod address;
 mod plan;
@@ -28,15 +28,15 @@ use lease::Ttl;
 pub use address::is_address;
 pub(crate) use plan::plan;
 
-/// Voters of one cluster, at most.
+/// The most voters in a cluster.
 pub const VOTERS_MAX: usize = 7;
-/// Members of one cluster, at most.
+/// The most members in a cluster.
 pub const MEMBERS_MAX: usize = 64;
 /// Why a change has to wait.
-pub(crate) const UNDER_WAY: &str = "another change of the members is under way: wait until it is over";
-/// Whoever is handed the lead, or could take it, was heard so lately.
+pub(crate) const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
+/// A candidate for a leadership transfer must have responded within this time.
 pub(crate) const HEARD_LATELY: Duration = Duration::from_millis(500);
-/// Entries of the log that an observer may lack to be made a voter.
+/// The most log entries that an observer may lag at its promotion.
 const NEAR: u64 = 4_096;
 
 /// One member, as the leader sees it.
@@ -50,73 +50,73 @@ pub struct MemberView {
     pub is_voter: bool,
     /// Whether it leads.
     pub leads: bool,
-    /// Whether it is to be left alone.
+    /// Whether it is draining.
     pub drains: bool,
-    /// How many entries of the leader's log it does not have yet; none where the leader has not heard of it.
+    /// Its replication lag in entries; `None` if it has not responded to the leader.
     pub lacks: Option<u64>,
-    /// How long ago the leader heard it last; none of the leader itself, and where it has not.
+    /// The time since it last responded to the leader; `None` if it never has, or is the leader.
     pub heard_ago: Option<Ttl>,
 }
 
-/// What an operator asks of the cluster.
+/// An operator's membership request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// To see its members.
+    /// Lists the members.
     List,
-    /// To take a new member in, as an observer.
+    /// Adds an observer.
     Add {
-        /// Its id, which no member has or had.
+        /// An id that was never used.
         id: u64,
         /// Where the others reach it.
         address: String,
     },
-    /// To be taken in itself, as a new member asks by a token that is good once.
+    /// Adds an observer at its own request, authorized by a single-use join token.
     Join {
-        /// Its id, which no member has or had.
+        /// An id that was never used.
         id: u64,
         /// Where the others reach it.
         address: String,
     },
-    /// To make observers voters.
+    /// Promotes observers to voters.
     Promote(BTreeSet<u64>),
-    /// To take members out.
+    /// Removes members.
     Remove(BTreeSet<u64>),
-    /// To have an observer take a voter's place, who goes.
+    /// Removes a voter and promotes an observer in one change.
     Replace {
         /// The voter.
         old: u64,
         /// The observer.
         new: u64,
     },
-    /// To reach a member at another address from now on, where it answers already. A leader's own is taken as it is said, and only
-    /// where no other voter could lead.
+    /// Changes a member's address, once it responds there. The leader's own address cannot be
+    /// verified, and is changed only if no other voter could lead.
     Move {
-        /// Which.
+        /// The member.
         id: u64,
-        /// Where it is reached.
+        /// Its new peer address.
         address: String,
     },
-    /// To have a member left alone, or no longer: its clients go elsewhere, and so does the lead.
+    /// Starts or ends draining, which moves clients and leadership away from a member.
     Drain {
-        /// Which.
+        /// The member.
         id: u64,
-        /// Whether, or no longer.
+        /// True to start draining, false to end it.
         on: bool,
     },
-    /// To have another voter lead: this one, or the fittest.
+    /// Transfers leadership to this voter, or by default to the most up-to-date one.
     Lead(Option<u64>),
-    /// Change nothing, and say whether every member reads what comes with this cluster version.
+    /// Checks that every member supports this cluster version. Changes nothing.
     Knows(u32),
 }
 
-/// Why a change is not made.
+/// Why a membership change did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unchanged {
-    /// Surely not made: no leader was found in time.
+    /// No leader was found in time. Nothing was changed.
     NoLeader,
-    /// It may have been made, or may be yet: look with a list.
+    /// The change may have been made, or may still be. List the members to find out.
     Unknown,
-    /// It would break a rule: which, by what stands, and what to do.
+    /// The change would break a rule. The message names the rule and the remedy.
     Refused(String),
 }
 
@@ -126,7 +126,9 @@ impl fmt::Display for Unchanged {
             Unchanged::NoLeader => {
                 f.write_str("no leader with a quorum was found in time; nothing was changed")
             }
-            Unchanged::Unknown => f.write_str("no answer came in time: it may have been done, or may be yet"),
+            Unchanged::Unknown => {
+                f.write_str("the request timed out: the change may have been made, or may still be made")
+            }
             Unchanged::Refused(why) => f.write_str(why),
         }
     }
@@ -134,29 +136,29 @@ impl fmt::Display for Unchanged {
 
 impl std::error::Error for Unchanged {}
 
-/// What to ask of Raft.
+/// The Raft operation that implements a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// Nothing.
     Look,
-    /// A learner more, at this address.
+    /// Adds a learner at this address.
     Add(u64, String),
-    /// Another address, once the member answers there.
+    /// Changes an address, once the member responds there.
     Move(u64, String),
-    /// To be left alone, or no longer.
+    /// Starts or ends draining.
     Drain(u64, bool),
-    /// These voters more, and these members fewer, in one change.
+    /// Promotes and removes members in one change.
     Change { promote: BTreeSet<u64>, remove: BTreeSet<u64> },
-    /// The lead goes there.
+    /// Transfers leadership.
     Lead(Option<u64>),
 }
 
-/// How things stand when a change is asked for.
+/// The membership at the time of a request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Standing {
     /// The members, by id.
     pub(crate) members: BTreeMap<u64, MemberView>,
-    /// Ids of those that were removed.
+    /// The ids of removed members.
     pub(crate) removed: BTreeSet<u64>,
     /// A change is under way.
     pub(crate) changing: bool,

@@ -1,4 +1,5 @@
-//! An answer that another part of the replica will give, without a runtime's channels: the simulator polls it too.
+//! An answer that another part of the replica will give, without a runtime's channels: the
+//! simulator polls it too.
 
 use std::future::Future;
 use std::pin::Pin;

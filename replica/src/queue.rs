@@ -1,27 +1,31 @@
-//! The queue: who waits in line for a lease, first come, first served.
+//! The first-come, first-served queues of waiters, one for each lease.
+//!
+//! An *acquire* is a request that claims a lease or waits for it. A *waiter* is identified by key,
+//! holder and instance, and its *ticket* is its position.
 //!
 //! ```text
-//!            join                  the key is claimable, and nobody is before it
-//! (asking) ───────▶ in line, ticket n ────────────────────▶ a `succeed` is on its way ──▶ granted: answered, and gone
-//!                     ▲  │    ▲                                                   │
-//!   asks again, keeps │  │    └─────────────────── it was refused ────────────────┘
-//!   its place         │  ▼
-//!                   absent: its connection is gone; skipped, and forgotten after a while
-//!                   silent: its member is; skipped until that is heard again
+//!            join            lease is free, waiter is first
+//! acquire ─────────▶ queued ───────────────────────────────▶ GrantNext in flight ──▶ granted
+//!                    ▲  │  ▲                                        │
+//!   returns with the │  │  └─────────────── refused ────────────────┘
+//!   same ticket      │  ▼
+//!                   absent: its connection is gone; skipped, and dropped after a timeout
+//!                   silent: its follower is silent; skipped until the follower is heard again
 //! ```
 //!
-//! The rule is by level: a key with a live waiter is `ready` whenever it may have come to be claimable, and stays so until it
-//! was looked at. A waiter is a key, a holder and an instance, and leaves the line on a grant, never on a `succeed` that was only
-//! sent. A grant is known by what was applied, whatever made it: a `succeed`, a transfer, a revoked grant's heir.
+//! Granting is level-triggered: a key with a live waiter becomes `ready` whenever it may have
+//! become free, and stays so until it is checked. A waiter leaves the queue when a grant is
+//! applied, never when one is only proposed. The grant may come from a `GrantNext`, a transfer or a
+//! revoke.
 //!
-//! Promises:
-//! * Each acquire is answered at most once. One that is given up is told that it was not its turn only where no grant can come of
-//!   it any more.
-//! * Among the waiters of one leader's term that stay, the grants go in the order of their tickets.
-//! * A key that is claimable and has a live waiter is in `ready`, or has a `succeed` on its way.
+//! Guarantees:
+//! * Each acquire is answered at most once. A cancelled acquire gets `NotItsTurn` only if it can no
+//!   longer be granted.
+//! * Within one term, waiters that stay connected are granted in ticket order.
+//! * A free key with a live waiter is in `ready`, or has a `GrantNext` in flight.
 //!
-//! A member that does not lead keeps no lines: it hands its acquires to the leader's (`roster`), which knows them by the member
-//! that they come through (`desks`). While that is silent they are passed over.
+//! Only the leader keeps queues. A follower sends it its acquires (`waiter_sync`), and the leader
+//! tracks them by follower (`waiter_sessions`).
 
 mod leaving;
 mod line;
@@ -40,17 +44,17 @@ use crate::simulation::InLine;
 pub(crate) use line::Ticket;
 use line::{Line, Presence, Waiter};
 
-/// How long a waiter whose connection is gone keeps its place: long enough to connect anew.
+/// How long a disconnected waiter keeps its position: long enough to reconnect.
 pub const PLACE_KEPT: Ttl = Ttl::from_millis(5_000);
 
-/// Through which other member an acquire came, and its number there.
+/// The follower that an acquire came through, and the acquire's id there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Via {
     pub(crate) member: u64,
     pub(crate) id: u64,
 }
 
-/// What has become of an acquire that the leader is to know of.
+/// A change of an acquire that must be sent to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Changed {
     Asked(u64),
@@ -58,17 +62,18 @@ pub(crate) enum Changed {
     Left(u64),
 }
 
-/// Every acquire of one member, and the lines that it keeps as the leader.
+/// All acquires of one member and, on the leader, the queue of each lease.
 pub(crate) struct Queue {
     asks: BTreeMap<u64, Ask>,
     lines: BTreeMap<Key, Line>,
     ready: BTreeSet<Key>,
-    /// When each absent waiter is forgotten, in that order.
+    /// When each absent waiter expires, in order of time.
     absent: VecDeque<(Mono, Key, Ticket)>,
     last_ticket: u64,
-    /// Where another member leads: what it has not been told yet.
+    /// The changes not yet sent to the leader; `None` while this member leads.
     changed: Option<Vec<Changed>>,
-    /// Acquires that were given up before it was known what comes of them. Some may be answered by now.
+    /// Acquires that were cancelled before their outcome was known. Some may have been answered
+    /// since.
     given_up: Vec<u64>,
 }
 
@@ -76,29 +81,29 @@ pub(crate) struct Queue {
 struct Ask {
     claim: Claim,
     reply: ReplyFn<Answer>,
-    /// In this member's lines, or, while another leads, in that one's.
+    /// The position in this member's queue, or in the leader's.
     place: Option<Ticket>,
     via: Option<Via>,
-    /// It is to be told that it was not its turn, once that is sure.
+    /// The caller has cancelled. It gets `NotItsTurn` once no grant is possible.
     given_up: bool,
-    /// A claim was made of it, or another member may have heard of it: something may come of it.
+    /// The acquire may take effect: a claim was made for it, or another member may know of it.
     is_begun: bool,
-    /// What its first claim was granted, while it is claimed for as long as was asked.
+    /// The grant of the short first claim, while the claim for the full ttl is pending.
     won: Option<Granted>,
 }
 
 impl Ask {
-    /// Whether something may come of it.
+    /// Whether the acquire may take effect.
     fn is_known(&self) -> bool {
         self.is_begun || self.place.is_some()
     }
 }
 
-/// An answer that is due, to be given once the lock is released.
+/// An answer to send once the lock is released.
 pub(crate) type Due = (ReplyFn<Answer>, Answer);
 
 impl Default for Queue {
-    // Nobody leads yet: whoever will is to be told.
+    // Changes are recorded from the start, for the first leader.
     fn default() -> Queue {
         Queue {
             asks: BTreeMap::new(),
@@ -113,17 +118,17 @@ impl Default for Queue {
 }
 
 impl Queue {
-    /// How many acquires are not answered.
+    /// The number of unanswered acquires.
     pub(crate) fn len(&self) -> usize {
         self.asks.len()
     }
 
-    /// Whether anyone is in a line of this member's.
+    /// Whether any lease has a queue on this member.
     pub(crate) fn has_lines(&self) -> bool {
         !self.lines.is_empty()
     }
 
-    /// Takes an acquire in; it is in no line yet. `place` is where an earlier leader had it.
+    /// Adds an acquire without queueing it yet. `place` is its ticket from an earlier leader.
     pub(crate) fn ask(
         &mut self,
         id: u64,
@@ -141,8 +146,8 @@ impl Queue {
         self.changed.iter_mut().for_each(|list| list.push(changed));
     }
 
-    /// Another member leads from now on, or will: it is to be told of every acquire. Those that came through other members are
-    /// theirs to bring again.
+    /// Drops the queues after a loss of leadership. Local acquires will be sent to the next leader.
+    /// Followers resend their own.
     pub(crate) fn follow(&mut self) -> Vec<Due> {
         self.lines.clear();
         self.ready.clear();
@@ -151,14 +156,14 @@ impl Queue {
         self.ask_all_again()
     }
 
-    /// This member leads from now on: every acquire that it has is to be looked at.
+    /// Starts leading. Returns the ids of all acquires, which the driver must check.
     pub(crate) fn lead(&mut self) -> Vec<u64> {
         self.changed = None;
         self.asks.keys().copied().collect()
     }
 
-    /// Whoever leads is to be told of every acquire anew; but not of those that are given up: what an earlier leader has made of
-    /// them is unknown.
+    /// Schedules all acquires to be sent to the leader again. Cancelled acquires are answered
+    /// instead: as unknown if an earlier leader may have acted on them.
     pub(crate) fn ask_all_again(&mut self) -> Vec<Due> {
         let given_up = self.asks.extract_if(.., |_, ask| ask.given_up);
         let due = given_up.map(|(_, ask)| match ask.is_known() {
@@ -170,7 +175,8 @@ impl Queue {
         due
     }
 
-    /// Whoever leads is to be told of acquire `id` anew, as of all.
+    /// Schedules acquire `id` to be sent to the leader again, or answers it as unknown if it is
+    /// cancelled.
     pub(crate) fn ask_again(&mut self, id: u64) -> Option<Due> {
         if self.asks.get(&id)?.given_up {
             return self.take(id).map(|reply| (reply, Answer::Unknown));
@@ -179,17 +185,18 @@ impl Queue {
         None
     }
 
-    /// What the leader has not been told yet, while this member does not lead.
+    /// Takes the changes that have not been sent to the leader.
     pub(crate) fn take_changed(&mut self) -> Vec<Changed> {
         self.changed.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// Where acquire `id` waits in line: with this leader, or with the last one that said so.
+    /// The ticket of acquire `id`, from the last leader that issued one.
     pub(crate) fn place(&self, id: u64) -> Option<Ticket> {
         self.asks.get(&id)?.place
     }
 
-    /// Whether acquire `id` has a place in line: by an earlier leader, or kept for its holder and instance since it was here last.
+    /// Whether acquire `id` has a ticket from an earlier leader, or one is kept for its holder and
+    /// instance.
     pub(crate) fn has_place(&self, id: u64) -> bool {
         self.asks.get(&id).is_some_and(|Ask { claim, place, .. }| {
             let kept = |line: &Line| line.places.contains_key(&(claim.holder.clone(), claim.instance));
@@ -197,22 +204,22 @@ impl Queue {
         })
     }
 
-    /// Through which member acquire `id` came; none of this member's own.
+    /// The follower that acquire `id` came through; `None` for a local acquire.
     pub(crate) fn via(&self, id: u64) -> Option<Via> {
         self.asks.get(&id)?.via
     }
 
-    /// How many have a place in line.
+    /// The number of acquires with a ticket.
     pub(crate) fn placed_count(&self) -> usize {
         self.asks.values().filter(|ask| ask.place.is_some()).count()
     }
 
-    /// The leader has put acquire `id` in line there.
+    /// Records the ticket that the leader issued for acquire `id`.
     pub(crate) fn placed(&mut self, id: u64, ticket: Ticket) {
         self.asks.get_mut(&id).into_iter().for_each(|ask| ask.place = Some(ticket));
     }
 
-    /// Who came through this member is passed over from now on, or no longer.
+    /// Starts or stops skipping the waiters that came through `member`.
     pub(crate) fn set_silent(&mut self, member: u64, silent: bool) {
         let Queue { asks, lines, ready, .. } = self;
         for (id, ask) in asks.iter().filter(|(_, ask)| ask.via.is_some_and(|via| via.member == member)) {
@@ -225,25 +232,25 @@ impl Queue {
         }
     }
 
-    /// Something may come of acquire `id` from now on: a claim that is made of it, or what another member was told.
+    /// Records that acquire `id` may now take effect, through a claim or through another member.
     pub(crate) fn begin(&mut self, id: u64) -> Option<&Claim> {
         let ask = self.asks.get_mut(&id)?;
         ask.is_begun = true;
         Some(&ask.claim)
     }
 
-    /// What acquire `id` asks for, while it is not answered.
+    /// The claim of acquire `id`, until it is answered.
     pub(crate) fn claim(&self, id: u64) -> Option<&Claim> {
         self.asks.get(&id).map(|ask| &ask.claim)
     }
 
-    /// Takes acquire `id` out, to be answered.
+    /// Removes acquire `id`. The caller must answer it.
     pub(crate) fn take(&mut self, id: u64) -> Option<ReplyFn<Answer>> {
         self.remove(id).map(|ask| ask.reply)
     }
 
-    /// Puts acquire `id` in line, at its holder's and instance's place where they have one. Who asked from there before is
-    /// answered: the newest connection wins.
+    /// Queues acquire `id`, at the existing position of its holder and instance if there is one.
+    /// The newest acquire of a waiter wins, and the other is answered.
     pub(crate) fn join(&mut self, id: u64, term: u64, at: Reading) -> Option<Due> {
         if self.asks.get(&id)?.given_up {
             return self.take(id).map(|reply| (reply, Answer::NotItsTurn { at }));
@@ -275,7 +282,7 @@ impl Queue {
         Some((replaced.reply, Answer::Replaced { at }))
     }
 
-    /// Whether a claim of a claimable key would pass others by that wait for it.
+    /// Whether a claim of a free lease would overtake a waiter.
     pub(crate) fn bars(&self, claim: &Claim) -> bool {
         #[cfg(planted)]
         if lease::planted::is(lease::planted::Bug::ClaimPastQueue) {
@@ -285,13 +292,13 @@ impl Queue {
         first.is_some_and(|(_, waiter)| waiter.who.0 != claim.holder || waiter.who.1 != claim.instance)
     }
 
-    /// Who of `holder` is the first in line for `key`: its instance, and the ttl that it asked for.
+    /// The instance and requested ttl of the first live waiter of `holder` for `key`.
     pub(crate) fn waiter(&self, key: &Key, holder: &Holder) -> Option<(Instance, Ttl)> {
         let live = self.lines.get(key)?.live();
         live.map(|(_, waiter)| waiter).find(|waiter| waiter.who.0 == *holder).map(|it| (it.who.1, it.ttl))
     }
 
-    /// Takes in what a batch did: who was granted what it waits for, and is to be told.
+    /// Updates the queues after an applied batch. Returns the answers for the granted waiters.
     pub(crate) fn take_in(&mut self, applied: &Applied, table: &Table, at: Reading) -> Vec<Due> {
         self.freed(&applied.freed);
         let mut due = Vec::new();
@@ -310,16 +317,18 @@ impl Queue {
         due
     }
 
-    /// These may have come to be claimable.
+    /// Marks keys that may have become free as ready.
     fn freed(&mut self, keys: &[Key]) {
         if !self.lines.is_empty() {
             self.ready.extend(keys.iter().filter(|key| self.lines.contains_key(key)).cloned());
         }
     }
 
-    /// `token` was granted on `key`: whoever waits there in its name is answered, and told to confirm. Also where it is
-    /// confirmed, by a claim of the same life of the holder: that may have been stamped before this acquire was even sent, and
-    /// who counts from then would believe too long.
+    /// Answers the waiter that was granted `token`, always as unconfirmed.
+    ///
+    /// The grant may come from an older claim of the same instance, stamped before this acquire was
+    /// sent. A client that counted the ttl from its acquire would then believe in the lease for too
+    /// long.
     fn granted(&mut self, key: &Key, token: Token, table: &Table, at: Reading) -> Option<Due> {
         let line = self.lines.get(key)?;
         let (_, GrantView { holder, instance, ttl, deadline, .. }) = table.grant(token)?;
@@ -330,8 +339,7 @@ impl Queue {
         Some((ask.reply, Answer::Decided { outcome, at }))
     }
 
-    /// The grant of `token` on `key` is its holder's for good: where that waited and went away, it had its turn, and gives its place
-    /// up. Until then it might come back to confirm.
+    /// Drops an absent waiter once its grant is confirmed. Until then it might return to confirm.
     fn confirmed(&mut self, key: &Key, token: Token, table: &Table) {
         let Some(line) = self.lines.get_mut(key) else { return };
         let Some((_, GrantView { holder, instance, .. })) = table.grant(token) else { return };
@@ -342,7 +350,7 @@ impl Queue {
         }
     }
 
-    /// Whose turn it is on the next ready key that is claimable and has no `succeed` on its way; none once no key is left.
+    /// Returns the grant for the next ready key that is free and has no `GrantNext` in flight.
     pub(crate) fn turn(&mut self, table: &Table) -> Option<GrantNext> {
         loop {
             let key = self.ready.pop_first()?;
@@ -352,12 +360,12 @@ impl Queue {
         }
     }
 
-    /// Whether there may be a turn to be taken.
+    /// Whether any key needs to be checked for a grant.
     pub(crate) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// The one whose turn it is once `key` is free, unless one is on its way already.
+    /// Returns the grant for the first live waiter of `key`, unless one is already in flight.
     pub(crate) fn succeed(&mut self, key: &Key) -> Option<GrantNext> {
         let line = self.lines.get_mut(key).filter(|line| line.succeeding.is_none())?;
         let (_, waiter) = line.first()?;
@@ -367,8 +375,8 @@ impl Queue {
         Some(GrantNext { key: key.clone(), to })
     }
 
-    /// The `succeed` on `key` is done with; none where nobody knows what came of it. Where the one it was for can never be
-    /// granted, or is given up, that one is answered.
+    /// Completes the `GrantNext` on `key`. `refusal` is `None` if it succeeded or its outcome is
+    /// unknown. Answers the waiter if it can never be granted, or has cancelled.
     pub(crate) fn settle(&mut self, key: &Key, refusal: Option<Refusal>, at: Reading) -> Option<Due> {
         let line = self.lines.get_mut(key)?;
         let who = line.succeeding.take()?;
@@ -387,7 +395,7 @@ impl Queue {
         Some((self.take(id?)?, answer))
     }
 
-    /// Who waits for `key`, the first in line first; for simulations.
+    /// The waiters of `key` in order; for simulations.
     pub(crate) fn line(&self, key: &Key) -> Vec<InLine> {
         let waiters = self.lines.get(key).into_iter().flat_map(|line| &line.waiters);
         let shown = |(ticket, waiter): (&Ticket, &Waiter)| InLine {
@@ -401,7 +409,7 @@ impl Queue {
 
     fn remove(&mut self, id: u64) -> Option<Ask> {
         let ask = self.asks.remove(&id)?;
-        // A later acquire of the same holder and instance may have its place by now.
+        // A later acquire of the same holder and instance may have taken over the position.
         let line = self.lines.get_mut(&ask.claim.key).zip(ask.place);
         if let Some((line, ticket)) = line
             && line.waiters.get(&ticket).is_some_and(|waiter| waiter.ask() == Some(id))
@@ -420,12 +428,12 @@ impl Queue {
     }
 }
 
-/// How long a holder has to confirm a grant that came at a time it could not know.
+/// How long a holder has to confirm a grant that was made at a time unknown to it.
 pub(crate) fn confirm(ttl: Ttl) -> Ttl {
     ttl.min(CONFIRM_MAX).max(CONFIRM_MIN)
 }
 
-/// Whether a refused `succeed` or acquire may be granted once the lease is free.
+/// Whether a refused `GrantNext` or acquire can succeed once the lease is free.
 pub(crate) fn comes_again(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::Held { .. } | Refusal::Cooldown { .. } | Refusal::Retry)
 }

@@ -1,10 +1,11 @@
-//! The roster: a member that does not lead keeps its waiters in line at the leader's [`desks`](crate::desks).
+//! The follower's side of waiter sync: keeps its waiters in the leader's queues.
+//! [`desks`](crate::desks) is the leader's side.
 //!
-//! It sends rolls: what has changed since the leader last said how much it knows, numbered, and again until that is said. One roll
-//! is always on its way while anyone waits, held back at the leader until there is news, so that a grant arrives without a
-//! question; another goes out at once when something changes.
+//! Each sync request carries the numbered changes that the leader has not acknowledged. While there
+//! are waiters, one request is always in flight as a long poll, so that grants arrive without
+//! delay. A new change is sent at once in another request.
 //!
-//! Pure: what is to be sent is handed out, and what came back is handed in.
+//! This module does no I/O: it returns requests and is given responses.
 
 use std::collections::VecDeque;
 
@@ -12,27 +13,27 @@ use crate::handle::Answer;
 use crate::queue::{Changed, Due, Queue, Ticket};
 use crate::raft::asks::{Change, Heard, News, Roll};
 
-/// Changes in one roll.
+/// The most changes in one request.
 const CHANGES_MAX: usize = 512;
-/// Rolls on their way at a time: one that is held back, and two that bring changes.
+/// The most requests in flight: one long poll, and two with new changes.
 const ROLLS_MAX: usize = 3;
 
-/// One member's registration with one leader's term.
+/// A follower's registration with the leader of one term.
 #[derive(Debug)]
 pub(crate) struct Roster {
     member: u64,
     incarnation: u64,
     desk: u32,
     term: u64,
-    /// Which of the leader's desks it is registered at; 0 until one has answered.
+    /// The leader's session; 0 until one has responded.
     opened: u64,
-    /// Changes that the leader has not said it knows.
+    /// The changes that the leader has not acknowledged.
     unknown: VecDeque<Change>,
-    /// The number of the first of them.
+    /// The number of the first unacknowledged change.
     from: u64,
-    /// The number behind the last change that was sent.
+    /// The number of the first unsent change.
     sent: u64,
-    /// All news before this number have been taken in.
+    /// All updates before this number have been handled.
     heard: u64,
     on_their_way: usize,
 }
@@ -53,19 +54,20 @@ impl Roster {
         }
     }
 
-    /// Registers anew, with the leader of this term: everyone who waits.
+    /// Starts a new registration with the leader of `term`, which resends all waiters.
     pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
         let desk = self.desk.wrapping_add(1);
         *self = Roster { desk, term, ..Roster::new(self.member, self.incarnation) };
         queue.ask_all_again()
     }
 
-    /// Takes in what has changed, and makes the next roll, where there is something to send.
+    /// Collects the queue's changes, and returns the next request if one is needed.
     pub(crate) fn next_roll(&mut self, queue: &mut Queue) -> Option<Roll> {
         for changed in queue.take_changed() {
             match changed {
                 Changed::GivenUp(id) if queue.claim(id).is_none() => self.take_back(id, |_| true),
-                // A place that an earlier leader gave is to be kept, so the leader must hear of it.
+                // The leader must still learn of a ticket from an earlier leader, in order to keep
+                // it.
                 Changed::Left(id) => self.take_back(id, |place| place.is_none()),
                 _ => {}
             }
@@ -83,16 +85,17 @@ impl Roster {
         Some(Roll { member, incarnation, desk, term, opened, heard, from, changes })
     }
 
-    /// Has acquire `id`, which is answered or gone, join no more: where its roll has yet to arrive, a
-    /// claim would be made of it that nobody waits for. It keeps its number, by which the leader knows
-    /// what it has taken.
+    /// Withdraws the unacknowledged join of an acquire that is answered or gone. Otherwise the
+    /// leader could claim the lease without a caller. The change is replaced in place, to keep the
+    /// numbering.
     fn take_back(&mut self, id: u64, applies: impl Fn(&Option<Ticket>) -> bool) {
         let joins = |change: &&mut Change| matches!(change, Change::Joins { id: it, ticket, .. } if *it == id && applies(ticket));
         self.unknown.iter_mut().filter(joins).for_each(|change| *change = Change::GivenUp(id));
     }
 
-    /// A roll of registration `desk` has come back, with the leader's answer or none. Answers to acquires are handed out, and those
-    /// of whom nothing more can be heard.
+    /// Handles the response to a request of registration `desk`, or its loss. Returns the leader's
+    /// answers by acquire id, and the answers for cancelled acquires that the leader can no longer
+    /// report on.
     pub(crate) fn came_back(
         &mut self,
         desk: u32,
@@ -104,7 +107,7 @@ impl Roster {
         }
         self.on_their_way = self.on_their_way.saturating_sub(1);
         let Some(heard) = heard else {
-            // What was lost on the way is sent again.
+            // Resend all unacknowledged changes.
             self.sent = self.from;
             return Default::default();
         };
@@ -113,7 +116,7 @@ impl Roster {
         }
         match self.opened {
             0 => self.opened = heard.opened,
-            // From a desk that was opened before or behind the one that is known.
+            // The response is from an earlier or later session.
             opened if opened != heard.opened => return Default::default(),
             _ => {}
         }
@@ -122,7 +125,7 @@ impl Roster {
         self.from += known;
         self.sent = self.sent.max(self.from);
         if heard.from > self.heard {
-            // There is a hole in the news: they are still there, and come again.
+            // Some updates are missing. The leader still has them and will resend them.
             return Default::default();
         }
         let mut answers = Vec::new();
@@ -139,7 +142,7 @@ impl Roster {
         (answers, Vec::new())
     }
 
-    /// Which registration it is.
+    /// The number of the current registration.
     pub(crate) fn desk(&self) -> u32 {
         self.desk
     }
@@ -149,7 +152,7 @@ fn change(changed: Changed, queue: &Queue) -> Option<Change> {
     Some(match changed {
         Changed::Asked(id) => {
             let ticket: Option<Ticket> = queue.place(id);
-            // It may be gone already, which is a change of its own.
+            // If the acquire is already gone, a later change reports that.
             Change::Joins { id, claim: queue.claim(id)?.clone(), ticket }
         }
         Changed::GivenUp(id) => Change::GivenUp(id),

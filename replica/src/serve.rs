@@ -1,6 +1,8 @@
-//! What other members ask this one for their clients: taken in here, in the order in which it came, and answered as it comes about.
+//! Handles other members' requests outside Raft. They enter the inbox in order of arrival, and may
+//! complete in any order.
 //!
-//! Where this member does not lead, whatever is asked is answered at once that it does not: nothing is passed on twice.
+//! Requests are forwarded at most once: a member that is not the leader rejects a forwarded
+//! request.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -16,23 +18,23 @@ use crate::promise::{Giver, promise};
 use crate::raft::asks::{Ask, Forwarded, Heard, Roll, Said};
 use crate::shared::{Shared, Stage};
 
-/// What came from another member and the driver has not yet taken.
+/// A request from another member, in the inbox.
 pub(crate) enum Incoming {
     /// A command.
     Command(Forwarded, ReplyFn<Answer>),
-    /// How far a read must wait.
+    /// A ReadIndex request.
     Index(ReplyFn<Option<u64>>),
-    /// What has changed among its waiters.
+    /// Changes to the member's waiters.
     Roll(Roll, ReplyFn<Heard>),
-    /// A change of the members.
+    /// A membership change.
     Members(MemberChange, Ttl, ReplyFn<Changed>),
 }
 
-/// The answer to an ask, as it comes about.
+/// Resolves to the response to a request.
 pub(crate) type Serving = Pin<Box<dyn Future<Output = Said> + Send>>;
 
 impl Shared {
-    /// Takes an ask in; its answer comes about without this being polled.
+    /// Accepts a request. It is handled even if the returned future is not polled.
     pub(crate) fn serve(&self, ask: Ask) -> Serving {
         match ask {
             Ask::Commands(commands) => {
@@ -104,7 +106,7 @@ impl Incoming {
     }
 }
 
-/// The answers to one frame's commands that have come so far. Whoever brings the last one gives them.
+/// Collects the answers to one frame's commands. The last answer sends them all.
 #[derive(Clone)]
 struct Gather(Arc<Mutex<Gathered>>);
 
@@ -116,7 +118,7 @@ struct Gathered {
 
 impl Gather {
     fn new(count: usize, giver: Giver<Vec<Answer>>) -> Gather {
-        // Of none there is nothing to wait for.
+        // An empty frame is complete at once.
         let giver = match count {
             0 => {
                 giver.give(Vec::new());

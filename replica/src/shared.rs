@@ -1,7 +1,11 @@
-//! What the replica's parts share: the inbox that doors fill, and the state that applied entries make.
+//! The data that the replica's parts share: the inbox of requests, and the applied state.
 //!
-//! The locks: `inbox` may be held while `state` is taken, never the other way round; `status` and the small ones are held with no other.
-//! None is held while a reply is given, but `state` for reads, which need the table. Whoever changes something the driver must see wakes it.
+//! Lock order: `state` before `inbox`. A read's callback runs under `state` and may propose, which
+//! locks `inbox`, so the opposite order would deadlock. No other lock is taken while `status` or
+//! one of the small locks is held.
+//!
+//! No lock is held while a response is sent, except `state` for reads. Code that changes something
+//! the driver must see also wakes the driver.
 
 mod asked;
 mod hearing;
@@ -40,25 +44,25 @@ pub(crate) struct Shared {
     state: Mutex<State>,
     status: Mutex<Status>,
     next_wait: AtomicU64,
-    /// What the driver has taken and not yet put into its bounded queue.
+    /// Requests that the driver has taken but not yet put into its bounded queues.
     backlog: AtomicUsize,
-    /// Reads that the driver has taken and not yet made.
+    /// Reads that the driver has taken but not yet served.
     reads: AtomicUsize,
     /// The consensus engine is gone.
     engine_ended: AtomicBool,
     /// A snapshot waits for room on the disk.
     snapshot_waits: AtomicBool,
-    /// How much waits at the driver.
+    /// The load as of the driver's last step.
     seen: Seen,
-    /// Commands of a kind that may wait.
+    /// The most commands that may wait in each class.
     room: usize,
     hearing: Hearing,
     far: Mutex<Far>,
-    /// Why the member cannot go on.
+    /// The fatal error that stopped the member.
     why_ended: Mutex<Option<String>>,
 }
 
-/// What doors have asked and the driver has not yet taken.
+/// The requests that the driver has not yet taken.
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) proposals: Vec<(Proposal, Mono)>,
@@ -68,13 +72,13 @@ pub(crate) struct Inbox {
     pub(crate) watches: Vec<Watching>,
     /// From other members.
     pub(crate) incoming: Vec<Incoming>,
-    /// What acquires that came through other members were answered.
+    /// Answers to followers' acquires, which the driver passes to their sessions.
     pub(crate) letters: Vec<(Via, Registration, Answer)>,
     pub(crate) changes: Vec<Changing>,
     pub(crate) stage: Stage,
 }
 
-/// A watch that has not begun.
+/// A watch that waits for its barrier.
 pub(crate) struct Watching {
     pub(crate) id: u64,
     pub(crate) watched: Watched,
@@ -84,15 +88,15 @@ pub(crate) struct Watching {
     pub(crate) reply: ReplyFn<Result<Revision, Unwatchable>>,
 }
 
-/// How far the replica is in its life.
+/// The replica's lifecycle stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// It takes whatever is asked.
+    /// It accepts requests.
     #[default]
     Running,
-    /// It finishes what is in flight.
+    /// It finishes the commands in flight.
     Stopping,
-    /// It is gone; whatever is asked is answered at once.
+    /// The driver has ended. Requests are rejected at once.
     Stopped,
 }
 
@@ -128,23 +132,23 @@ impl Shared {
         }
     }
 
-    /// The same, where so many commands of a kind may wait.
+    /// Sets the most commands that may wait in each class.
     pub(crate) fn with_room_for(self, commands: usize) -> Shared {
         Shared { room: commands.min(QUEUE_MAX), ..self }
     }
 
-    /// How many commands of a kind may wait.
+    /// The most commands that may wait in each class.
     pub(crate) fn room(&self) -> usize {
         self.room
     }
 
-    // Nothing can panic halfway through a change of the inbox.
+    // Poisoning is harmless: no update of the inbox can panic halfway.
     pub(crate) fn inbox(&self) -> MutexGuard<'_, Inbox> {
         self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The state. Where applying an entry broke an invariant the table may be half changed, and nobody may read it: each who
-    /// tries stops there, and so does the member.
+    /// Locks the state. Panics if applying an entry has panicked, because the table may be half
+    /// updated. That stops the member.
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         match self.state.lock() {
             Ok(state) => state,
@@ -152,7 +156,8 @@ impl Shared {
         }
     }
 
-    /// Applies a committed entry, and tells whoever waits for what it did. `batch` is none where the entry carries no commands.
+    /// Applies a committed entry, and notifies the affected waiters and watches. `batch` is `None`
+    /// for an entry without commands.
     pub(crate) fn apply(&self, id: LogId, batch: Option<&Batch>) -> (Applied, Reading) {
         let mut state = self.state();
         state.applied = Some(id);
@@ -184,7 +189,7 @@ impl Shared {
         self.poke();
     }
 
-    /// Ends the member, and remembers why.
+    /// Stops the member with a fatal error.
     pub(crate) fn end_because(&self, why: String) {
         *self.why_ended.lock().unwrap_or_else(PoisonError::into_inner) = Some(why);
         self.end_engine();
@@ -194,7 +199,7 @@ impl Shared {
         self.why_ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// How far the member is on its way to its first vote.
+    /// The member's bootstrap stage.
     pub(crate) fn far(&self) -> Far {
         *self.far.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -211,21 +216,21 @@ impl Shared {
         self.snapshot_waits.load(Ordering::Relaxed)
     }
 
-    /// Tells that a snapshot waits for room on the disk, or no longer.
+    /// Records whether a snapshot is waiting for disk space.
     pub(crate) fn set_snapshot_waits(&self, waits: bool) {
         self.snapshot_waits.store(waits, Ordering::Relaxed);
         self.poke();
     }
 
-    /// Has the driver look again.
+    /// Wakes the driver.
     pub(crate) fn poke(&self) {
         self.poked.store(true, Ordering::Release);
         self.driver.wake();
     }
 
-    /// Whether the driver has been poked since it last asked; if not, it will be woken.
+    /// Returns whether the driver was poked since the last call, and registers its waker.
     pub(crate) fn poll_poked(&self, cx: &Context<'_>) -> bool {
-        // Registered before the look: a poke in between is seen by one of the two.
+        // Register before checking, so that no wake-up is lost in between.
         self.driver.register(cx.waker());
         self.poked.swap(false, Ordering::AcqRel)
     }
@@ -248,7 +253,7 @@ impl Shared {
         change(&mut self.status.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// Asks the replica to stop: what is asked from now on is refused.
+    /// Starts the shutdown. New requests are rejected from now on.
     pub(crate) fn begin_stop(&self) {
         let mut inbox = self.inbox();
         if inbox.stage == Stage::Running {

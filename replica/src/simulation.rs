@@ -1,5 +1,5 @@
-//! A member that a simulator drives by hand: the driver, the batcher, the clock, the queue and the waits as they are in a
-//! release, over an [`Engine`] of the simulator's own. No task, no timer, no disk.
+//! A member that a simulator steps manually. It runs the production driver, batcher, clock, queue
+//! and waits on the simulator's [`Engine`], without tasks, timers or a disk.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -22,31 +22,31 @@ pub struct Leader<E: Engine> {
     driver: Driver<E>,
 }
 
-/// A waiter in line: its place within one leader's life, and who it is.
+/// A waiter in the leader's queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InLine {
-    /// The term in which it joined, and its number then.
+    /// The term in which it joined, and its sequence number.
     pub ticket: (u64, u64),
-    /// Who waits.
+    /// The waiting holder.
     pub holder: Holder,
-    /// Which life of it.
+    /// The holder's instance.
     pub instance: Instance,
-    /// Whether its connection is there, so that it may be granted the lease.
+    /// Whether it is connected, and can therefore be granted the lease.
     pub live: bool,
 }
 
-/// What a frame from another member brings.
+/// An accepted frame from another member.
 pub struct Served {
-    /// The answer to it.
+    /// The reply.
     pub answering: Answering,
-    /// Whether it takes somebody out of line.
+    /// Whether the frame removes a waiter.
     pub takes_out: bool,
-    /// The claims that are passed on with it.
+    /// The claims that the frame forwards.
     pub claims: Vec<Claim>,
 }
 
 impl<E: Engine> Leader<E> {
-    /// A member whose state is `table`. `incarnation` is a number that none of its other lives has.
+    /// Creates a member with the state `table`. `incarnation` must differ at each restart.
     pub fn new(clock: Arc<dyn Clock>, table: Table, engine: E, member: u64, incarnation: u64) -> Leader<E> {
         let window = Window { events: 0, bytes: 0, ..Window::default() };
         let shared = Arc::new(Shared::new(clock, table, window));
@@ -55,12 +55,12 @@ impl<E: Engine> Leader<E> {
         Leader { shared, driver }
     }
 
-    /// A way to ask it.
+    /// The interface for client requests.
     pub fn handle(&self) -> Handle {
         Handle { shared: Arc::clone(&self.shared) }
     }
 
-    /// Moves everything as far as it goes at what its clock reads now; answers when it wants to look again, at the latest.
+    /// Runs one step of the driver, and returns the latest time for the next.
     pub fn step(&mut self) -> Mono {
         let mut cx = Context::from_waker(Waker::noop());
         self.driver.poll_outcomes(&mut cx);
@@ -70,15 +70,16 @@ impl<E: Engine> Leader<E> {
         }
     }
 
-    /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's first entry.
+    /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's
+    /// first entry.
     pub fn apply(&self, index: u64, term: u64, batch: Option<&Batch>) -> (Applied, Reading) {
         self.shared.apply(LogId::new(types::CommittedLeaderId::new(term), index), batch)
     }
 
-    /// Takes in a frame from another member; its answer comes about with the steps.
+    /// Accepts a frame from another member. Later steps produce its reply.
     ///
     /// # Errors
-    /// The frame is none of those that [`Engine::ask`] sends.
+    /// The frame is not one that [`Engine::ask`] sends.
     pub fn serve(&self, frame: &[u8]) -> Result<Served, WireError> {
         let ask = ask_of(frame)?;
         let leaves = |change: &Change| !matches!(change, Change::Joins { .. });
@@ -91,17 +92,17 @@ impl<E: Engine> Leader<E> {
         Ok(Served { answering: Box::pin(async move { frame_of_said(&said.await) }), takes_out, claims })
     }
 
-    /// Whether it passes somebody over, because a member is silent.
+    /// Whether the waiters of a silent follower are being skipped.
     pub fn passes_over(&self) -> bool {
         self.driver.passes_over()
     }
 
-    /// Who waits in line for `key`, the first in line first.
+    /// The waiters of `key`, in order.
     pub fn line(&self, key: &Key) -> Vec<InLine> {
         self.shared.state().queue.line(key)
     }
 
-    /// Whether it leads and has anchored its lease clock, and since when its grace is over.
+    /// The end of the grace, if this member leads and has anchored its lease clock.
     pub fn grace_ends(&self) -> Option<Mono> {
         self.driver.grace_ends()
     }

@@ -1,18 +1,17 @@
-//! Waits: who is to be told once a lease is free.
+//! A *wait* is a request to be notified once a lease is free. Unlike an acquire, it does not claim
+//! the lease.
 //!
 //! ```text
-//!           register                    barrier passed, or revision reached
-//! (nothing) ────────▶ behind ───────────────────────────────▶ watching
-//!                       │                    free? answered      │  its key was freed by a batch, and is still
-//!                       ▼ cancel, or the barrier passed          ▼  free at that batch's end: answered
-//!                         below its revision: answered
+//! register ──▶ pending ──barrier passed, or revision reached──▶ lease free? ──yes──▶ answered
+//!                 │                                                 │ no                ▲
+//!                 └─ the revision does not exist: rejected       watching ──freed───────┘
 //! ```
 //!
-//! The rule is by level, at the ends of batches: a wait is answered when the lease *is* free then. A lease that was freed and
-//! granted on in one batch wakes nobody. Checking and registering are one step, under the lock that the table is under, so
-//! that no free lease slips in between.
+//! Waits are level-triggered: a wait is answered if the lease *is* free at the end of a batch. A
+//! lease that is freed and granted again in one batch triggers none. Checking and registering
+//! happen together under the table's lock, so no release is missed.
 //!
-//! Promises: each wait is answered at most once, and never after [`Waits::cancel`] said true.
+//! Each wait is answered at most once, and never after [`Waits::cancel`] has returned true.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +19,9 @@ use lease::{Key, Revision, WAITS_MAX};
 
 use crate::handle::{Reading, ReplyFn, Waited};
 
-/// Every wait of one member. `Table` questions come in as arguments: this is pure.
+/// All waits of one member. The caller supplies the table lookups.
 pub(crate) struct Waits {
-    /// How many it keeps at most.
+    /// The most waits allowed.
     room: usize,
     waits: BTreeMap<u64, Wait>,
     by_key: BTreeMap<Key, BTreeSet<u64>>,
@@ -42,26 +41,26 @@ impl Default for Waits {
 
 struct Wait {
     key: Key,
-    /// None until its barrier has passed, where it names no revision.
+    /// The minimum revision. If the request names none, it is set when the barrier passes.
     after: Option<Revision>,
     reply: ReplyFn<Waited>,
 }
 
-/// Answers that are due, to be given once the lock is released.
+/// The waits to answer once the lock is released.
 pub(crate) type Due = Vec<ReplyFn<Waited>>;
 
 impl Waits {
-    /// How many there are.
+    /// The number of waits.
     pub(crate) fn len(&self) -> usize {
         self.waits.len()
     }
 
-    /// Whether it is still here.
+    /// Whether wait `id` is still registered.
     pub(crate) fn contains(&self, id: u64) -> bool {
         self.waits.contains_key(&id)
     }
 
-    /// Whether there are as many as one member keeps.
+    /// Whether the limit is reached.
     pub(crate) fn is_full(&self) -> bool {
         self.len() >= self.room
     }
@@ -71,15 +70,15 @@ impl Waits {
         self.room = room;
     }
 
-    /// Keeps a wait that may be answered from a revision of at least `after`, or else once its barrier has passed; nothing is
-    /// checked yet.
+    /// Registers a wait without checking it. It becomes active at revision `after`, or by default
+    /// when its barrier passes.
     pub(crate) fn register(&mut self, id: u64, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) {
         self.by_revision.extend(after.map(|after| (after, id)));
         self.waits.insert(id, Wait { key, after, reply });
     }
 
-    /// Lets a wait in whose barrier has passed at `at`. Where the lease is free it is answered; and where it names a revision that
-    /// does not exist yet: it would wait for something that nobody has seen.
+    /// Activates a wait after its barrier has passed at `at`. Returns its answer if the lease is
+    /// free, or if its revision does not exist yet.
     pub(crate) fn admit(
         &mut self,
         id: u64,
@@ -91,7 +90,7 @@ impl Waits {
             Some(after) if after > at.revision => {
                 self.take(id).map(|reply| (reply, Waited::Ahead { after, newest: at.revision }))
             }
-            // The state came as far before the barrier did, and it has been looked at.
+            // The revision was applied before the barrier passed, so the wait is already active.
             Some(_) => None,
             None => {
                 wait.after = Some(at.revision);
@@ -100,7 +99,8 @@ impl Waits {
         }
     }
 
-    /// After a batch: answers who waits for one of `freed` that is still free, and whom the state has now caught up with.
+    /// Returns the waits that are due after a batch: those on a key of `freed` that is still free,
+    /// and those on a free key that have just reached their revision.
     pub(crate) fn batch_applied(
         &mut self,
         freed: &[Key],
@@ -119,7 +119,7 @@ impl Waits {
         due
     }
 
-    /// After a snapshot replaced the state: looks at every wait anew.
+    /// Checks every wait again after a snapshot has replaced the state.
     pub(crate) fn recheck(&mut self, revision: Revision, is_free: impl Fn(&Key) -> bool) -> Due {
         let keys: Vec<Key> = self.by_key.keys().cloned().collect();
         #[cfg(planted)]
@@ -130,18 +130,18 @@ impl Waits {
         self.batch_applied(&keys, revision, is_free)
     }
 
-    /// Gives a wait up; false where it is not here any more.
+    /// Cancels a wait. Returns false if it is no longer registered.
     pub(crate) fn cancel(&mut self, id: u64) -> bool {
         self.take(id).is_some()
     }
 
-    /// Takes every wait, to be told that it cannot be kept.
+    /// Removes all waits. The caller must answer them.
     pub(crate) fn drain(&mut self) -> Due {
         let waits = std::mem::take(self);
         waits.waits.into_values().map(|wait| wait.reply).collect()
     }
 
-    /// Takes one wait, to be told that it cannot be kept.
+    /// Removes one wait. The caller must answer it.
     pub(crate) fn take(&mut self, id: u64) -> Option<ReplyFn<Waited>> {
         let wait = self.waits.remove(&id)?;
         if let Some(after) = wait.after {
@@ -169,7 +169,7 @@ impl Waits {
     }
 }
 
-/// Gives the answers that are due.
+/// Notifies the due waits that their lease is free.
 pub(crate) fn tell_free(due: Due, reading: Reading) {
     for reply in due {
         reply(Waited::Free(reading));
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_on_a_held_lease_is_answered_by_the_batch_that_frees_it() {
+    fn freeing_batch_answers_the_wait() {
         let (mut waits, list) = (Waits::default(), Told::default());
         wait(&mut waits, &list, 1, "a", None);
         assert!(waits.admit(1, at(5), |_| false).is_none());
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_freed_and_granted_on_in_one_batch_wakes_nobody() {
+    fn lease_regranted_in_the_same_batch_triggers_no_wait() {
         let (mut waits, list) = (Waits::default(), Told::default());
         wait(&mut waits, &list, 1, "a", None);
         assert!(waits.admit(1, at(5), |_| false).is_none());
@@ -231,26 +231,26 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_behind_its_revision_is_looked_at_once_the_state_has_caught_up() {
+    fn wait_is_checked_once_its_revision_is_applied() {
         let (mut waits, list) = (Waits::default(), Told::default());
         wait(&mut waits, &list, 1, "a", Some(9));
         assert!(
             told(waits.batch_applied(&[], Revision(8), |_| true), &list).is_empty(),
-            "too old a state to answer from"
+            "the state is too old"
         );
         assert_eq!(told(waits.batch_applied(&[], Revision(9), |_| true), &list), [1]);
     }
 
     #[test]
-    fn a_wait_for_a_revision_that_a_barrier_shows_is_not_there_yet_is_told_so() {
+    fn wait_for_a_future_revision_is_rejected() {
         let (mut waits, list) = (Waits::default(), Told::default());
         for id in [1, 2] {
             wait(&mut waits, &list, id, "a", Some(9));
         }
         let (_, said) =
-            waits.admit(1, at(8), |_| true).unwrap_or_else(|| panic!("it waits for what nobody has seen"));
+            waits.admit(1, at(8), |_| true).unwrap_or_else(|| panic!("the future revision was accepted"));
         assert_eq!(said, Waited::Ahead { after: Revision(9), newest: Revision(8) });
-        // The other's revision comes before its barrier has passed.
+        // The second wait's revision is applied before its barrier passes.
         assert!(told(waits.batch_applied(&[], Revision(9), |_| false), &list).is_empty());
         assert!(waits.admit(2, at(9), |_| false).is_none());
         assert_eq!(told(waits.batch_applied(&[key("a")], Revision(10), |_| true), &list), [2]);
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cancelled_wait_is_told_nothing_whatever_its_stage() {
+    fn cancelled_wait_is_never_answered() {
         let (mut waits, list) = (Waits::default(), Told::default());
         wait(&mut waits, &list, 1, "a", Some(9));
         wait(&mut waits, &list, 2, "a", None);

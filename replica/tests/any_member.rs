@@ -1,4 +1,4 @@
-//! Three members, and clients at each of them: whatever is asked anywhere is answered as the leader would.
+//! Tests that each of three members answers requests as the leader would.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
 mod common;
@@ -25,16 +25,16 @@ async fn release(handle: &Handle, token: Token) {
     assert!(matches!(answer, Answer::Decided { outcome: Outcome::Released { .. }, .. }), "{answer:?}");
 }
 
-/// Waits until the leader has as many acquires on its books.
+/// Waits until the leader has `waiters` acquires.
 async fn until_in_line(cluster: &Cluster, leader: u64, waiters: u64) {
     while cluster.status(leader).acquires != waiters {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    // Behind this read, whoever asked before it is in line.
+    // After this read, all earlier acquires are queued.
     read(&cluster.handle(leader), |_, _| ()).await;
 }
 
-/// Waits until a member knows the places in line of as many of its own waiters.
+/// Waits until a member has the tickets of `waiters` acquires.
 async fn until_placed(cluster: &Cluster, member: u64, waiters: u64) {
     while cluster.status(member).in_line != waiters {
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -52,13 +52,13 @@ async fn past_grace() -> (Cluster, u64, [u64; 2]) {
 }
 
 #[tokio::test]
-async fn commands_are_carried_out_and_refused_from_any_member() {
+async fn any_member_executes_and_refuses_commands() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let others = cluster.others(leader);
     let [one, two] = [others[0], others[1]].map(|id| cluster.handle(id));
     let granted = token(&ask(&one, claim("a", "h1", 1, TTL)).await);
-    // A ttl of zero is the grant's own.
+    // A ttl of zero means the grant's own ttl.
     let extended = ask(&two, extend(granted, 0)).await;
     assert!(
         matches!(&extended, Answer::Decided { outcome: Outcome::Extended(it), .. } if it.ttl == Ttl::from_millis(TTL)),
@@ -70,7 +70,7 @@ async fn commands_are_carried_out_and_refused_from_any_member() {
         panic!("{refused:?}")
     };
     assert_eq!((holder.as_str(), token), ("h1", granted));
-    // Whoever reads behind a refusal sees what it was made from, wherever it reads.
+    // A read on any member sees the state that an earlier refusal was based on.
     let seen =
         read(&one, |table, at| (table.get(&key("a")).unwrap().grant.unwrap().token, at.revision)).await;
     assert_eq!(seen.0, granted);
@@ -82,7 +82,7 @@ async fn commands_are_carried_out_and_refused_from_any_member() {
 }
 
 #[tokio::test]
-async fn many_commands_at_once_from_every_member_are_each_answered() {
+async fn concurrent_commands_on_all_members_are_answered() {
     let cluster = Cluster::start(3).await;
     cluster.leader().await;
     let mut asked = Vec::new();
@@ -95,12 +95,12 @@ async fn many_commands_at_once_from_every_member_are_each_answered() {
     for asked in asked {
         tokens.insert(asked.await.unwrap());
     }
-    assert_eq!(tokens.len(), 3_000, "a token each");
+    assert_eq!(tokens.len(), 3_000, "tokens are unique");
     cluster.until_alike().await;
 }
 
 #[tokio::test]
-async fn waiters_through_any_member_are_granted_in_the_order_in_which_they_came() {
+async fn waiters_on_any_member_are_granted_in_arrival_order() {
     let (cluster, leader, [one, two]) = past_grace().await;
     let mut held = token(&ask(&cluster.handle(one), claim("a", "h0", 1, TTL)).await);
     let mut line = Vec::new();
@@ -123,7 +123,7 @@ async fn waiters_through_any_member_are_granted_in_the_order_in_which_they_came(
 }
 
 #[tokio::test]
-async fn a_waiter_given_up_at_its_member_is_passed_over() {
+async fn waiter_cancelled_on_a_follower_is_skipped() {
     let (cluster, leader, [one, two]) = past_grace().await;
     let held = token(&ask(&cluster.handle(one), claim("a", "h0", 1, TTL)).await);
     let gone = acquire(&cluster.handle(one), "a", "h1");
@@ -139,7 +139,7 @@ async fn a_waiter_given_up_at_its_member_is_passed_over() {
 }
 
 #[tokio::test]
-async fn waiters_keep_their_order_over_a_change_of_leader() {
+async fn waiters_keep_their_order_across_a_leader_change() {
     let (mut cluster, leader, [one, two]) = past_grace().await;
     let mut held = token(&ask(&cluster.handle(one), claim("a", "h0", 1, TTL)).await);
     let mut line = Vec::new();
@@ -147,7 +147,7 @@ async fn waiters_keep_their_order_over_a_change_of_leader() {
         line.push((member, acquire(&cluster.handle(member), "a", holder)));
         until_in_line(&cluster, leader, place as u64 + 1).await;
     }
-    // Each member has heard its waiters' places.
+    // Wait until each member has its waiters' tickets.
     for (member, waiters) in [(one, 1), (two, 2)] {
         while cluster.status(member).in_line != waiters {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -163,7 +163,7 @@ async fn waiters_keep_their_order_over_a_change_of_leader() {
 }
 
 #[tokio::test]
-async fn waits_and_watches_are_answered_from_the_members_own_log() {
+async fn followers_serve_waits_and_watches() {
     let (cluster, leader, [one, two]) = past_grace().await;
     let held = token(&ask(&cluster.handle(leader), claim("a", "h0", 1, TTL)).await);
     let waited = wait(&cluster.handle(one), "a", None);
@@ -188,13 +188,13 @@ async fn waits_and_watches_are_answered_from_the_members_own_log() {
         }
     };
     assert!(matches!(&ended.what, What::Ended { .. }), "{ended:?}");
-    // A revision that nobody has seen is not waited for, wherever one asks.
+    // A follower also rejects a future revision.
     let ahead = wait(&cluster.handle(one), "a", Some(Revision(1_000_000))).await.unwrap();
     assert!(matches!(ahead, Waited::Ahead { .. }), "{ahead:?}");
 }
 
 #[tokio::test]
-async fn a_member_that_hears_its_leader_and_cannot_ask_it_says_so_until_it_can() {
+async fn one_way_cut_reports_unanswered_until_healed() {
     let (cluster, leader, [one, two]) = past_grace().await;
     cluster.switch.cut_one_way(one, leader);
     while cluster.status(one).serving {
@@ -202,7 +202,7 @@ async fn a_member_that_hears_its_leader_and_cannot_ask_it_says_so_until_it_can()
     }
     let status = cluster.status(one);
     assert_eq!((status.trouble, status.leader), (Some(Unavailable::Unanswered), Some(leader)));
-    assert!([leader, two].iter().all(|id| cluster.status(*id).serving), "the others are well");
+    assert!([leader, two].iter().all(|id| cluster.status(*id).serving), "the others still serve");
     cluster.switch.mend();
     while !cluster.status(one).serving {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -210,7 +210,7 @@ async fn a_member_that_hears_its_leader_and_cannot_ask_it_says_so_until_it_can()
 }
 
 #[tokio::test]
-async fn an_acquire_that_could_be_sent_nowhere_is_told_that_nothing_can_come_of_it() {
+async fn unsent_acquire_is_answered_not_begun() {
     let (mut cluster, leader, [one, two]) = past_grace().await;
     token(&ask(&cluster.handle(one), claim("a", "h0", 1, TTL)).await);
     let sent = acquire(&cluster.handle(one), "a", "h1");
@@ -218,14 +218,14 @@ async fn an_acquire_that_could_be_sent_nowhere_is_told_that_nothing_can_come_of_
     until_placed(&cluster, one, 1).await;
     cluster.stop(two).await;
     cluster.stop(leader).await;
-    // Nobody runs any more whom it could be sent to; the other one was.
+    // Unlike the first acquire, this one cannot be sent to any member.
     let late = acquire(&cluster.handle(one), "a", "h2");
     assert_eq!(sent.answered.await.unwrap(), Answer::Unavailable(Unavailable::Behind));
     assert_eq!(late.answered.await.unwrap(), Answer::NotBegun(Unavailable::Behind));
 }
 
 #[tokio::test]
-async fn a_member_without_news_of_a_leader_says_so_to_all_who_wait_there() {
+async fn isolated_member_ends_waits_acquires_and_watches() {
     let (cluster, leader, [one, _]) = past_grace().await;
     let handle = cluster.handle(one);
     let held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -246,7 +246,7 @@ async fn a_member_without_news_of_a_leader_says_so_to_all_who_wait_there() {
     assert_eq!(handle.pull(watch, 1), Err(Unwatchable::Unavailable(Unavailable::Behind)));
     assert_eq!(cluster.status(one).trouble, Some(Unavailable::Behind));
     assert!(!cluster.status(one).serving);
-    // What is asked there is answered as well, if not at once.
+    // Commands are answered too, possibly after a delay.
     let late = ask_named(&handle, extend(held, TTL), None, 300).await;
     assert!(matches!(late, Answer::Unavailable(_) | Answer::Unknown), "{late:?}");
     cluster.switch.mend();
@@ -257,7 +257,7 @@ async fn a_member_without_news_of_a_leader_says_so_to_all_who_wait_there() {
 }
 
 #[tokio::test]
-async fn a_leader_that_stops_hands_on_and_what_was_asked_elsewhere_goes_on() {
+async fn extends_continue_when_the_leader_stops() {
     let (mut cluster, leader, [one, two]) = past_grace().await;
     let held = token(&ask(&cluster.handle(one), claim("a", "h0", 1, TTL)).await);
     let handle = cluster.handle(one);

@@ -1,4 +1,4 @@
-//! Three members: one leads, and what was acknowledged outlives it.
+//! Tests elections, replication, bootstrap and membership changes.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
 mod common;
@@ -9,7 +9,7 @@ use lease::Ttl;
 use replica::{Answer, MemberChange, MemberView, Unchanged};
 
 #[tokio::test]
-async fn three_members_elect_one_and_apply_the_same() {
+async fn three_members_elect_a_leader_and_converge() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let handle = cluster.handle(leader);
@@ -20,7 +20,7 @@ async fn three_members_elect_one_and_apply_the_same() {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_outlives_the_leader_and_the_old_one_comes_back_in_step() {
+async fn grants_survive_a_leader_restart() {
     let mut cluster = Cluster::start(3).await;
     let old = cluster.leader().await;
     let granted = token(&ask(&cluster.handle(old), claim("a", "h", 1, 60_000)).await);
@@ -34,11 +34,11 @@ async fn what_was_acknowledged_outlives_the_leader_and_the_old_one_comes_back_in
     cluster.begin(old).await;
     cluster.until_alike().await;
     let leader = cluster.leader().await;
-    assert_ne!(leader, old, "whoever comes back disturbs nobody");
+    assert_ne!(leader, old, "a returning member causes no election");
 }
 
 #[tokio::test]
-async fn a_leader_that_is_cut_off_acknowledges_nothing_more_and_the_others_go_on() {
+async fn isolated_leader_acknowledges_nothing_and_is_replaced() {
     let cluster = Cluster::start(3).await;
     let old = cluster.leader().await;
     cluster.switch.cut(old);
@@ -51,13 +51,13 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_more_and_the_others_go_on
 }
 
 #[tokio::test]
-async fn a_member_whose_log_is_behind_the_others_snapshot_is_sent_that() {
+async fn lagging_member_receives_a_snapshot() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let behind = cluster.others(leader)[0];
     cluster.stop(behind).await;
     let handle = cluster.handle(leader);
-    // More than what is kept of the log behind a snapshot.
+    // More entries than the log keeps after a snapshot.
     for at in 0..3_000 {
         token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
     }
@@ -68,7 +68,7 @@ async fn a_member_whose_log_is_behind_the_others_snapshot_is_sent_that() {
 }
 
 #[tokio::test]
-async fn a_voter_that_has_lost_its_folder_stops_and_a_new_member_takes_its_place() {
+async fn voter_without_its_data_stops_and_can_be_replaced() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let handle = cluster.handle(leader);
@@ -81,34 +81,34 @@ async fn a_voter_that_has_lost_its_folder_stops_and_a_new_member_takes_its_place
     cluster.begin(lost).await;
     let why = cluster.ends_with(lost).await;
     assert!(why.contains("empty data folder"), "{why}");
-    // Nor under the pretext that it is yet to be added: it hears of it as soon as it is sent something.
+    // Started as an added member, it stops at the first append.
     cluster.wipe(lost);
     cluster.add(lost).await;
     let why = cluster.ends_with(lost).await;
     assert!(why.contains("has acknowledged the log up to entry"), "{why}");
-    // Nor under a leader to whom it has acknowledged nothing.
+    // It also stops under a leader that has no acknowledgement from it.
     let other = cluster.others(leader)[0];
     lead(&handle, other).await;
     cluster.wipe(lost);
     cluster.add(lost).await;
     let why = cluster.ends_with(lost).await;
     assert!(why.contains("has a vote in this cluster"), "{why}");
-    // Nor as one of the first voters, with what it was sent until it ended.
+    // It also stops as an initial voter, with the entries it has just received.
     cluster.begin(lost).await;
     let why = cluster.ends_with(lost).await;
     assert!(why.contains("has a vote") || why.contains("calls it as a member"), "{why}");
-    // Nor as a cluster of its own.
+    // It also stops as a single-member cluster.
     cluster.wipe(lost);
     cluster.begin_alone(lost).await;
     let why = cluster.ends_with(lost).await;
     assert!(why.contains("knows of no member but itself"), "{why}");
     lead(&cluster.handle(other), leader).await;
 
-    // Another one, with an id of its own; asked through a member that does not lead.
+    // Add a replacement with a new id, through a follower.
     cluster.add(4).await;
     let add = MemberChange::Add { id: 4, address: "m4:7401".to_owned() };
     change(&cluster.handle(other), add.clone()).await.unwrap();
-    change(&cluster.handle(other), add).await.expect("asked again, it is so already");
+    change(&cluster.handle(other), add).await.expect("adding is idempotent");
     cluster.until_alike().await;
     let handle = cluster.handle(4);
     token(&ask(&handle, claim("through-the-observer", "h", 1, 60_000)).await);
@@ -121,14 +121,14 @@ async fn a_voter_that_has_lost_its_folder_stops_and_a_new_member_takes_its_place
     assert_eq!(voters, wanted);
     assert!(!members.iter().any(|member| member.id == lost));
 
-    // It counts: with the old leader gone it makes a majority.
+    // The new voter completes the majority without the old leader.
     cluster.stop(leader).await;
     let new = cluster.leader_of(&[other, 4]).await;
     token(&ask(&cluster.handle(new), claim("later", "h", 1, 60_000)).await);
 }
 
 #[tokio::test]
-async fn a_voter_that_loses_power_while_its_cluster_begins_comes_back() {
+async fn voter_recovers_from_a_power_cut_during_bootstrap() {
     let late = 3;
     let mut cluster = Cluster::start_with(3, Some(late)).await;
     let leader = cluster.leader_of(&[1, 2]).await;
@@ -138,14 +138,14 @@ async fn a_voter_that_loses_power_while_its_cluster_begins_comes_back() {
     cluster.switch.mend();
     cluster.begin(late).await;
     cluster.until_alike().await;
-    // It votes: of the others one is gone.
+    // Its vote is needed once the leader has stopped.
     cluster.stop(leader).await;
     let new = cluster.leader_of(&cluster.others(leader)).await;
     assert_eq!(cluster.status(new).held, 1);
 }
 
 #[tokio::test]
-async fn an_observer_that_cannot_be_asked_whether_it_has_begun_is_made_no_voter() {
+async fn unreachable_observer_is_not_promoted() {
     let mut cluster = Cluster::start(1).await;
     let handle = cluster.handle(1);
     cluster.leader().await;
@@ -168,14 +168,14 @@ async fn an_observer_that_cannot_be_asked_whether_it_has_begun_is_made_no_voter(
 }
 
 #[tokio::test]
-async fn a_voter_that_bears_the_mark_begins_as_soon_as_one_other_has_begun() {
+async fn marked_voter_begins_once_any_other_has_begun() {
     let late = 3;
     let mut cluster = Cluster::start_with(3, Some(late)).await;
     let leader = cluster.leader_of(&[1, 2]).await;
     cluster.stop(late).await;
     cluster.take_back_to_the_mark(late);
     cluster.switch.mend();
-    // The other one is gone: without the late one there is no quorum.
+    // With the other follower stopped, a quorum needs the late voter.
     let other = cluster.others(leader)[0];
     cluster.stop(other).await;
     cluster.begin(late).await;
@@ -184,7 +184,7 @@ async fn a_voter_that_bears_the_mark_begins_as_soon_as_one_other_has_begun() {
 }
 
 #[tokio::test]
-async fn a_change_that_is_given_up_leaves_room_for_the_next() {
+async fn timed_out_change_does_not_block_the_next() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let handle = cluster.handle(leader);
@@ -202,7 +202,8 @@ async fn a_change_that_is_given_up_leaves_room_for_the_next() {
     change_once_free(&cluster.handle(new), add(5)).await;
 }
 
-/// The members are shown as they stand in the log, and the change is over once that is committed: who asks in between is told to wait.
+/// Retries a change until the previous one is committed. The member list shows a change before
+/// that.
 async fn change_once_free(handle: &replica::Handle, next: MemberChange) {
     while let Err(why) = change(handle, next.clone()).await {
         assert!(
@@ -213,10 +214,10 @@ async fn change_once_free(handle: &replica::Handle, next: MemberChange) {
     }
 }
 
-/// That it is ended also where the first try comes before the term's first entry is committed, and is refused, takes an instant that
-/// this does not aim at: the simulation of whole clusters met it, with seed 2024 of its day.
+/// This test does not force the case that the first attempt is rejected because the term's first
+/// entry is not committed yet. The cluster simulation found that case.
 #[tokio::test]
-async fn a_change_that_a_leader_has_left_joint_is_ended_by_the_next_one() {
+async fn next_leader_completes_a_joint_configuration() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let handle = cluster.handle(leader);
@@ -226,14 +227,14 @@ async fn a_change_that_a_leader_has_left_joint_is_ended_by_the_next_one() {
     while change(&handle, MemberChange::List).await.unwrap().iter().any(|member| member.lacks.is_none()) {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
-    // The leader and the new one have the entry, which is no majority of the voters that were there.
+    // Only the leader and the new member get the entry, which is no majority of the old voters.
     cluster.stop(old).await;
     cluster.switch.cut(other);
-    // Time for the new one to say that it has begun, and for the entry: where nothing was left over, there would be nothing to end.
+    // The timeout must cover the bootstrap check and the append, or no joint configuration is left.
     let replace = MemberChange::Replace { old, new: 4 };
     let left = loop {
         match change_within(&handle, replace.clone(), Ttl::from_millis(3_000)).await {
-            Err(Unchanged::Refused(why)) => assert!(why.contains("has not come into step yet"), "{why}"),
+            Err(Unchanged::Refused(why)) => assert!(why.contains("has not caught up yet"), "{why}"),
             left => break left,
         }
     };
@@ -242,7 +243,7 @@ async fn a_change_that_a_leader_has_left_joint_is_ended_by_the_next_one() {
     cluster.switch.mend();
     cluster.begin(leader).await;
     let next = cluster.leader_of(&[leader, other, 4]).await;
-    // Whoever leads then has the entry: without it nobody gets a majority.
+    // Only a member with the entry can win the election.
     let voters = async || {
         let members = change(&cluster.handle(next), MemberChange::List).await.unwrap_or_default();
         members.into_iter().filter(|member| member.is_voter).map(|member| member.id).collect::<Vec<_>>()
@@ -255,7 +256,7 @@ async fn a_change_that_a_leader_has_left_joint_is_ended_by_the_next_one() {
     change_once_free(&cluster.handle(next), MemberChange::Drain { id: other, on: true }).await;
 }
 
-/// Hands the lead on, as soon as a leader that may be new has heard of whom it goes to.
+/// Transfers leadership, retrying until a new leader has heard from the target.
 async fn lead(handle: &replica::Handle, to: u64) {
     while let Err(why) = change(handle, MemberChange::Lead(Some(to))).await {
         assert!(why.to_string().contains("has not been heard of"), "{why}");
@@ -264,8 +265,7 @@ async fn lead(handle: &replica::Handle, to: u64) {
 }
 
 #[tokio::test]
-async fn the_id_of_a_removed_member_is_refused_by_every_later_leader_also_by_one_that_knows_it_from_a_snapshot()
- {
+async fn removed_id_stays_refused_across_leaders_and_snapshots() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let behind = cluster.others(leader)[0];
@@ -277,7 +277,7 @@ async fn the_id_of_a_removed_member_is_refused_by_every_later_leader_also_by_one
     let again = change(&handle, add(4)).await;
     let is_refused = |done: &Result<Vec<MemberView>, Unchanged>| matches!(done, Err(Unchanged::Refused(why)) if why.contains("member 4 was removed") && why.contains("such as 5"));
     assert!(is_refused(&again), "{again:?}");
-    // More than what is kept of the log behind a snapshot.
+    // More entries than the log keeps after a snapshot.
     for at in 0..3_000 {
         token(&ask(&handle, claim(&format!("lease-{at}"), "h", 1, 3_600_000)).await);
     }
@@ -288,18 +288,18 @@ async fn the_id_of_a_removed_member_is_refused_by_every_later_leader_also_by_one
     let again = change(&cluster.handle(behind), add(4)).await;
     assert!(is_refused(&again), "{again:?}");
 
-    // And by one that has read its own snapshot.
+    // The same holds after a restart from its own snapshot.
     cluster.stop(behind).await;
     cluster.begin(behind).await;
     cluster.until_alike().await;
     lead(&handle, behind).await;
     let again = change(&cluster.handle(behind), add(4)).await;
     assert!(is_refused(&again), "{again:?}");
-    change(&handle, add(5)).await.expect("an id that none has had");
+    change(&handle, add(5)).await.expect("the id is unused");
 }
 
 #[tokio::test]
-async fn three_voters_become_five_and_three_again_under_load_and_the_lead_goes_where_it_is_sent() {
+async fn cluster_grows_transfers_leadership_and_shrinks_under_load() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let stays = cluster.others(leader)[0];
@@ -319,7 +319,7 @@ async fn three_voters_become_five_and_three_again_under_load_and_the_lead_goes_w
     let promoted = loop {
         match change(&handle, MemberChange::Promote([4, 5].into())).await {
             Ok(members) => break members,
-            // They have not been heard of yet.
+            // The observers have not responded yet.
             Err(Unchanged::Refused(why)) => assert!(why.contains("has not been heard of"), "{why}"),
             Err(other) => panic!("{other}"),
         }
@@ -341,7 +341,7 @@ async fn three_voters_become_five_and_three_again_under_load_and_the_lead_goes_w
 }
 
 #[tokio::test]
-async fn a_leader_whose_clocks_disagree_hands_on() {
+async fn clock_drift_transfers_leadership() {
     let cluster = Cluster::start(3).await;
     let strays = cluster.leader().await;
     let held = token(&ask(&cluster.handle(strays), claim("a", "h", 1, 3_600_000)).await);
@@ -372,16 +372,16 @@ async fn until(is_so: impl Fn() -> bool) {
 }
 
 #[tokio::test]
-async fn nobody_drains_before_every_member_has_shown_that_it_knows_draining() {
+async fn draining_needs_the_support_of_every_member() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let [silent, other] = cluster.others(leader)[..] else { panic!("three members") };
-    // As of one of an older version: it is led, and answers nothing that it does not know.
+    // This imitates an older version, which does not answer unknown requests.
     cluster.switch.cut_one_way(leader, silent);
     let drain = MemberChange::Drain { id: other, on: true };
     let refused = change(&cluster.handle(leader), drain.clone()).await.unwrap_err().to_string();
     assert!(
-        refused.contains(&format!("member {silent} does not answer whether it knows draining")),
+        refused.contains(&format!("member {silent} did not confirm that it supports draining")),
         "{refused}"
     );
     let members = change(&cluster.handle(leader), MemberChange::List).await.unwrap();
@@ -392,19 +392,19 @@ async fn nobody_drains_before_every_member_has_shown_that_it_knows_draining() {
 }
 
 #[tokio::test]
-async fn a_member_that_drains_hands_on_and_is_led_past_until_that_is_ended() {
+async fn draining_member_leads_only_as_a_last_resort() {
     let mut cluster = Cluster::start(3).await;
     let drained = cluster.leader().await;
     let drain = |id, on| MemberChange::Drain { id, on };
     let members = change(&cluster.handle(drained), drain(drained, true)).await.unwrap();
     assert!(members.iter().all(|member| member.drains == (member.id == drained)), "{members:?}");
-    assert!(!cluster.status(drained).leads, "it is answered once another leads");
+    assert!(!cluster.status(drained).leads, "the drain returns after the transfer");
     let next = cluster.leader_of(&cluster.others(drained)).await;
-    // Whoever leads next has the lead go to the third.
+    // Draining the next leader moves leadership to the third member.
     let third = cluster.others(drained).into_iter().find(|id| *id != next).unwrap();
     change(&cluster.handle(drained), drain(next, true)).await.unwrap();
     assert_eq!(cluster.leader_of(&[third]).await, third);
-    // It is kept over a restart, and a member that drains leads where nobody else can.
+    // Draining survives a restart, and a draining member leads if no other can.
     cluster.stop(drained).await;
     cluster.begin(drained).await;
     until(|| cluster.status(drained).drains).await;
@@ -412,12 +412,12 @@ async fn a_member_that_drains_hands_on_and_is_led_past_until_that_is_ended() {
     let last = cluster.leader_of(&[drained, next]).await;
     token(&ask(&cluster.handle(last), claim("a", "h", 1, 60_000)).await);
     change(&cluster.handle(last), drain(drained, false)).await.unwrap();
-    assert_eq!(cluster.leader_of(&[drained]).await, drained, "the one that does not drain has the lead");
+    assert_eq!(cluster.leader_of(&[drained]).await, drained, "the member that is not draining leads");
     until(|| !cluster.status(drained).drains).await;
 }
 
 #[tokio::test]
-async fn a_cluster_version_is_known_once_every_member_has_said_so() {
+async fn cluster_version_needs_the_support_of_every_member() {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let [silent, other] = cluster.others(leader)[..] else { panic!("three members") };
@@ -425,11 +425,13 @@ async fn a_cluster_version_is_known_once_every_member_has_said_so() {
     assert!(change(&cluster.handle(other), knows(lease::CLUSTER_VERSION_KNOWN)).await.is_ok());
     let newer = change(&cluster.handle(other), knows(lease::CLUSTER_VERSION_KNOWN + 1)).await.unwrap_err();
     assert!(newer.to_string().contains("upgrade it first"), "{newer}");
-    // As of one of an older version: it is led, and answers nothing that it does not know.
+    // This imitates an older version, which does not answer unknown requests.
     cluster.switch.cut_one_way(leader, silent);
     let refused = change(&cluster.handle(leader), knows(lease::CLUSTER_VERSION_KNOWN)).await.unwrap_err();
     assert!(
-        refused.to_string().contains(&format!("member {silent} does not say that it knows")),
+        refused
+            .to_string()
+            .contains(&format!("member {silent} did not confirm that it supports cluster version")),
         "{refused}"
     );
 }

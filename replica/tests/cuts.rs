@@ -1,4 +1,4 @@
-//! Network cuts: who notices, who leads then, and what each member says of that.
+//! Tests how members detect and report network partitions.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
 mod common;
@@ -12,7 +12,8 @@ use replica::{Answer, Handle, MemberChange, MemberView, Unavailable, Unchanged};
 use tokio::sync::oneshot;
 
 const TTL: u64 = 60_000;
-/// A member without news of a leader waits this long, for there may soon be another. One that is cut off must not.
+/// A member without a leader waits this long for an election. A member that is cut off must react
+/// sooner.
 const NEWS_AWAITED: Duration = Duration::from_secs(3);
 
 async fn until(is_so: impl Fn() -> bool) {
@@ -24,16 +25,16 @@ async fn until(is_so: impl Fn() -> bool) {
 async fn list(handle: &Handle, within: Ttl) -> Result<Vec<MemberView>, Unchanged> {
     let (sender, listed) = oneshot::channel();
     handle.change_members(MemberChange::List, within, Box::new(move |members| _ = sender.send(members)));
-    listed.await.expect("every question is answered")
+    listed.await.expect("every request is answered")
 }
 
-/// Three members that have been in touch with each other: the leader, and the two others.
+/// Three members that have probed each other: the leader, and the two followers.
 async fn in_touch() -> (Cluster, u64, [u64; 2]) {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let others = cluster.others(leader);
     until(|| cluster.members.keys().all(|id| cluster.status(*id).serving)).await;
-    // By then each knows that the others ask regularly.
+    // After ten probes, each member expects regular probes from the others.
     until(|| cluster.switch.questions(&[1, 2, 3]) >= 10).await;
     (cluster, leader, [others[0], others[1]])
 }
@@ -57,30 +58,30 @@ async fn isolated_leader_names_no_leader() {
 }
 
 #[tokio::test]
-async fn leader_that_nobody_can_ask_hands_on() {
+async fn unreachable_leader_transfers_leadership() {
     let (cluster, old, others) = in_touch().await;
     let held = token(&ask(&cluster.handle(others[0]), claim("a", "h", 1, TTL)).await);
     others.iter().for_each(|other| cluster.switch.cut_one_way(*other, old));
-    // It was sent to a leader that does not hear it, and is answered by the next one.
+    // The extend does not reach the old leader, and the new one answers it.
     assert_eq!(token(&ask(&cluster.handle(others[0]), extend(held, TTL)).await), held);
     let new = cluster.leader_of(&others).await;
     until(|| others.iter().all(|other| cluster.status(*other).leader == Some(new))).await;
 }
 
 #[tokio::test]
-async fn cut_off_follower_says_so_before_it_lacks_news() {
+async fn cut_off_follower_reports_behind_early() {
     let (cluster, leader, [one, two]) = in_touch().await;
     let cut = Instant::now();
     cluster.switch.cut(one);
     until(|| cluster.status(one).trouble.is_some_and(|why| why == Unavailable::Behind)).await;
     assert!(cut.elapsed() < NEWS_AWAITED, "{:?}", cut.elapsed());
-    assert!([leader, two].iter().all(|id| cluster.status(*id).serving), "the others go on");
+    assert!([leader, two].iter().all(|id| cluster.status(*id).serving), "the others still serve");
     cluster.switch.mend();
     until(|| cluster.status(one).serving).await;
 }
 
 #[tokio::test]
-async fn follower_that_hears_its_leader_and_cannot_ask_it_says_so() {
+async fn follower_that_cannot_send_stops_serving() {
     let (cluster, leader, [one, two]) = in_touch().await;
     let cut = Instant::now();
     [leader, two].iter().for_each(|other| cluster.switch.cut_one_way(one, *other));

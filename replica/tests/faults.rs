@@ -1,4 +1,5 @@
-//! One replica on a disk that breaks: nothing acknowledged is lost, and what cannot be verified is refused.
+//! Tests one replica on a faulty disk: no acknowledged change is lost, and damaged data is
+//! rejected.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
@@ -25,7 +26,7 @@ fn begun() -> Options {
     Options { begun: true, ..small() }
 }
 
-/// This process's monotonic clock, which a test can move on.
+/// This process's monotonic clock, which a test can advance.
 struct JumpingClock {
     process: ProcessClock,
     ahead: AtomicU64,
@@ -49,7 +50,7 @@ impl Clock for JumpingClock {
     }
 }
 
-/// SplitMix64 (Steele, Lea and Flood, 2014): enough chance for a test, from a seed that it prints.
+/// The seeded random generator SplitMix64 (Steele, Lea and Flood, 2014).
 struct Chance(u64);
 
 impl Chance {
@@ -62,10 +63,10 @@ impl Chance {
     }
 }
 
-/// What the replica has acknowledged: who holds which name, under which token.
+/// The acknowledged token of each lease; `None` after a release.
 type Acknowledged = BTreeMap<String, Option<Token>>;
 
-/// Claims and releases names, and keeps the book of what was acknowledged.
+/// Claims or releases a random lease, and records the acknowledged result.
 async fn work(handle: &replica::Handle, chance: &mut Chance, seq: &mut u64, acknowledged: &mut Acknowledged) {
     let name = format!("lease-{}", chance.below(12));
     *seq += 1;
@@ -109,7 +110,7 @@ async fn a_power_cut_loses_nothing_acknowledged() {
             for _ in 0..chance.below(150) {
                 work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
             }
-            // Everything is as it was at this instant, but that of what was not synced chance keeps some.
+            // Copy the disks, keeping a random part of the unsynced data.
             let mut keep = |_: Unsynced<'_>| chance.below(2) == 0;
             let snapshots = disks.snapshots.power_cut(&mut keep);
             let log = disks.log.power_cut(&mut keep);
@@ -120,7 +121,7 @@ async fn a_power_cut_loses_nothing_acknowledged() {
 }
 
 #[tokio::test]
-async fn a_failed_sync_ends_it_and_nothing_is_acknowledged_any_more() {
+async fn nothing_is_acknowledged_after_a_failed_sync() {
     let disks = Disks::default();
     let told = Arc::new(Mutex::new(String::new()));
     let on_fatal = {
@@ -134,7 +135,7 @@ async fn a_failed_sync_ends_it_and_nothing_is_acknowledged_any_more() {
         Act::Sync => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
-    // Both that come now are answered.
+    // Both concurrent claims are answered.
     let answers = tokio::join!(
         ask_named(&handle, claim("during", "h", 2, 3_600_000), None, 500),
         ask_named(&handle, claim("at once", "h", 3, 3_600_000), None, 500)
@@ -147,16 +148,16 @@ async fn a_failed_sync_ends_it_and_nothing_is_acknowledged_any_more() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_said_so_and_goes_on_by_itself_once_there_is_room() {
+async fn full_disk_is_reported_and_recovers_automatically() {
     let disks = Disks::default();
-    // No snapshots: nothing but the operator makes room.
+    // Disable snapshots, so that only the test frees space.
     let options = Options { snapshot_log_bytes: u64::MAX, ..small() };
     let member = disks.start(options).await.unwrap();
     let handle = member.handle();
     disks.log.set_room(Some(3 * SEGMENT));
     let mut acknowledged = Acknowledged::new();
     let (mut chance, mut seq) = (Chance(1), 0);
-    // What is acknowledged until it is full, is; then a claim is refused, or its outcome is unknown.
+    // Claim until the disk is full. The last claim is rejected or unknown.
     let full = loop {
         seq += 1;
         let name = format!("lease-{seq}");
@@ -173,7 +174,7 @@ async fn a_full_disk_is_said_so_and_goes_on_by_itself_once_there_is_room() {
     assert_eq!(answer, Answer::Unavailable(Unavailable::DiskFull));
     assert_eq!(handle.status().trouble, Some(Unavailable::DiskFull));
     disks.log.set_room(None);
-    // Nobody has to lift a hand: it tries again every half second.
+    // The log retries by itself every half second.
     let served = loop {
         match ask_named(&handle, claim("more", "h", seq + 2, 3_600_000), None, 5_000).await {
             Answer::Unavailable(Unavailable::DiskFull) => tokio::task::yield_now().await,
@@ -190,19 +191,19 @@ async fn a_full_disk_is_said_so_and_goes_on_by_itself_once_there_is_room() {
 }
 
 #[tokio::test]
-async fn a_snapshot_waits_for_room_and_goes_on_by_itself() {
+async fn snapshot_resumes_once_there_is_space() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
     disks.snapshots.set_room(Some(100));
     let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(5), 0);
     while handle.status().trouble != Some(Unavailable::DiskFull) {
-        // Enough work that a snapshot is due; the log has room, so that all of it is acknowledged.
+        // Work until a snapshot is due. The log still has space, so every command succeeds.
         work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
         assert!(seq < 100_000, "no snapshot was due");
     }
     let left = replica::log::Disk::list(&disks.snapshots).unwrap();
-    assert!(left.is_empty(), "half a snapshot keeps the room that it waits for: {left:?}");
+    assert!(left.is_empty(), "a partial snapshot still uses space: {left:?}");
     disks.snapshots.set_room(None);
     while handle.status().trouble.is_some() {
         tokio::task::yield_now().await;
@@ -215,7 +216,7 @@ async fn a_snapshot_waits_for_room_and_goes_on_by_itself() {
 }
 
 #[tokio::test]
-async fn a_snapshot_waits_out_a_read_only_disk_as_the_log_does() {
+async fn snapshot_resumes_after_a_read_only_disk() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
@@ -237,7 +238,7 @@ async fn a_snapshot_waits_out_a_read_only_disk_as_the_log_does() {
 }
 
 #[tokio::test]
-async fn a_start_unlinks_an_older_snapshot_only_once_the_newer_ones_name_is_synced() {
+async fn startup_syncs_the_folder_before_removing_an_old_snapshot() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(7), 0);
@@ -245,7 +246,7 @@ async fn a_start_unlinks_an_older_snapshot_only_once_the_newer_ones_name_is_sync
         work(&member.handle(), &mut chance, &mut seq, &mut acknowledged).await;
     }
     member.stop().await;
-    // As a kill between the rename and the sync of the folder leaves it: the older one is there still.
+    // A kill between the rename and the folder sync leaves the older snapshot behind.
     let older = format!("snapshot-{:016x}-{:016x}", 0, 1);
     disks.snapshots.put(&older, Vec::new());
     let acts = Arc::new(Mutex::new(Vec::new()));
@@ -265,7 +266,7 @@ async fn a_start_unlinks_an_older_snapshot_only_once_the_newer_ones_name_is_sync
 }
 
 #[tokio::test]
-async fn a_snapshot_that_cannot_be_written_ends_the_member_and_loses_nothing() {
+async fn snapshot_write_error_stops_the_member_without_loss() {
     let disks = Disks::default();
     let mut member = disks.start(small()).await.unwrap();
     let handle = member.handle();
@@ -280,11 +281,11 @@ async fn a_snapshot_that_cannot_be_written_ends_the_member_and_loses_nothing() {
             Answer::Decided { outcome: Outcome::Granted(granted), .. } => {
                 acknowledged.insert(name, Some(granted.token));
             }
-            // The last one may be in the log and may not.
+            // The last claim may or may not be in the log.
             Answer::Unknown | Answer::Unavailable(Unavailable::Stopping) => break,
             other => panic!("{other:?}"),
         }
-        assert!(seq < 5_000, "the engine outlived its snapshot");
+        assert!(seq < 5_000, "the engine survived the failed snapshot");
     }
     member.ended().await;
     let answer = ask(&handle, claim("after", "h", 1, 3_600_000)).await;
@@ -297,7 +298,7 @@ async fn a_snapshot_that_cannot_be_written_ends_the_member_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn a_stalled_disk_delays_answers_and_ends_nothing_early() {
+async fn stalled_disk_expires_no_lease_early() {
     let disks = Disks::default();
     let clock = Arc::new(JumpingClock::default());
     let parts = disks.parts(Box::new(|fatal| panic!("{fatal}")));
@@ -314,14 +315,14 @@ async fn a_stalled_disk_delays_answers_and_ends_nothing_early() {
         }
         Ok(())
     }));
-    // The extend is in flight when its caller stops waiting: it may be done yet.
+    // The extend times out in flight, so it may still be applied.
     let answer = ask_named(&handle, extend(granted, 60_000), None, 200).await;
     assert_eq!(answer, Answer::Unknown);
-    // It stands for an hour, sixty times as long as the grants.
+    // The stall lasts an hour, sixty times the ttl.
     clock.jump(Ttl::from_millis(3_600_000));
     stalled.store(false, Ordering::Release);
-    // These are stamped after the stall, of which at most a second counts: both grants are there, also the one that nobody
-    // extended before.
+    // At most a second of the stall counts. Both grants survive, including the one that was not
+    // extended.
     assert_eq!(token(&ask(&handle, extend(granted, 60_000)).await), granted);
     assert_eq!(token(&ask(&handle, extend(bystander, 60_000)).await), bystander);
     read(&handle, |table, _| assert_eq!(table.count(&lease::Filter::default()), 2)).await;
@@ -331,7 +332,7 @@ async fn a_stalled_disk_delays_answers_and_ends_nothing_early() {
 }
 
 #[tokio::test]
-async fn every_flipped_bit_of_a_snapshot_is_refused_with_its_file() {
+async fn damaged_snapshot_is_rejected_by_file_name() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
@@ -342,7 +343,7 @@ async fn every_flipped_bit_of_a_snapshot_is_refused_with_its_file() {
     member.stop().await;
     let name = replica::log::Disk::list(&disks.snapshots).unwrap().pop().expect("a snapshot");
     let whole = disks.snapshots.read(&name).unwrap();
-    // Each byte, and over them each bit in turn; a start reads the snapshot before anything else.
+    // Flip one bit in each byte, rotating through the bits. Startup reads the snapshot first.
     for position in 0..whole.len() {
         let snapshots = disks.snapshots.fork();
         snapshots.damage(&name, |bytes| bytes[position] ^= 1 << (position % 8));
@@ -368,7 +369,7 @@ async fn a_log_without_its_snapshot_is_refused() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(3), 0);
-    // Enough entries that the log behind the snapshot has been purged: a thousand are kept.
+    // Write enough entries for the start of the log to be purged.
     for _ in 0..2_500 {
         work(&member.handle(), &mut chance, &mut seq, &mut acknowledged).await;
     }

@@ -1,4 +1,4 @@
-//! One replica, from the ask to the disk and back.
+//! Tests a single replica, from the request to the disk and back.
 
 mod common;
 
@@ -11,10 +11,10 @@ use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
 use replica::{Answer, Named, Proposal, Read, ReplyFn, Unavailable, Waited, Whose};
 use tokio::sync::oneshot;
 
-/// Sends on what a wait ends with.
+/// Sends the outcome of a wait to a channel.
 fn tell(sender: oneshot::Sender<Waited>) -> ReplyFn<Waited> {
     Box::new(move |waited| {
-        // A wait that was cancelled has nobody to tell.
+        // A cancelled wait has no receiver.
         let _ = sender.send(waited);
     })
 }
@@ -35,7 +35,7 @@ async fn a_claim_is_granted_extended_released_and_free_again() {
     member.stop().await;
 }
 
-/// As a change of the settings does: it reads them, and proposes from within the answer, where the table is locked.
+/// A settings change proposes from within a read's callback, while the table is locked.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposal_from_a_read_and_a_new_wait_do_not_deadlock() {
     let folder = tempfile::tempdir().unwrap();
@@ -63,7 +63,7 @@ async fn proposal_from_a_read_and_a_new_wait_do_not_deadlock() {
             reply: Box::new(move |_| proposing.propose(proposal)),
         });
         let answer = tokio::time::timeout(Duration::from_secs(30), answered).await;
-        token(&answer.expect("the member is deadlocked").expect("every ask is answered"));
+        token(&answer.expect("the member is deadlocked").expect("every request is answered"));
     }
     ended.store(true, Ordering::Relaxed);
     waits.join().unwrap();
@@ -93,7 +93,7 @@ async fn a_refusal_costs_no_entry() {
 }
 
 #[tokio::test]
-async fn another_life_cannot_act_on_a_grant() {
+async fn another_instance_cannot_act_on_a_grant() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
@@ -110,7 +110,7 @@ async fn another_life_cannot_act_on_a_grant() {
     let operator = Named { key: key("a"), instance: None, holder: None };
     let answer = ask_named(&handle, Command::Release { token: granted }, Some(operator), 5_000).await;
     assert!(matches!(answer, Answer::Decided { outcome: Outcome::Released { .. }, .. }), "{answer:?}");
-    // Nor is its end told under another name, or to another life.
+    // The end of the grant is not reported for another lease or instance either.
     for (name, instance) in [("a", Some(Instance(1))), ("b", None)] {
         let named = Named { key: key(name), instance, holder: None };
         let answer = ask_named(&handle, Command::Release { token: granted }, Some(named), 5_000).await;
@@ -120,15 +120,15 @@ async fn another_life_cannot_act_on_a_grant() {
 }
 
 #[tokio::test]
-async fn a_wait_is_told_once_the_lease_expires() {
+async fn expiry_answers_a_wait() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
     token(&ask(&handle, claim("a", "h1", 1, 1_000)).await);
     let (sender, told) = oneshot::channel();
     handle.wait(key("a"), None, tell(sender));
-    // It goes after its ttl and the new leader's grace, by the ticks alone: nothing else is asked.
-    let Waited::Free(at) = told.await.unwrap() else { panic!("the wait was not kept") };
+    // Ticks alone expire the lease, after its ttl and the new leader's grace.
+    let Waited::Free(at) = told.await.unwrap() else { panic!("the wait failed") };
     let why = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap().why).await;
     assert_eq!(why, lease::Why::Expired);
     assert!(at.revision >= Revision(2));
@@ -137,7 +137,7 @@ async fn a_wait_is_told_once_the_lease_expires() {
 }
 
 #[tokio::test]
-async fn a_wait_with_the_refusals_revision_is_answered_from_no_older_state() {
+async fn wait_is_not_answered_before_its_revision() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
@@ -149,7 +149,7 @@ async fn a_wait_with_the_refusals_revision_is_answered_from_no_older_state() {
     assert!(told.try_recv().is_err(), "it is held");
     ask(&handle, Command::Release { token: granted }).await;
     assert!(matches!(told.await.unwrap(), Waited::Free(_)));
-    // One that asks for a revision yet to come is answered from none before it.
+    // A wait for a future revision is not answered from the current state.
     let (sender, mut told) = oneshot::channel();
     let ahead = Revision(handle.status().reading.revision.0 + 1);
     let wait = handle.wait(key("a"), Some(ahead), tell(sender));
@@ -159,7 +159,7 @@ async fn a_wait_with_the_refusals_revision_is_answered_from_no_older_state() {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_is_there_after_a_restart() {
+async fn acknowledged_changes_survive_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
@@ -176,19 +176,19 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
     let after = read(&handle, |table, _| table.list(&lease::Filter::default(), None, 10)).await;
     assert_eq!(before, after);
     let next = token(&ask(&handle, claim("b", "h2", 1, 60_000)).await);
-    assert!(tokens.iter().all(|earlier| next > *earlier), "tokens rise over a restart");
+    assert!(tokens.iter().all(|earlier| next > *earlier), "tokens rise across a restart");
     member.stop().await;
 }
 
 #[tokio::test]
-async fn a_snapshot_lets_the_log_go_and_a_restart_reads_both() {
+async fn restart_reads_the_snapshot_and_the_compacted_log() {
     let folder = tempfile::tempdir().unwrap();
     let small =
         || replica::Options { segment_bytes: Some(64 * 1024), snapshot_log_bytes: 64 * 1024, ..options() };
     let member = start(folder.path(), small()).await.unwrap();
     let handle = member.handle();
     let kept = token(&ask(&handle, claim("kept", "h1", 1, 60_000)).await);
-    // Enough entries, one after the other, for several snapshots and for the log behind them to be purged.
+    // Write enough entries for several snapshots and purges.
     for seq in 0..3_000 {
         let granted = token(&ask(&handle, claim("b", "h2", seq + 1, 60_000)).await);
         ask(&handle, Command::Release { token: granted }).await;
@@ -197,8 +197,8 @@ async fn a_snapshot_lets_the_log_go_and_a_restart_reads_both() {
     let snapshots = std::fs::read_dir(folder.path().join("snapshots")).unwrap().count();
     assert_eq!(snapshots, 1, "older snapshots are unlinked");
     let segment = |number: u64| folder.path().join("log").join(format!("segment-{number:016}.log"));
-    assert!(!segment(1).exists(), "the log that the snapshots cover is let go");
-    assert!((2..100).any(|number| segment(number).exists()), "and the rest of it is kept");
+    assert!(!segment(1).exists(), "segments covered by a snapshot are removed");
+    assert!((2..100).any(|number| segment(number).exists()), "later segments are kept");
 
     let member = start(folder.path(), replica::Options { begun: true, ..small() }).await.unwrap();
     let handle = member.handle();
@@ -209,7 +209,7 @@ async fn a_snapshot_lets_the_log_go_and_a_restart_reads_both() {
 }
 
 #[tokio::test]
-async fn a_stopped_replica_answers_everyone() {
+async fn stopped_replica_answers_all_requests() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
@@ -231,7 +231,7 @@ async fn a_flood_is_refused_at_once_and_leaves_room_for_extends() {
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
     let granted = token(&ask(&handle, claim("a", "h1", 1, 60_000)).await);
-    // The replica runs on this thread: until it waits, nothing that is asked is taken up.
+    // The replica runs on this thread, so it takes no request until the test yields.
     let refused = Arc::new(AtomicUsize::new(0));
     let flood = |command: Command| {
         let refused = Arc::clone(&refused);
@@ -255,7 +255,7 @@ async fn a_flood_is_refused_at_once_and_leaves_room_for_extends() {
 }
 
 #[tokio::test]
-async fn a_member_whose_log_is_gone_does_not_start() {
+async fn marked_member_does_not_start_without_its_log() {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     token(&ask(&member.handle(), claim("a", "h1", 1, 60_000)).await);

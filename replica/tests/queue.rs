@@ -1,4 +1,4 @@
-//! Waiting in line, at one replica: the queue, handing on, and watching.
+//! Tests queues, transfers and watches on a single replica.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
@@ -13,12 +13,12 @@ use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
 
-/// Returns once the replica has `waiters` in its books, as it soon will.
+/// Waits until the replica has `waiters` acquires.
 async fn settled(handle: &Handle, waiters: u64) {
     while handle.status().acquires != waiters {
         tokio::task::yield_now().await;
     }
-    // Behind this read, whoever asked before it is in line.
+    // After this read, all earlier acquires are queued.
     read(handle, |_, _| ()).await;
 }
 
@@ -27,13 +27,13 @@ async fn release(handle: &Handle, token: Token) {
     assert!(matches!(answer, Answer::Decided { outcome: Outcome::Released { .. }, .. }), "{answer:?}");
 }
 
-/// A member past its grace, in which nobody is granted anything by waiting.
+/// A member past its grace, during which no waiter is granted a lease.
 async fn past_grace() -> (tempfile::TempDir, replica::Member<Test>) {
     let folder = tempfile::tempdir().unwrap();
     let member = start(folder.path(), options()).await.unwrap();
     let handle = member.handle();
     let waited = acquire(&handle, "first", "h0").granted().await;
-    assert!(!waited.confirmed, "in the grace the line is not complete yet: even a free lease is waited for");
+    assert!(!waited.confirmed, "during the grace, an acquire queues even for a free lease");
     release(&handle, waited.token).await;
     (folder, member)
 }
@@ -47,7 +47,7 @@ async fn a_free_lease_is_acquired_like_a_claim() {
 }
 
 #[tokio::test]
-async fn a_release_and_the_next_ones_grant_are_one_entry_and_go_by_the_line() {
+async fn release_grants_to_the_next_waiter_in_the_same_entry() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let mut held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -62,14 +62,14 @@ async fn a_release_and_the_next_ones_grant_are_one_entry_and_go_by_the_line() {
         let granted = waiting.granted().await;
         assert!(!granted.confirmed && granted.token > held);
         let at = read(&handle, |_, at| at).await;
-        assert_eq!(at.revision.0, revision.0 + 2, "an end and a grant, and nobody in between");
+        assert_eq!(at.revision.0, revision.0 + 2, "one end and one grant, with no event in between");
         held = granted.token;
     }
     member.stop().await;
 }
 
 #[tokio::test]
-async fn who_never_confirms_is_followed_by_the_next() {
+async fn unconfirmed_grant_passes_to_the_next_waiter() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -77,7 +77,7 @@ async fn who_never_confirms_is_followed_by_the_next() {
     settled(&handle, 2).await;
     release(&handle, held).await;
     let first = dead.granted().await;
-    // Its confirmation runs out by the ticks alone, and the sweep and the succession are one entry.
+    // Ticks alone end the confirmation timeout. The same entry grants to the next waiter.
     let second = next.granted().await;
     assert!(second.token > first.token);
     let end = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap()).await;
@@ -87,7 +87,7 @@ async fn who_never_confirms_is_followed_by_the_next() {
 }
 
 #[tokio::test]
-async fn no_claim_passes_those_who_wait_but_the_holders_own() {
+async fn only_the_holders_claim_bypasses_the_queue() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -95,7 +95,7 @@ async fn no_claim_passes_those_who_wait_but_the_holders_own() {
     assert_eq!(acquire(&handle, "a", "h0").granted().await.token, held);
     let waiting = acquire(&handle, "a", "h1");
     settled(&handle, 1).await;
-    // Released and claimed in one go: the claim finds the lease held by whoever waited, or free and others in line.
+    // A claim sent with the release finds the lease granted to the waiter, or free with a queue.
     let (sender, answered) = oneshot::channel();
     handle.propose_all([
         proposal(Command::Release { token: held }, None),
@@ -121,7 +121,7 @@ fn proposal(command: Command, answer: Option<oneshot::Sender<Answer>>) -> Propos
 }
 
 #[tokio::test]
-async fn a_transfer_goes_to_one_who_waits_unless_it_is_forced() {
+async fn transfer_needs_a_waiter_unless_forced() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let held = token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -141,7 +141,7 @@ async fn a_transfer_goes_to_one_who_waits_unless_it_is_forced() {
     assert_eq!((granted.ttl, granted.confirmed), (Ttl::from_millis(TTL), false));
     handle.give_up(first.id);
     assert!(matches!(first.answered.await.unwrap(), Answer::NotItsTurn { .. }));
-    // Forced, it is there for the first claim of that holder.
+    // A forced transfer reserves the grant for that holder's first claim.
     let (sender, answered) = oneshot::channel();
     handle.propose(Proposal {
         heir: TransferPolicy::Claim,
@@ -153,7 +153,7 @@ async fn a_transfer_goes_to_one_who_waits_unless_it_is_forced() {
 }
 
 #[tokio::test]
-async fn a_revoked_grants_heir_is_told_when_it_ends() {
+async fn successor_is_granted_when_a_revoked_grant_ends() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     let held = token(&ask(&handle, claim("a", "h0", 1, 1_000)).await);
@@ -171,7 +171,7 @@ async fn a_revoked_grants_heir_is_told_when_it_ends() {
 }
 
 #[tokio::test]
-async fn a_stopping_member_tells_those_in_line() {
+async fn stopping_member_answers_its_waiters() {
     let (_folder, member) = past_grace().await;
     let handle = member.handle();
     token(&ask(&handle, claim("a", "h0", 1, TTL)).await);
@@ -181,7 +181,7 @@ async fn a_stopping_member_tells_those_in_line() {
     let answer = waiting.answered.await.unwrap();
     assert_eq!(answer, Answer::Unavailable(replica::Unavailable::Stopping));
     let late = acquire(&handle, "a", "h2").answered.await.unwrap();
-    assert_eq!(late, Answer::NotBegun(replica::Unavailable::Stopping), "nothing can come of it");
+    assert_eq!(late, Answer::NotBegun(replica::Unavailable::Stopping), "the acquire had no effect");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Members that were removed while they were away, or that go on: each is told by the others, and ends.
+//! Tests that a removed member learns of its removal from the others and stops.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
 
 mod common;
@@ -32,7 +32,7 @@ fn is_told(why: &str, member: u64) {
 }
 
 #[tokio::test]
-async fn voters_that_were_removed_are_told_when_they_ask_for_votes_and_whoever_was_away_when_it_is_back() {
+async fn removed_voters_stop_even_if_they_were_offline() {
     let mut cluster = Cluster::start(5).await;
     let leader = cluster.leader().await;
     let others = cluster.others(leader);
@@ -45,11 +45,11 @@ async fn voters_that_were_removed_are_told_when_they_ask_for_votes_and_whoever_w
     cluster.begin(is_away).await;
     is_told(&cluster.ends_with(is_away).await, is_away);
     let told: Vec<bool> = cluster.members.keys().map(|id| cluster.status(*id).serving).collect();
-    assert_eq!(told, [true; 3], "nobody else is told anything");
+    assert_eq!(told, [true; 3], "the remaining members still serve");
 }
 
 #[tokio::test]
-async fn an_observer_that_was_removed_is_told_though_it_asks_for_no_vote() {
+async fn removed_observer_stops() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let handle = cluster.handle(leader);

@@ -26,7 +26,7 @@ fn at(millis: u64) -> Mono {
     Mono(0).after(Ttl::from_millis(millis))
 }
 
-/// A roll of member 2.
+/// A sync request from member 2.
 fn roll(incarnation: u64, desk: u32, from: u64, changes: Vec<Change>) -> Roll {
     Roll { member: 2, incarnation, desk, term: 1, opened: 0, heard: 0, from, changes }
 }
@@ -66,7 +66,7 @@ fn asked(errands: &[Errand]) -> Vec<u64> {
 }
 
 #[test]
-fn a_roll_is_held_back_until_there_is_news_or_for_a_while() {
+fn long_poll_ends_with_an_update_or_a_timeout() {
     let mut rig = Rig::new();
     assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5)]), at(0))), [5]);
     assert!(rig.said().is_empty() && rig.desks.look(at(99)).is_empty() && rig.said().is_empty());
@@ -82,7 +82,7 @@ fn a_roll_is_held_back_until_there_is_news_or_for_a_while() {
 }
 
 #[test]
-fn a_change_that_comes_twice_is_taken_once_and_one_that_left_a_hole_is_refused() {
+fn duplicate_changes_are_ignored_and_gaps_rejected() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
     assert!(rig.take(roll(1, 1, 0, vec![joins(5)]), at(1)).is_empty());
@@ -93,7 +93,7 @@ fn a_change_that_comes_twice_is_taken_once_and_one_that_left_a_hole_is_refused()
 }
 
 #[test]
-fn a_silent_member_is_passed_over_then_heard_again_and_at_last_forgotten() {
+fn silent_member_is_skipped_then_dropped() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
     assert_eq!(rig.desks.look(at(500)), [Errand::Silent(2, true)]);
@@ -106,24 +106,27 @@ fn a_silent_member_is_passed_over_then_heard_again_and_at_last_forgotten() {
 }
 
 #[test]
-fn another_life_takes_the_desk_over_and_an_older_registration_does_not() {
+fn only_a_newer_registration_replaces_a_session() {
     let mut rig = Rig::new();
     rig.take(roll(1, 2, 0, vec![joins(5)]), at(0));
     let errands = rig.take(roll(9, 1, 0, vec![joins(5)]), at(1));
     assert_eq!(errands[0], Errand::Leave(101));
     assert_eq!(asked(&errands), [5]);
     rig.said();
-    // A registration that this leader does not know begins with its first change, or not at all.
+    // An unknown registration must start with its first change.
     assert!(rig.take(roll(9, 3, 4, vec![joins(8)]), at(2)).is_empty());
     assert_eq!(rig.said(), [Heard::default()]);
     rig.take(roll(9, 2, 0, vec![joins(5)]), at(3));
     rig.said();
-    assert!(rig.take(roll(9, 1, 0, vec![joins(7)]), at(4)).is_empty(), "an older one of the same life");
+    assert!(
+        rig.take(roll(9, 1, 0, vec![joins(7)]), at(4)).is_empty(),
+        "an older registration of the same incarnation"
+    );
     assert_eq!(rig.said(), [Heard::default()]);
 }
 
 #[test]
-fn whoever_is_registered_is_told_when_the_leader_leads_no_more() {
+fn closing_rejects_held_requests() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
     rig.desks.close();

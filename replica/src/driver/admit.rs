@@ -1,8 +1,13 @@
-//! What is asked, before it costs an entry: checked against the applied table, and behind a barrier where it would be refused.
+//! Checks commands against the applied table before they cost a log entry, and runs read barriers.
 //!
-//! A refusal must not be an old leader's: it is decided from applied state once ReadIndex has confirmed that this member still
-//! leads, and decided again then; where it no longer stands the command is proposed. One barrier serves all who came before
-//! it left. Where another member leads, a barrier is that one's: its index, once it is reached here.
+//! A *barrier* is one round of ReadIndex (section 6.4 of [Ongaro's dissertation]). It serves all
+//! requests that arrived before it started. On a follower, it passes once the leader's read index
+//! is applied locally.
+//!
+//! A deposed leader must never refuse a command. A command that fails the check therefore waits for
+//! a barrier and is checked again. If it passes then, it is proposed.
+//!
+//! [Ongaro's dissertation]: https://github.com/ongardie/dissertation
 
 use std::future::Future;
 use std::pin::Pin;
@@ -22,30 +27,31 @@ use crate::handle::{Answer, Named, Read, ReplyFn, TransferPolicy, Unavailable, W
 use crate::queue::{comes_again, confirm};
 use crate::shared::{State, Watching};
 
-/// A round of ReadIndex under way, and who waits for it.
+/// A ReadIndex round in progress, and the requests that wait for it.
 pub(super) struct Barrier {
-    /// Which leader was asked; none where this member leads.
+    /// The leader that was asked; `None` if this member leads.
     pub(super) of: Option<u64>,
-    /// The newest batch that was sealed before it: what that may do yet must be seen by whoever waits.
+    /// The last batch sealed before the barrier started. The waiting requests must see its effects.
     pub(super) sealed: u64,
-    /// Up to which entry this member must have applied; none where the barrier has failed.
+    /// Resolves to the index that this member must apply, or to `None` if the barrier failed.
     pub(super) passed: Pin<Box<dyn Future<Output = Option<u64>> + Send>>,
     pub(super) done: Option<Option<u64>>,
     pub(super) behind: Vec<Behind>,
 }
 
-/// Who waits for a barrier.
+/// A request that waits for a barrier.
 pub(super) enum Behind {
     Read(Read, Mono),
     Refusal(Pending),
     Wait(u64),
     Watch(Watching),
-    /// Another member's barrier.
+    /// A follower's ReadIndex request.
     Index(ReplyFn<Option<u64>>, Mono),
 }
 
 impl<E: Engine> Driver<E> {
-    /// Looks at what has come against the applied table: what would be refused waits for a barrier, the rest for a batch.
+    /// Checks new commands against the applied table. Those that would be refused wait for a
+    /// barrier, and the rest go to the batcher.
     pub(super) fn check_new(&mut self, now: Mono) {
         let Some(clock) = &self.clock else { return };
         if self.unchecked.is_empty() {
@@ -84,13 +90,13 @@ impl<E: Engine> Driver<E> {
         answers.into_iter().for_each(|(asker, answer)| self.answer(asker, answer));
     }
 
-    /// There is no room for it, or its turn would come too late.
+    /// The rejection of a command that admission control did not accept.
     pub(super) fn turned_away(&self, pending: Pending) -> (Asker, Answer) {
         let retry_after = self.batcher.retry_after();
         (pending.asker, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
 
-    /// What has just come is surely not done.
+    /// Rejects all unchecked commands.
     fn refuse_new(&mut self, why: Unavailable) {
         let new = std::mem::take(&mut self.unchecked);
         self.answer_all(new, &Answer::Unavailable(why));
@@ -116,15 +122,16 @@ impl<E: Engine> Driver<E> {
     }
 
     pub(super) fn settle_barrier(&mut self, now: Mono) {
-        // Another leads by now, or the one that was asked is silent: its answer may never come.
+        // Abandon the barrier if its leader was replaced or is silent: the response may never come.
         let is_vain = |of: u64| self.role != Role::Follows(of) || self.shared.is_silent(of);
         if let Some(barrier) =
             self.barrier.take_if(|barrier| barrier.done.is_none() && barrier.of.is_some_and(is_vain))
         {
             self.behind_barrier.extend(barrier.behind);
         }
-        // On one voter ReadIndex knows nothing of what is in the log and not yet synced: a read that passed it would see a lease
-        // free that a claim under way is about to take, and whoever looks once would look too early.
+        // With a single voter, ReadIndex ignores entries that are appended but not yet synced. Wait
+        // for them too, or a read could report a lease as free that a claim in flight is about to
+        // take.
         let oldest = self.in_flight.iter().map(|in_flight| in_flight.number).min();
         let applied = self.shared.state().applied.map_or(0, |id| id.index);
         let is_over = |barrier: &mut Barrier| {
@@ -136,7 +143,7 @@ impl<E: Engine> Driver<E> {
         };
         match passed {
             Some(_) => behind.into_iter().for_each(|behind| self.pass(behind)),
-            // Nobody could tell who leads: the next barrier may.
+            // Leadership could not be confirmed. Retry with the next barrier.
             None => {
                 self.barrier_not_before = now.after(TRY_AGAIN);
                 self.behind_barrier.extend(behind);
@@ -144,7 +151,7 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Answers who waited for a barrier that has passed.
+    /// Continues a request after its barrier has passed.
     fn pass(&mut self, behind: Behind) {
         match behind {
             Behind::Read(read, due) => self.reads.push_back((read, due)),
@@ -172,15 +179,15 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// A refusal is decided again at the state that the barrier gave; where it no longer stands the command is proposed.
+    /// Checks a command again after its barrier, and proposes it if the refusal no longer holds.
     fn decide_again(&mut self, pending: Pending) {
         if self.clock.is_none() {
             return self.unchecked.push(pending);
         }
         let mut state = self.shared.state();
         let mut pending = pending;
-        // At the table's time, and not at what the clock reads by now: a refusal must be true of a state that the log has. What
-        // only the clock would refuse is proposed, and its own stamp decides.
+        // Use the table's time instead of the clock's: a refusal must hold for a state in the log.
+        // A command that only the clock would refuse is proposed, and its own stamp decides.
         let check = check(&state, state.table.now(), false, &mut pending);
         if matches!(check, Check::Passes) {
             note_begun(&mut state, &pending);
@@ -203,25 +210,26 @@ impl<E: Engine> Driver<E> {
     }
 }
 
-/// What the applied table and the queue say of a command before it costs an entry.
+/// The result of checking a command against the applied table and the queue.
 enum Check {
-    /// It would take effect.
+    /// The command would take effect.
     Passes,
-    /// The grant is another's than the caller says. That is so for good: a token never changes its key.
+    /// The token belongs to a different grant than the caller named. This needs no barrier, because
+    /// a token never changes its key.
     NotYours { whose: Whose, held: Option<(Holder, Token)> },
-    /// It would not.
+    /// The table would refuse the command.
     Refused(Refusal),
-    /// It would pass by others that wait for the lease.
+    /// The claim would overtake waiters.
     Queued,
-    /// It would hand the lease on to one who does not wait for it.
+    /// The transfer names a successor that is not waiting.
     NotWaiting,
-    /// The acquire of that number has to wait in line.
+    /// The acquire with this id must join the queue.
     Joins(u64),
 }
 
 fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) -> Check {
     let command = &mut pending.request.command;
-    // Of an ended grant too: another's end must not be told as one's own.
+    // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.named, token_of(command))
         && let Some(grant) = state.table.whose(token)
         && let Some(whose) = misnamed(named, grant).or_else(|| for_another(state, named, token))
@@ -247,21 +255,22 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
     }
 }
 
-/// What the queue says of a claim that the table would grant.
+/// Checks a claim that the table would grant against the queue.
 fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim, asker: &Asker) -> Check {
     let queue = &state.queue;
-    // A claim of the holder's own grant, or of one that a cooldown admits, passes nobody by.
+    // A claim overtakes no waiter if the holder already has the grant, or if a cooldown admits it.
     let is_open = state.table.is_open(lease_now, &claim.key);
     match asker {
-        // One that an earlier leader had in line has its place among the others, and has been told nothing
-        // of a claim. One that nobody waits for any more is answered there.
+        // An acquire with a ticket from an earlier leader keeps its position instead of claiming.
+        // An abandoned acquire is answered when it tries to join.
         Asker::Acquire(id) if is_open => {
             if in_grace || queue.place(*id).is_some() || queue.is_moot(*id) || queue.bars(claim) {
                 return Check::Joins(*id);
             }
             claim.ttl = until_confirmed(state, claim);
         }
-        // Its own grant may be over by the time at which the claim is applied, and a new one take its place.
+        // The holder's grant may expire before the claim is applied, which would then create a new
+        // grant.
         Asker::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
             claim.ttl = until_confirmed(state, claim);
         }
@@ -276,22 +285,24 @@ fn is_held_at(state: &State, key: &Key, at: Time) -> bool {
     state.table.get(key).and_then(|lease| lease.grant).is_some_and(|grant| at < grant.deadline)
 }
 
-/// From now on, something may come of the acquire that made this claim.
+/// Records that the acquire behind this claim may now take effect.
 fn note_begun(state: &mut State, pending: &Pending) {
     if let Asker::Acquire(id) = pending.asker {
         state.queue.begin(id);
     }
 }
 
-/// For how long an acquire takes a free lease at first. Its caller may be gone before the grant is applied, and would leave
-/// a lease that nobody has for a whole ttl. [`Driver::won`] makes it last as long as was asked. No claim may be shorter than
-/// the namespace's least ttl, so where that is longer, such a lease is free only then.
+/// The ttl of an acquire's first claim of a free lease.
+///
+/// The caller may be gone before the grant is applied, which would leave the lease orphaned for a
+/// whole ttl. The first claim is therefore short, and [`Driver::won`] claims the full ttl
+/// afterwards. It cannot be shorter than the namespace's minimum ttl.
 fn until_confirmed(state: &State, claim: &Claim) -> Ttl {
     let least = state.table.settings().of(&claim.key.namespace).ttl_min;
     confirm(claim.ttl).max(least).min(claim.ttl)
 }
 
-/// Whose a grant is, where it is not as the caller names it.
+/// How a grant differs from the lease and instance that the caller named, if it does.
 fn misnamed(named: &Named, grant: GrantOf<'_>) -> Option<Whose> {
     match named.instance {
         _ if !grant.is_of(&named.key) => Some(Whose::AnotherLeases),
@@ -301,8 +312,9 @@ fn misnamed(named: &Named, grant: GrantOf<'_>) -> Option<Whose> {
 }
 
 impl<E: Engine> Driver<E> {
-    /// Looks by this member's own state whether a grant is of another than the only holder that the caller may act for, and names that
-    /// holder to the leader no more: as long as the cluster has no credentials, the leader may be of a version that cannot read it.
+    /// Checks on a follower that the grant belongs to the only holder that the caller may act for,
+    /// and removes that holder from the request. Until the cluster version supports credentials,
+    /// the leader may be too old to decode the field.
     pub(super) fn for_another_here(&self, pending: &mut Pending) -> Option<Answer> {
         let state = self.shared.state();
         if state.table.settings().cluster_version >= CREDENTIALS_SINCE {
@@ -317,15 +329,16 @@ impl<E: Engine> Driver<E> {
     }
 }
 
-/// A grant of another holder than the only one that the caller may act for. One that has ended is nobody's.
+/// Reports a mismatch if the caller may act for only one holder and the grant belongs to another.
+/// An ended grant has no holder.
 fn for_another(state: &State, named: &Named, token: Token) -> Option<Whose> {
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
     (grant.holder != *only).then_some(Whose::AnotherInstances)
 }
 
-/// Finds the one in line that a command hands a lease on to. False where nobody of that name waits: then its grant is there for
-/// the holder's first claim.
+/// Fills in a command's successor from the queue. Returns false if that holder is not waiting; the
+/// grant is then reserved for its first claim.
 fn name_heir(state: &State, command: &mut Command) -> bool {
     let (token, heir) = match command {
         Command::Transfer { token, to } => (*token, to),

@@ -1,4 +1,4 @@
-//! Who is told what came of a command: its caller, an acquire that made a claim of it, or the line it was a succession of.
+//! Delivers a command's answer to its source: a caller, an acquire, or the queue of a lease.
 
 use lease::{Granted, Outcome, Refusal, Ttl};
 
@@ -13,7 +13,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn answer(&mut self, asker: Asker, answer: Answer) {
         let due = match asker {
             Asker::Caller(reply) => return reply(answer),
-            // Whoever leads is asked again, with the same claim: that shows what came of it.
+            // Send the same claim to the next leader, which reveals the outcome of this one.
             Asker::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
                 self.shared.state().queue.ask_again(id)
             }
@@ -22,7 +22,7 @@ impl<E: Engine> Driver<E> {
                     return self.join(id);
                 }
                 Answer::Decided { outcome: Outcome::Granted(granted), at } => self.won(id, *granted, *at),
-                // The namespace's least ttl was raised while a claim for a shorter time than was asked was on its way.
+                // The namespace's minimum ttl was raised while the short first claim was in flight.
                 Answer::Decided { outcome: Outcome::Refused(Refusal::Ttl { ttl, .. }), .. }
                     if self.is_cut(id, *ttl) =>
                 {
@@ -51,9 +51,14 @@ impl<E: Engine> Driver<E> {
         due.into_iter().for_each(|(reply, answer)| reply(answer));
     }
 
-    /// The claim of acquire `id` is granted: at first for no longer than a holder may take to confirm. Where its caller still
-    /// waits, it is claimed for as long as was asked, and then answered. One that has given up may still be there, and is told
-    /// to confirm. For one that is gone nothing is done: the grant ends by itself.
+    /// Handles a granted claim of acquire `id`. The first claim lasts only for the confirmation
+    /// timeout:
+    ///
+    /// * If the caller still waits, the lease is claimed again for the full ttl before it is
+    ///   answered.
+    /// * If the caller has given up, it receives an unconfirmed grant, because it may still be
+    ///   listening.
+    /// * If the caller is gone, the grant is left to expire.
     fn won(&mut self, id: u64, granted: Granted, at: Reading) -> Option<Due> {
         let mut state = self.shared.state();
         let is_whole = state.queue.claim(id)?.ttl <= granted.ttl;
@@ -67,12 +72,12 @@ impl<E: Engine> Driver<E> {
         state.queue.take(id).map(|reply| (reply, Answer::Decided { outcome, at }))
     }
 
-    /// Whether acquire `id` asks for longer than this.
+    /// Whether acquire `id` requested more than `ttl`.
     fn is_cut(&self, id: u64, ttl: Ttl) -> bool {
         self.shared.state().queue.claim(id).is_some_and(|wanted| ttl < wanted.ttl)
     }
 
-    /// Makes another claim of acquire `id`, which is looked at as the first one was.
+    /// Makes another claim for acquire `id`, which is checked like the first.
     fn claim_again(&mut self, id: u64) {
         let wanted = self.shared.state().queue.claim(id).cloned();
         let now = self.shared.clock.now();
@@ -83,7 +88,7 @@ impl<E: Engine> Driver<E> {
         pending.into_iter().for_each(|pending| self.answer(pending.asker, answer.clone()));
     }
 
-    /// Puts an acquire in line, while this member leads.
+    /// Puts an acquire into the queue of its lease, or keeps it for the next leader.
     pub(super) fn join(&mut self, id: u64) {
         let mut state = self.shared.state();
         let at = state.reading();
@@ -96,7 +101,8 @@ impl<E: Engine> Driver<E> {
         due.into_iter().for_each(|(reply, answer)| reply(answer));
     }
 
-    /// What was surely not done is asked for anew; but a succession, which is made anew by whose turn it is then.
+    /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter
+    /// that is first by then.
     pub(super) fn ask_again(&mut self, pending: Vec<Pending>) {
         let (lines, others): (Vec<_>, Vec<_>) =
             pending.into_iter().partition(|pending| matches!(pending.asker, Asker::Line(_)));
@@ -107,7 +113,7 @@ impl<E: Engine> Driver<E> {
     }
 }
 
-/// Whether an answer leaves open what an acquire comes to.
+/// Whether the answer leaves the outcome of an acquire open.
 fn is_undecided(answer: &Answer) -> bool {
     matches!(answer, Answer::Unknown | Answer::Unavailable(Unavailable::NoLeader))
 }

@@ -1,4 +1,4 @@
-//! How an ask ends that nothing came of: overdue, refused by a stopping member, or unknown.
+//! Ends requests that have no outcome, because they timed out or the member is stopping.
 
 use lease::Ttl;
 
@@ -11,11 +11,12 @@ use crate::handle::{Answer, Unavailable, Waited};
 use crate::shared::Stage;
 use crate::waits::Waits;
 
-/// How often the overdue are looked for, while anyone waits.
+/// The interval between scans for timeouts while any request waits.
 const OVERDUE_SCAN: Ttl = Ttl::from_millis(10);
 
 impl<E: Engine> Driver<E> {
-    /// Answers whoever stopped waiting: what is not in a batch is surely not done, what is in flight is unknown.
+    /// Answers requests that have timed out: *not done* if they were never sent, *unknown* if they
+    /// are in flight.
     pub(super) fn settle_overdue(&mut self, now: Mono) {
         if now < self.next_scan {
             return;
@@ -61,7 +62,7 @@ impl<E: Engine> Driver<E> {
         self.ended || (self.stop_by.is_some() && drained) || late
     }
 
-    /// Answers everyone who is still there, and lets nobody in any more.
+    /// Closes the inbox and answers all remaining requests.
     pub(super) fn finish(&mut self) {
         let mut inbox = self.shared.inbox();
         inbox.stage = Stage::Stopped;
@@ -90,7 +91,7 @@ impl<E: Engine> Driver<E> {
         });
     }
 
-    /// Refuses all that is in no batch: surely not done.
+    /// Rejects all requests that are not in flight.
     pub(super) fn refuse_waiting(&mut self, why: Unavailable) {
         let mut refused = std::mem::take(&mut self.unchecked);
         refused.extend(self.batcher.drain());
@@ -111,7 +112,7 @@ impl Behind {
         matches!(self, Behind::Wait(id) if !waits.contains(*id))
     }
 
-    // A wait has no deadline here: its door cancels it.
+    // A wait has no deadline here: the front end cancels it.
     fn is_overdue(&self, now: Mono) -> bool {
         match self {
             Behind::Read(_, due) | Behind::Index(_, due) => *due <= now,

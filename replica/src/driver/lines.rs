@@ -1,4 +1,5 @@
-//! Waiters in line through other members: as the leader, those of the others; else this member's own, at the leader.
+//! Drives waiter sync. The leader queues the waiters of its followers (`waiter_sessions`), and a
+//! follower registers its own waiters with the leader (`waiter_sync`).
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -19,10 +20,10 @@ use crate::raft::{Asked, frame_of, said_of};
 use crate::roster::Roster;
 use crate::shared::RETRY_AFTER;
 
-/// How long after a roll that was lost, or that the leader did not know, the next one goes.
+/// The pause after a lost or rejected sync request.
 const PAUSE: Ttl = Ttl::from_millis(20);
-/// How long a roll may be without an answer: it is held back for some time, and one that was lost must not make the member seem
-/// silent.
+/// The timeout of a sync request. It must outlast the long poll, but one lost request must not make
+/// this member seem silent.
 const PATIENCE: Duration = Duration::from_nanos(2 * HELD.as_nanos());
 
 pub(super) struct Lines {
@@ -33,19 +34,19 @@ pub(super) struct Lines {
     not_before: Mono,
 }
 
-/// A roll, of which registration it is, and the acquires that it tells of.
+/// A sync request in flight, with its registration and the acquires that it announces.
 struct OnItsWay {
     desk: u32,
     tells: Vec<u64>,
     asked: Asked,
 }
 
-/// One that has come back, with what was heard.
+/// A completed sync request, with its response if there was one.
 struct Back {
     desk: u32,
-    /// The acquires of which the leader may know by it.
+    /// The announced acquires, if the request may have arrived.
     told: Vec<u64>,
-    /// The acquires of which it surely told nobody.
+    /// The announced acquires, if the request was never sent.
     untold: Vec<u64>,
     heard: Option<Heard>,
 }
@@ -61,7 +62,7 @@ impl Lines {
         }
     }
 
-    /// Another leader, or none, or the same in another term: whoever waits here is to be registered anew.
+    /// Registers all local waiters again after a change of leader or term.
     pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
         self.note_told(queue);
         self.rolls.clear();
@@ -69,18 +70,18 @@ impl Lines {
         self.roster.register(term, queue)
     }
 
-    /// The leader may know by now of every acquire that was sent to it, but those whose rolls surely did not arrive.
+    /// Marks each acquire as begun if its announcement may have reached the leader.
     pub(super) fn note_told(&self, queue: &mut Queue) {
         let told = self.rolls.iter().map(|roll| &roll.tells).chain(self.back.iter().map(|back| &back.told));
         told.flatten().for_each(|id| _ = queue.begin(*id));
     }
 
-    /// This member leads no more.
+    /// Closes the followers' sessions after a loss of leadership.
     pub(super) fn close_desks(&mut self) {
         self.desks.close();
     }
 
-    /// Takes in what has come back; true where something has.
+    /// Collects the completed sync requests, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
         let back = &mut self.back;
         self.rolls.retain_mut(|roll| match Pin::new(&mut roll.asked).poll(cx) {
@@ -102,19 +103,19 @@ impl Lines {
         !self.back.is_empty()
     }
 
-    /// Whether a roll is on its way that tells the leader of acquire `id`.
+    /// Whether a request in flight announces acquire `id`.
     fn is_telling(&self, id: u64) -> bool {
         self.rolls.iter().any(|roll| roll.tells.contains(&id))
     }
 }
 
 impl<E: Engine> Driver<E> {
-    /// Whether a member is silent through which others wait; for simulations.
+    /// Whether the waiters of a silent follower are being skipped; for simulations.
     pub(crate) fn passes_over(&self) -> bool {
         self.lines.desks.has_silent()
     }
 
-    /// Keeps waiters in line: as the leader those of the other members, else this member's own.
+    /// Advances waiter sync, as the leader or as a follower.
     pub(super) fn keep_lines(&mut self, now: Mono) {
         let letters = std::mem::take(&mut self.shared.inbox().letters);
         for (via, registration, answer) in letters {
@@ -134,22 +135,22 @@ impl<E: Engine> Driver<E> {
         self.end_given_up();
     }
 
-    /// Answers acquires that are given up and of which no leader speaks.
+    /// Answers cancelled acquires that no leader will answer.
     fn end_given_up(&mut self) {
-        // A leader without its clock has made no claim yet, and may not come to make any.
+        // A leader that has not anchored its clock has made no claim yet, and may never make one.
         let leads = self.role == Role::Leads;
         if matches!(self.role, Role::Follows(_)) || (leads && self.clock.is_some()) {
             return;
         }
         let due = self.shared.state().queue.end_given_up(|_, is_begun| match is_begun {
             false => Some(Answer::NotBegun(Unavailable::NoLeader)),
-            // What an earlier leader has made of it is seen once this member's claims are.
+            // On a leader, its own claim will reveal what an earlier leader did.
             true => (!leads).then_some(Answer::Unknown),
         });
         due.into_iter().for_each(|(reply, answer)| reply(answer));
     }
 
-    /// When to look after them again.
+    /// When waiter sync next needs a step.
     pub(super) fn lines_at(&self, now: Mono) -> Option<Mono> {
         match self.role {
             Role::Leads => self.lines.desks.next_look(),
@@ -157,7 +158,7 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// Takes another member's roll in.
+    /// Handles a follower's sync request.
     pub(super) fn take_roll(&mut self, roll: Roll, reply: ReplyFn<Heard>, now: Mono) {
         if roll.term != self.leadership.term || self.role != Role::Leads {
             return reply(Heard::default());
@@ -186,7 +187,7 @@ impl<E: Engine> Driver<E> {
                     state.queue.ask(id, claim, Some(via), ticket, Box::new(reply));
                     drop(state);
                     self.claim_acquires(vec![id], now);
-                    // It is looked at in the next step.
+                    // The next step checks the claim.
                     self.shared.poke();
                 }
                 Errand::GiveUp(id) => {
@@ -205,7 +206,7 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// The acquire of that number is in line: the member through which it came is told where.
+    /// Sends the ticket of acquire `id` to the follower that it came through, if any.
     pub(super) fn tell_place(&mut self, id: u64) {
         let state = self.shared.state();
         let placed = state.queue.via(id).zip(state.queue.place(id));
@@ -223,14 +224,14 @@ impl<E: Engine> Driver<E> {
             let mut state = self.shared.state();
             told.into_iter().for_each(|id| _ = state.queue.begin(id));
             let (answers, mut due) = self.lines.roster.came_back(desk, heard, &mut state.queue);
-            // Who has given up is not kept waiting for a leader that cannot be reached.
+            // A cancelled acquire does not wait for an unreachable leader.
             due.extend(state.queue.end_given_up(|id, is_begun| {
                 let is_untold = !is_begun && untold.contains(&id) && !self.lines.is_telling(id);
                 is_untold.then_some(Answer::NotBegun(Unavailable::NoLeader))
             }));
             for (id, answer) in answers {
                 match answer {
-                    // It leads no more: whoever does is to be asked.
+                    // That member no longer leads. Announce the acquire to the next leader.
                     Answer::Unavailable(Unavailable::NoLeader | Unavailable::Stopping) => {
                         due.extend(state.queue.ask_again(id));
                         self.lines.not_before = now.after(PAUSE);
@@ -255,7 +256,7 @@ impl<E: Engine> Driver<E> {
     }
 }
 
-/// The acquire that a change puts in line.
+/// The id of the acquire that a change announces.
 fn joins(change: &Change) -> Option<u64> {
     match change {
         Change::Joins { id, .. } => Some(*id),

@@ -1,4 +1,4 @@
-//! Changes of the members: made by the leader, and asked of it by whoever else is asked.
+//! Drives membership changes. The leader executes them, and a follower forwards them.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -16,22 +16,22 @@ use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::raft::asks::{Ask, Said};
 use crate::raft::{frame_of, said_of};
 
-/// What comes of a change.
+/// The members after a change, or why it failed.
 pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;
 
-/// A change under way, and then what comes of it.
+/// A change in progress.
 type ChangingTo = Pin<Box<dyn Future<Output = Changed> + Send>>;
 
-/// A change that somebody asks for.
+/// A membership change that has not been answered yet.
 pub(crate) struct Changing {
     pub(crate) change: MemberChange,
     pub(crate) due: Mono,
-    /// Another member asks: it is not passed on to a third.
+    /// Another member forwarded the change. It is never forwarded again.
     pub(crate) is_passed_on: bool,
     pub(crate) reply: ReplyFn<Changed>,
 }
 
-/// How long after one that surely was not made the next try is.
+/// The pause before retrying a change that found no leader.
 const PAUSE: Ttl = Ttl::from_millis(50);
 
 #[derive(Default)]
@@ -43,7 +43,7 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    /// Takes in what has come of them; true where something has.
+    /// Collects the completed changes, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
         for (changing, mut done) in std::mem::take(&mut self.under_way) {
             match done.as_mut().poll(cx) {
@@ -59,14 +59,14 @@ impl Changes {
         let mut over: Vec<_> = late.map(|changing| (changing, Err(Unchanged::NoLeader))).collect();
         let under_way = self.under_way.extract_if(.., |(changing, _)| changing.due <= now);
         over.extend(under_way.map(|(changing, _)| {
-            // A list changes nothing: without an answer, there is nobody who could give one.
+            // A list has no effect, so its timeout only means that no leader responded.
             let is_list = matches!(changing.change, MemberChange::List);
             (changing, Err(if is_list { Unchanged::NoLeader } else { Unchanged::Unknown }))
         }));
         over
     }
 
-    /// Takes out everyone.
+    /// Removes all waiting and running changes, as if they had timed out.
     pub(super) fn drain(&mut self) -> Vec<(Changing, Changed)> {
         self.take_overdue(Mono(u64::MAX))
     }
@@ -78,11 +78,11 @@ impl Changes {
 }
 
 impl<E: Engine> Driver<E> {
-    /// Moves changes of the members as far as they go.
+    /// Advances all membership changes.
     pub(super) fn change_members(&mut self, now: Mono) {
         for (changing, changed) in std::mem::take(&mut self.changes.ended) {
             match changed {
-                // Surely not made: by whoever leads then.
+                // Nothing was changed, so retry with the next leader.
                 Err(Unchanged::NoLeader) if !changing.is_passed_on => {
                     self.changes.not_before = now.after(PAUSE);
                     self.changes.waiting.push(changing);
@@ -110,12 +110,12 @@ impl<E: Engine> Driver<E> {
                 }
             };
             self.changes.under_way.push((changing, done));
-            // To be polled for the first time.
+            // The new future has not been polled yet.
             self.shared.poke();
         }
     }
 
-    /// When to look after them again.
+    /// When the membership changes next need a step.
     pub(super) fn changes_at(&self, now: Mono) -> Option<Mono> {
         let again = Some(self.changes.not_before).filter(|at| now < *at && !self.changes.waiting.is_empty());
         again.into_iter().chain(self.changes.next_due()).min()

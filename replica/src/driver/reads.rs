@@ -1,4 +1,4 @@
-//! Reads: last of all, and not so many at a time that anyone else waits for them.
+//! Serves reads last in each step, within a time budget, so that they do not delay commands.
 
 use super::Driver;
 use crate::clock::Mono;
@@ -11,7 +11,7 @@ use lease::Ttl;
 const BUDGET: Ttl = Ttl::from_millis(1);
 
 impl<E: Engine> Driver<E> {
-    /// Makes the reads whose barrier has passed, for as long as the budget lasts; at least one.
+    /// Serves ready reads until the budget is spent, and always at least one.
     pub(super) fn serve_reads(&mut self) {
         let until = self.shared.clock.now().after(BUDGET);
         while let Some((read, due)) = self.reads.pop_front() {
@@ -21,7 +21,7 @@ impl<E: Engine> Driver<E> {
                 continue;
             }
             let state = self.shared.state();
-            // A member that has nothing yet knows nothing, not even old things.
+            // A member that has applied nothing cannot serve even a stale read.
             if read.stale && state.applied.is_none() {
                 drop(state);
                 (read.reply)(Err(Unavailable::Behind));

@@ -1,4 +1,4 @@
-//! Who leads, and what this member does about it: whatever waits is looked at anew whenever that changes.
+//! Tracks leadership and contact with a quorum, and re-routes waiting requests when either changes.
 
 use lease::Ttl;
 
@@ -9,30 +9,33 @@ use crate::engine::{Engine, Leadership};
 use crate::events::Unwatchable;
 use crate::handle::{Answer, Unavailable, Waited};
 
-/// A member without news of a quorum for so long answers `behind`. One that is cut off does so at once: the others go on without
-/// it, while after a leader's death there may soon be another.
+/// A member answers `behind` after this long without quorum contact. The delay allows for an
+/// election after a leader's death. A member that is cut off answers `behind` at once, because the
+/// others continue without it.
 const BEHIND_AFTER: Ttl = Ttl::from_millis(3_000);
-/// Without news for so long a member names no leader, and itself least of all: by then the others may have another. They elect none
-/// sooner than 750 ms after the last heartbeat.
+/// A follower reports no leader after this long without quorum contact. The others may elect a new
+/// one 750 ms after the last heartbeat at the earliest.
 const LEADER_FOR: Ttl = Ttl::from_millis(750);
-/// A cut-off member refuses commands so much later: until then sessions are closed, and their clients send at once elsewhere what
-/// was not answered here. After a refusal they would pause first.
+/// How long a member is behind before it rejects commands. Its sessions are closed in this time,
+/// and their clients resend unanswered commands elsewhere at once. After a rejection they would
+/// back off first.
 const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
-/// A leader that was heard so lately is heard: it sends a heartbeat every 50 ms.
+/// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
 const HEARD_FOR: Ttl = Ttl::from_millis(500);
-/// How often a leader that is unfit tries to hand on.
+/// The interval between an unfit leader's attempts to transfer leadership.
 const HAND_ON_EVERY: Ttl = Ttl::from_millis(1_000);
-/// The same, of one that drains: while the lead is on its way nothing is committed.
+/// The same interval for a draining leader. It is longer, because nothing commits during a
+/// transfer.
 const DRAIN_EVERY: Ttl = Ttl::from_millis(5_000);
 
-/// What this member is to the cluster.
+/// This member's role in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// It knows of no leader.
+    /// No leader is known.
     Nobody,
-    /// It leads.
+    /// This member leads.
     Leads,
-    /// That member does.
+    /// The member with this id leads.
     Follows(u64),
 }
 
@@ -40,7 +43,8 @@ impl Role {
     fn of(leadership: Leadership, me: u64) -> Role {
         match leadership {
             Leadership { leads: true, .. } => Role::Leads,
-            // One that led before it started anew is named until another is elected, and leads no more.
+            // After a restart, a former leader is still named as leader until the next election,
+            // but does not lead.
             Leadership { leader: Some(leader), .. } if leader != me => Role::Follows(leader),
             _ => Role::Nobody,
         }
@@ -48,8 +52,8 @@ impl Role {
 }
 
 impl<E: Engine> Driver<E> {
-    /// Takes in who leads. A leader anchors the lease clock once the first entry of its term is applied, and drops it with the
-    /// term.
+    /// Handles changes of leadership. A leader anchors the lease clock once the first entry of its
+    /// term is applied, and drops it when the term ends.
     pub(super) fn follow_leadership(&mut self, now: Mono) {
         if self.shared.engine_has_ended() && !self.ended {
             tracing::error!("the consensus engine has ended");
@@ -100,8 +104,8 @@ impl<E: Engine> Driver<E> {
         self.claim_acquires(acquires, now);
     }
 
-    /// What waits for a batch of this member's goes to whoever leads now; acquires wait to be registered there; and what other
-    /// members asked of it, they ask elsewhere.
+    /// Re-routes requests after a loss of leadership. Local commands go to the new leader, acquires
+    /// wait to be registered there, and forwarded requests are rejected.
     fn stop_leading(&mut self) {
         if let Some(clock) = self.clock.take() {
             self.skipped_before = super::sum(self.skipped_before, clock.skipped());
@@ -123,12 +127,12 @@ impl<E: Engine> Driver<E> {
         self.give_back();
     }
 
-    /// Hands back what is not this member's to carry out, where it does not lead.
+    /// Leaves only local clients' commands in `unchecked`, on a member that does not lead.
     pub(super) fn give_back(&mut self) {
         let mut passed_on = Vec::new();
         for pending in std::mem::take(&mut self.unchecked) {
             match pending.asker {
-                // Its acquire is still there, and goes to the leader as that.
+                // Drop the claim. Its acquire reaches the leader through waiter sync.
                 Asker::Acquire(_) => {}
                 _ if pending.is_passed_on => passed_on.push(pending),
                 _ => self.unchecked.push(pending),
@@ -146,36 +150,37 @@ impl<E: Engine> Driver<E> {
         let behind = self.is_behind(now);
         if behind && !std::mem::replace(&mut self.behind, behind) {
             self.behind_since = now;
-            tracing::warn!("no contact with a quorum: whoever waits here is told to go to another member");
+            tracing::warn!("no contact with a quorum: sending waiting clients to other members");
             self.tell_behind();
         }
         self.behind = behind;
     }
 
-    /// Whether whoever waits at this member should wait elsewhere.
+    /// Whether clients should wait at another member.
     fn is_behind(&self, now: Mono) -> bool {
         self.shared.is_cut_off() || self.news_at.after(BEHIND_AFTER) <= now
     }
 
-    /// Whether this member hears the leader and cannot ask it: requests that it forwards get nowhere.
+    /// Whether this member hears the leader, but its own requests do not reach the leader.
     pub(super) fn is_unanswered(&self) -> bool {
         let is_heard = || self.shared.leader_heard_ago().is_some_and(|ago| ago < HEARD_FOR);
         matches!(self.role, Role::Follows(leader) if self.shared.is_silent(leader)) && is_heard()
     }
 
-    /// Whether commands can go nowhere from here: the sooner their callers know, the sooner they try another member.
+    /// Whether commands can be neither proposed nor forwarded. An early rejection lets their
+    /// callers try another member sooner.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
         let can_forward = matches!(self.role, Role::Follows(leader) if !self.shared.is_silent(leader));
         self.behind && self.behind_since.after(REFUSE_AFTER) <= now && !can_forward
     }
 
-    /// Refuses all that is in no batch: surely not done.
+    /// Rejects all commands that are not in flight.
     pub(super) fn refuse_stranded(&mut self) {
         let mut waiting = std::mem::take(&mut self.unchecked);
         waiting.extend(self.batcher.drain());
         let (forwarded, own): (Vec<_>, Vec<_>) =
             waiting.into_iter().partition(|pending| pending.is_passed_on);
-        // The member that has forwarded it knows another leader, or will.
+        // The forwarding member will retry with another leader.
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
         // An extend may have been sent before, and carried out.
         let (extends, others): (Vec<_>, Vec<_>) = own.into_iter().partition(super::forward::may_repeat);
@@ -183,10 +188,12 @@ impl<E: Engine> Driver<E> {
         self.answer_all(others, &Answer::Unavailable(Unavailable::Behind));
     }
 
-    /// Who leads, where this member has had news of that one lately: as a follower a heartbeat, as the leader answers of a quorum.
+    /// The leader, if it is confirmed: by a recent heartbeat on a follower, or by a responding
+    /// quorum on the leader.
     pub(super) fn known_leader(&self, now: Mono) -> Option<u64> {
         let leader = match self.role {
-            // Not by the log's acknowledgements: slow disks delay them, and say nothing of who leads.
+            // Use the probes, because slow disks delay log acknowledgements without affecting
+            // leadership.
             Role::Leads => {
                 let is_followed = !self.shared.lacks_quorum() && !self.shared.is_cut_off();
                 return is_followed.then_some(self.me);
@@ -197,13 +204,14 @@ impl<E: Engine> Driver<E> {
         leader.filter(|_| now < self.news_at.after(LEADER_FOR))
     }
 
-    /// When the lack of news will next make a difference.
+    /// When a continued lack of quorum contact next changes the status.
     pub(super) fn behind_at(&self, now: Mono) -> Option<Mono> {
         let times = [LEADER_FOR, BEHIND_AFTER].map(|after| self.news_at.after(after));
         times.into_iter().find(|at| now < *at)
     }
 
-    /// Tells everyone who waits for what may never be seen here.
+    /// Ends all waits, acquires, watches and reads, because this member may never see further
+    /// entries.
     fn tell_behind(&mut self) {
         let mut state = self.shared.state();
         self.lines.note_told(&mut state.queue);
@@ -216,7 +224,7 @@ impl<E: Engine> Driver<E> {
         self.refuse_reads(Unavailable::Behind);
     }
 
-    /// Refuses what waits for a barrier that may never pass.
+    /// Rejects the requests that wait for a barrier, except commands.
     pub(super) fn refuse_reads(&mut self, why: Unavailable) {
         let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.behind));
         let behind: Vec<Behind> = under_way.chain(std::mem::take(&mut self.behind_barrier)).collect();
@@ -234,8 +242,8 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    /// A leader whose disk does not sync, whose clocks disagree, that the others cannot ask, that drains, or that stops, hands on to a
-    /// member whose log moves.
+    /// Transfers leadership to an up-to-date voter if this leader is cut off, draining or stopping,
+    /// if its disk is stalled or full, or if its clocks disagree.
     pub(super) async fn transfer_leadership_if_unfit(&mut self, now: Mono) {
         let stalled = self.engine.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         let strays = self.shared.clock.strays();
@@ -247,19 +255,19 @@ impl<E: Engine> Driver<E> {
         if (must || self.engine.drains()) && self.leadership.leads && self.transfer_not_before <= now {
             if strays {
                 tracing::warn!(
-                    "this machine's clocks, CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW, have run at rates that differ by more than 1 %: \
-                     another member shall lead; mend what slews the clock here"
+                    "the rates of CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW differ by more than 1 %: \
+                     transferring leadership; fix the program that slews this machine's clock"
                 );
             }
             let is_tried = self.engine.transfer_leadership().await;
-            // One that only drains leads well: where nobody takes the lead it keeps it, and tries again later.
+            // A draining leader is healthy, so it can keep leading and retry later.
             let every = if must || !is_tried { HAND_ON_EVERY } else { DRAIN_EVERY };
             self.transfer_not_before = now.after(every);
         }
     }
 }
 
-/// What may be passed on to the leader: whatever a client of this member asks.
+/// Whether a client of this member sent the command. Only such commands are forwarded.
 pub(super) fn is_own(pending: &Pending) -> bool {
     !pending.is_passed_on && matches!(pending.asker, Asker::Caller(_))
 }

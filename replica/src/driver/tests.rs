@@ -1,5 +1,4 @@
-//! When a driver wants to look again: later than now, wherever it has nothing to do now. And whom it turns away first, where more is
-//! asked than is answered.
+//! Tests that an idle driver does not spin, and which requests it rejects first under overload.
 
 mod acquires;
 
@@ -20,7 +19,7 @@ use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::raft::asks::Ask;
 use crate::raft::{Asked, ask_of};
 
-/// Consensus that answers nothing that it is asked, and keeps it.
+/// An engine that records requests and never responds.
 #[derive(Default)]
 struct Mute {
     leadership: Leadership,
@@ -98,10 +97,10 @@ fn claim() -> Claim {
     }
 }
 
-/// Seed 29 of whole clusters: from when an absent waiter was to be forgotten until the next look at the overdue, 10 ms at most, the
-/// driver wanted to look again at once.
+/// Regression test for seed 29 of the cluster simulation. The driver spun for up to 10 ms, between
+/// the expiry of an absent waiter and the next timeout scan.
 #[test]
-fn a_waiter_that_stays_away_is_forgotten_at_the_next_look_at_the_overdue_and_nothing_spins_until_then() {
+fn expired_absent_waiter_does_not_spin_the_driver() {
     let clock = Arc::new(Set(Mutex::new(Mono(0))));
     let shared =
         Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
@@ -118,13 +117,13 @@ fn a_waiter_that_stays_away_is_forgotten_at_the_next_look_at_the_overdue_and_not
         state.queue.leave(1, Mono(0));
         state.queue.next_absent().unwrap()
     };
-    // The last look before: the next one is 10 ms later.
+    // The last scan before the expiry. The next one is 10 ms later.
     let looked_at = Mono(forgotten_at.0 - 5_000_000);
     assert!(step_at(looked_at) > looked_at);
     let due = Mono(forgotten_at.0 + 1_000_000);
     let wake_at = step_at(due);
-    assert!(wake_at > due, "it looks again at {wake_at:?}, and it is {due:?}");
-    assert!(shared.state().queue.next_absent().is_some(), "it is not forgotten between two looks");
+    assert!(wake_at > due, "the next step is at {wake_at:?}, and now is {due:?}");
+    assert!(shared.state().queue.next_absent().is_some(), "the waiter stays until the next scan");
     step_at(wake_at);
     assert_eq!(shared.state().queue.next_absent(), None);
 }
@@ -133,11 +132,11 @@ fn step(driver: &mut Driver<Mute>) -> Mono {
     let mut step = std::pin::pin!(driver.step());
     match step.as_mut().poll(&mut Context::from_waker(std::task::Waker::noop())) {
         Poll::Ready(wake_at) => wake_at,
-        Poll::Pending => panic!("this engine keeps nobody waiting"),
+        Poll::Pending => panic!("this engine never blocks"),
     }
 }
 
-/// Asks of one member, and who was turned away.
+/// Sends requests to one member and records the rejections.
 struct Flood {
     handle: Handle,
     turned_away: Arc<Mutex<Vec<Ttl>>>,
@@ -169,21 +168,21 @@ impl Flood {
             Answer::Unavailable(Unavailable::Overloaded { retry_after }) => {
                 turned_away.lock().unwrap().push(retry_after);
             }
-            answer => panic!("nobody can have answered {answer:?}"),
+            answer => panic!("unexpected answer {answer:?}"),
         }
     }
 
-    /// How many were turned away since this was last asked.
+    /// The number of rejections since the last call.
     fn count(&self) -> usize {
         let turned_away = std::mem::take(&mut *self.turned_away.lock().unwrap());
-        assert!(turned_away.iter().all(|after| *after >= RETRY_AFTER_MIN), "each is told when to come back");
+        assert!(turned_away.iter().all(|after| *after >= RETRY_AFTER_MIN), "each rejection has a retry hint");
         turned_away.len()
     }
 }
 
-/// On a member that follows a leader which answers nothing.
+/// Runs on a follower of a leader that never responds.
 #[test]
-fn reads_are_turned_away_before_claims_and_extends_are_never() {
+fn overload_rejects_reads_then_claims_but_not_extends() {
     const ROOM: usize = 100;
     let clock = Arc::new(Set(Mutex::new(Mono(0))));
     let shared = Shared::new(clock, Table::new(0), Window::default()).with_room_for(ROOM);
@@ -195,7 +194,7 @@ fn reads_are_turned_away_before_claims_and_extends_are_never() {
     let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
     let flood = Flood { handle: Handle { shared }, turned_away: Arc::default() };
     let a_claim = || Command::Claim(claim());
-    // As many frames as may be on their way, and then claims that wait here.
+    // Fill the frames in flight, so that further claims wait here.
     for _ in 0..4 {
         flood.ask(1, a_claim);
         step(&mut driver);
@@ -206,24 +205,24 @@ fn reads_are_turned_away_before_claims_and_extends_are_never() {
     assert!(!flood.handle.is_pressed());
     flood.ask(1, a_claim);
     step(&mut driver);
-    assert!(flood.handle.is_pressed(), "claims fill half of their room");
+    assert!(flood.handle.is_pressed(), "the claim queue is half full");
 
     (0..READS_PRESSED_MAX).for_each(|_| flood.read());
     assert_eq!(flood.count(), 0);
     flood.read();
-    assert_eq!(flood.count(), 1, "few reads are let in");
+    assert_eq!(flood.count(), 1, "few reads are admitted");
     flood.ask(ROOM / 2, a_claim);
     step(&mut driver);
-    assert_eq!(flood.count(), 0, "and as many claims as have room");
+    assert_eq!(flood.count(), 0, "claims are admitted up to the capacity");
     flood.ask(7, a_claim);
-    assert_eq!(flood.count(), 7, "the others at once, without the driver");
+    assert_eq!(flood.count(), 7, "further claims are rejected without a step");
 
     let token = Token::from_u64(7);
     flood.ask(ROOM, || Command::Extend { token, ttl: Ttl::from_millis(10_000) });
     flood.ask(3, || Command::Release { token });
     asked.lock().unwrap().clear();
     step(&mut driver);
-    assert_eq!(flood.count(), 0, "what keeps and frees leases has rooms of its own");
+    assert_eq!(flood.count(), 0, "extends and releases have their own queues");
     let frames = std::mem::take(&mut *asked.lock().unwrap());
     let commands = frames.iter().filter_map(|frame| match ask_of(frame).unwrap() {
         Ask::Commands(commands) => Some(commands.len()),
@@ -232,12 +231,12 @@ fn reads_are_turned_away_before_claims_and_extends_are_never() {
     assert_eq!(
         commands.collect::<Vec<_>>(),
         [ROOM + 3],
-        "and goes to the leader, past the claims that wait there"
+        "extends and releases overtake the claims in flight"
     );
 }
 
 #[test]
-fn members_whose_logs_grow_alike_make_their_snapshots_one_after_the_other() {
+fn snapshots_of_members_are_staggered() {
     const EVERY: u64 = 64 << 20;
     let mut due_at = Vec::new();
     for member in 1..=3 {

@@ -1,13 +1,14 @@
-//! The ledger: who was granted what, and whose grant ended, as this member decided it while it led; for one reader, which writes it down.
+//! The *ledger*: the grants and grant ends that this member decided as leader. It has a single
+//! reader, which logs them.
 //!
 //! ```text
-//!   applied batch, of a term that this member leads ──▶ a stretch of the ring that is unread ──▶ pull ──▶ the reader
-//!                                                         └── given up before it was read: counted
+//!   applied batch of this leader's term ──▶ unread range of the ring ──▶ pull ──▶ reader
+//!                                             └── dropped before it was read: counted
 //! ```
 //!
-//! It is a place in the ring, as a watch is, and costs as little. But what another leader's batch did is not in it, so that of all
-//! members' ledgers one has each grant and each end; and it is never over: a reader that was too slow is told how many are missing, and
-//! reads on.
+//! Like a watch, the ledger only points into the ring. It omits the batches of other leaders, so
+//! each event is in the ledger of one member. It never ends: a slow reader gets the number of
+//! missed events and continues.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -17,23 +18,23 @@ use lease::{Event, Revision, What};
 
 use super::{Events, Kept, Wake};
 
-/// What the ledger's reader sees next.
+/// The result of one pull from the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Led {
     /// The next grants and ends, in order.
     pub events: Vec<Event>,
-    /// How many came before these, and are no longer kept.
+    /// The number of earlier events that were dropped unread.
     pub missed: u64,
     /// Whether to pull again; if not, the reader is woken when there is more.
     pub more: bool,
 }
 
 pub(super) struct Ledger {
-    /// Revisions that were led and not read, in order; the end is the first that is not of the stretch.
+    /// The unread ranges of revisions, in order.
     unread: VecDeque<Range<u64>>,
     missed: u64,
     wake: Wake,
-    /// Whether the reader has seen all.
+    /// Whether the reader has seen all events and must be woken for the next.
     asleep: bool,
 }
 
@@ -45,7 +46,7 @@ impl Ledger {
         }
     }
 
-    /// An event leaves the ring: the oldest.
+    /// Records that the oldest event leaves the ring.
     pub(super) fn lose(&mut self, revision: Revision, kept: &Kept) {
         let Some(oldest) = self.unread.front_mut().filter(|oldest| oldest.contains(&revision.0)) else {
             return;
@@ -58,18 +59,19 @@ impl Ledger {
     }
 }
 
-/// Whether it is one for the ledger.
+/// Whether the ledger reports this kind of event.
 fn belongs(event: &Event) -> bool {
     matches!(event.what, What::Granted { .. } | What::Ended { .. })
 }
 
 impl Events {
-    /// Keeps a ledger from now on, in the place of the one before.
+    /// Starts a ledger, replacing any previous one.
     pub(crate) fn keep_ledger(&mut self, wake: Wake) {
         self.ledger = Some(Ledger { unread: VecDeque::new(), missed: 0, wake, asleep: true });
     }
 
-    /// These events, which are about to be taken in, are of a batch that this member led. Gives the reader, where it is to be woken.
+    /// Marks the events of this leader's batch as unread, before they enter the ring. Returns the
+    /// reader if it must be woken.
     pub(crate) fn lead(&mut self, events: &[Event]) -> Option<Wake> {
         let ledger = self.ledger.as_mut()?;
         let (first, last) = (events.first()?, events.last()?);
@@ -77,7 +79,7 @@ impl Events {
         std::mem::take(&mut ledger.asleep).then(|| Arc::clone(&ledger.wake))
     }
 
-    /// The next of the ledger: of at most `limit` events that were led, those that belong into it.
+    /// Scans up to `limit` unread events, and returns the grants and ends among them.
     pub(crate) fn pull_led(&mut self, limit: usize) -> Led {
         let first = self.first();
         let Some(ledger) = &mut self.ledger else { return Led::default() };
@@ -115,7 +117,7 @@ mod tests {
         Event { revision: Revision(revision), what }
     }
 
-    /// Takes a batch in that this member led; gives whether the reader was woken.
+    /// Appends a batch of this leader. Returns whether the reader was woken.
     fn led(events: &mut Events, batch: &[Event]) -> bool {
         let woken = events.lead(batch);
         wake(woken.iter().cloned().collect());
@@ -129,12 +131,12 @@ mod tests {
     }
 
     #[test]
-    fn it_has_each_grant_that_was_led_once_and_none_of_another_leaders() {
+    fn ledger_has_only_this_leaders_grants_once() {
         let mut events = small(100);
         let (woken, waker) = counter();
         events.keep_ledger(waker);
         events.take_in(&[granted(1, "a")], Mono(1));
-        assert_eq!(pulled(&mut events, 9), (vec![], 0, false), "another led that");
+        assert_eq!(pulled(&mut events, 9), (vec![], 0, false), "another leader's batch");
         assert!(led(&mut events, &[granted(2, "a"), pinned(3), granted(4, "b")]));
         assert!(!led(&mut events, &[granted(5, "c")]), "it has not pulled yet");
         events.take_in(&[granted(6, "d")], Mono(1));
@@ -146,25 +148,25 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_is_too_slow_is_told_how_many_it_missed_and_reads_on() {
+    fn slow_reader_gets_a_missed_count_and_continues() {
         let mut events = small(3);
         let (_, waker) = counter();
         events.keep_ledger(waker);
         led(&mut events, &[granted(1, "a"), pinned(2), granted(3, "b")]);
         events.take_in(&[granted(4, "x")], Mono(4));
         led(&mut events, &[granted(5, "c"), granted(6, "d"), granted(7, "e")]);
-        // Of 1 to 4, the second is no grant, and the fourth another leader's.
+        // Of revisions 1 to 4, the second is not a grant and the fourth is another leader's.
         assert_eq!(pulled(&mut events, 9), (vec![5, 6, 7], 2, false));
         led(&mut events, &[granted(8, "f")]);
         let woken = events.restart(Revision(20));
-        assert!(woken.is_empty(), "no watch is there, and the reader is awake");
-        assert_eq!(pulled(&mut events, 9), (vec![], 1, false), "a snapshot has taken its place");
+        assert!(woken.is_empty(), "there is no watch, and the reader is awake");
+        assert_eq!(pulled(&mut events, 9), (vec![], 1, false), "a snapshot replaced the event");
         led(&mut events, &[granted(21, "g")]);
         assert_eq!(pulled(&mut events, 9), (vec![21], 0, false));
     }
 
     #[test]
-    fn without_a_reader_nothing_is_kept_for_one() {
+    fn ledger_is_empty_without_a_reader() {
         let mut events = small(100);
         assert!(!led(&mut events, &[granted(1, "a")]));
         assert_eq!(events.pull_led(9), Led::default());

@@ -48,7 +48,7 @@ fn revisions(events: &mut Events, id: u64, limit: usize) -> (Vec<u64>, bool) {
 }
 
 #[test]
-fn a_watch_sees_each_of_its_events_once_and_in_order_and_is_woken_once() {
+fn watch_is_woken_once_and_sees_each_event_in_order() {
     let mut events = small(100);
     let (woken, waker) = counter();
     assert_eq!(events.watch(1, prefix("db/"), None, waker), Ok(Revision(0)));
@@ -64,7 +64,7 @@ fn a_watch_sees_each_of_its_events_once_and_in_order_and_is_woken_once() {
 }
 
 #[test]
-fn events_of_others_wake_nobody_and_do_not_cost_a_watch_its_place() {
+fn unrelated_events_neither_wake_nor_compact_a_watch() {
     let mut events = small(4);
     let (woken, waker) = counter();
     assert_eq!(events.watch(1, Watched::Lease(key("a")), None, waker), Ok(Revision(0)));
@@ -77,7 +77,7 @@ fn events_of_others_wake_nobody_and_do_not_cost_a_watch_its_place() {
 }
 
 #[test]
-fn a_watch_from_a_revision_sees_what_came_after_it() {
+fn watch_starts_after_its_revision() {
     let mut events = small(100);
     wake(events.take_in(&[granted(1, "a"), granted(2, "b"), granted(3, "a")], Mono(1)));
     assert_eq!(events.watch(1, Watched::Lease(key("a")), Some(Revision(1)), counter().1), Ok(Revision(1)));
@@ -87,7 +87,7 @@ fn a_watch_from_a_revision_sees_what_came_after_it() {
 }
 
 #[test]
-fn a_slow_watch_is_told_compacted_and_the_others_do_not_notice() {
+fn slow_watch_is_compacted_without_affecting_others() {
     let mut events = small(4);
     assert_eq!(events.watch(1, prefix(""), None, counter().1), Ok(Revision(0)));
     assert_eq!(events.watch(2, prefix(""), None, counter().1), Ok(Revision(0)));
@@ -95,7 +95,9 @@ fn a_slow_watch_is_told_compacted_and_the_others_do_not_notice() {
         wake(events.take_in(&[granted(revision, "a")], Mono(revision)));
         assert_eq!(revisions(&mut events, 2, 9), (vec![revision], false));
     }
-    let Err(Unwatchable::Compacted { first }) = events.pull(1, 9) else { panic!("it went on") };
+    let Err(Unwatchable::Compacted { first }) = events.pull(1, 9) else {
+        panic!("the watch was not compacted")
+    };
     assert!((5..=7).contains(&first.0), "{first:?}");
     assert_eq!(events.watches(), 1, "it has ended");
     let late = events.watch(3, prefix(""), Some(Revision(1)), counter().1);
@@ -103,7 +105,7 @@ fn a_slow_watch_is_told_compacted_and_the_others_do_not_notice() {
 }
 
 #[test]
-fn more_are_kept_while_they_are_young_and_fewer_where_they_are_large() {
+fn retention_depends_on_age_and_size() {
     let mut events = Events::new(Window { events: 2, age: Ttl::from_nanos(10), bytes: usize::MAX });
     for revision in 1..=8 {
         events.take_in(&[granted(revision, "a")], Mono(revision));

@@ -1,17 +1,17 @@
-//! Where a member is reached by the others: `a.example:7401`, `10.0.0.3:7401`, `[::1]:7401`.
+//! Validates peer addresses such as `a.example:7401`, `10.0.0.3:7401` and `[::1]:7401`.
 
-// How addresses are written, and nothing that goes there.
+// `core::net` only parses addresses, and cannot do I/O.
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-/// Longest name of a host, and of one of its labels, in bytes.
+/// The length limits of a host name and of each label, in bytes.
 pub(super) const HOST_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
 
-/// Whether this is `HOST:PORT`, with IPv6 addresses in brackets. Whether the host exists is seen when it is called. The addresses of
-/// every interface, 0.0.0.0 and `[::]`, are none: one listens there, and is reached nowhere by them.
+/// Whether `text` is `HOST:PORT`, with IPv6 addresses in brackets. The host is not resolved. The
+/// wildcards 0.0.0.0 and `[::]` are rejected, because they are valid only for listening.
 pub fn is_address(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
-    // Rust would read a sign too.
+    // `parse` alone would accept a sign.
     let is_port =
         port.bytes().all(|byte| byte.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|port| port > 0);
     let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
@@ -29,7 +29,7 @@ fn is_name(host: &str) -> bool {
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
-    // What ends like an IPv4 address is one.
+    // A host with a numeric last label must be an IPv4 address.
     let is_number =
         host.rsplit('.').next().is_some_and(|last| last.bytes().all(|byte| byte.is_ascii_digit()));
     host.len() <= HOST_BYTES_MAX

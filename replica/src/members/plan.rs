@@ -1,4 +1,4 @@
-//! What is to be asked of Raft for a change, as things stand, or why nothing is.
+//! Validates a membership change and translates it into a Raft operation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,11 +11,11 @@ use super::{
 
 type Planned = Result<Step, Unchanged>;
 
-/// What to ask of Raft for `change`.
+/// Returns the Raft operation for `change`.
 ///
 /// # Errors
 ///
-/// [`Unchanged::Refused`] for a change that would break a rule, or has to wait.
+/// [`Unchanged::Refused`] if the change would break a rule, or has to wait.
 pub(crate) fn plan(standing: &Standing, change: &MemberChange) -> Planned {
     if standing.changing
         && !matches!(change, MemberChange::List | MemberChange::Knows(_) | MemberChange::Lead(_))
@@ -26,7 +26,8 @@ pub(crate) fn plan(standing: &Standing, change: &MemberChange) -> Planned {
         MemberChange::List | MemberChange::Knows(_) => Ok(Step::Look),
         MemberChange::Add { id, address } => add(standing, *id, address),
         MemberChange::Join { id, .. } if standing.members.contains_key(id) => refused(format!(
-            "the token is used: member {id} is here already. Have a new one made, with `tenure members invite {}`",
+            "the token is used: member {id} already exists. Create a new token with `tenure members \
+             invite {}`",
             unused(standing)
         )),
         MemberChange::Join { id, address } => add(standing, *id, address),
@@ -44,22 +45,23 @@ fn add(standing: &Standing, id: u64, address: &str) -> Planned {
     let Standing { members, .. } = standing;
     check_address(members, id, address)?;
     match members.get(&id) {
-        // Asked again, after an answer was lost.
+        // A retry after a lost response.
         Some(member) if member.address == *address => Ok(Step::Look),
         Some(member) => refused(format!(
-            "member {id} is here already, at {}: a new member has an id that none has or had; for another address of the same member \
-             use set-address",
+            "member {id} already exists, at {}: give a new member an unused id, or change this \
+             member's address with set-address",
             member.address
         )),
         None if was_removed(standing, id) => refused(format!(
-            "member {id} was removed, and what it has voted and acknowledged stands: give the new member an id that none has or had, \
-             such as {}, and a folder of its own",
+            "member {id} was removed, and its past votes and acknowledgements still count: give the \
+             new member an unused id, such as {}, and its own data folder",
             unused(standing)
         )),
-        None if id == 0 => refused("a member's id is a number from 1".to_owned()),
-        None if members.len() >= MEMBERS_MAX => {
-            refused(format!("there are {} members, the limit: remove one first", members.len()))
-        }
+        None if id == 0 => refused("a member's id must be a number from 1 upwards".to_owned()),
+        None if members.len() >= MEMBERS_MAX => refused(format!(
+            "the cluster has reached the limit of {} members: remove one first",
+            members.len()
+        )),
         None => Ok(Step::Add(id, address.to_owned())),
     }
 }
@@ -84,7 +86,7 @@ fn promote(standing: &Standing, ids: &BTreeSet<u64>) -> Planned {
 }
 
 fn remove(standing: &Standing, ids: &BTreeSet<u64>) -> Planned {
-    // Who is gone already need not go again.
+    // Removal is idempotent.
     let remove = ids - &standing.removed;
     remove.iter().try_for_each(|id| known(standing, *id).map(drop))?;
     if remove.is_empty() {
@@ -97,11 +99,11 @@ fn remove(standing: &Standing, ids: &BTreeSet<u64>) -> Planned {
 fn replace(standing: &Standing, old: u64, new: u64) -> Planned {
     if old == new {
         return refused(format!(
-            "member {old} would take its own place: name the voter that goes, and the observer that comes"
+            "member {old} cannot replace itself: name the voter to remove and the observer to promote"
         ));
     }
     if !known(standing, old)?.is_voter {
-        return refused(format!("member {old} is no voter: remove it, and add the other"));
+        return refused(format!("member {old} is not a voter: remove it, and add the new member"));
     }
     let new = known(standing, new)?;
     if new.is_voter {
@@ -111,11 +113,12 @@ fn replace(standing: &Standing, old: u64, new: u64) -> Planned {
         ));
     }
     check_near(new)?;
-    // It leads, and its place is the only one that another could lead from: neither can go first.
+    // The only voter leads, and cannot transfer leadership before it is removed.
     if standing.members.values().filter(|it| it.is_voter).count() == 1 {
         return refused(format!(
-            "member {old} is the only voter, and no other can lead before it goes: have two observers, {0} and one more, and promote both at \
-             once; hand the lead to member {0}, with transfer-leadership; then remove member {old} and the third at once",
+            "member {old} is the only voter, so no other member can lead before it is removed. Add a \
+             second observer besides member {0} and promote both at once; run transfer-leadership to \
+             member {0}; then remove member {old} and the extra member at once",
             new.id
         ));
     }
@@ -133,8 +136,8 @@ fn relocate(standing: &Standing, id: u64, address: &str) -> Planned {
     }
     if member.leads && others_could_lead(members, id) {
         return refused(format!(
-            "member {id} leads, and no member can call itself to see that it is reached there: hand the lead on first, with \
-             transfer-leadership, and the new leader asks member {id} at {address}"
+            "member {id} leads, and cannot verify its own address: run transfer-leadership first, so \
+             that the new leader can contact member {id} at {address}"
         ));
     }
     Ok(Step::Move(id, address.to_owned()))
@@ -148,11 +151,9 @@ fn drain(standing: &Standing, id: u64, on: bool) -> Planned {
     let voters = || standing.members.values().filter(|it| it.is_voter);
     if on && voters().all(|it| it.id == id || it.drains) {
         return refused(match voters().count() {
-            ..=1 => {
-                "it is the only voter, and one must be able to lead: have another voter join first".to_owned()
-            }
-            _ => "no other voter is there that is not draining, and one must be able to lead: add voters, or end the draining of one \
-                  with `tenure members drain ID --end`"
+            ..=1 => "it is the only voter, and one voter must be able to lead: add voters first".to_owned(),
+            _ => "all other voters are draining, and one must be able to lead: add voters, or stop \
+                 draining one with `tenure members drain ID --end`"
                 .to_owned(),
         });
     }
@@ -175,8 +176,8 @@ fn lead(standing: &Standing, to: u64) -> Planned {
     check_near(member)?;
     match member.heard_ago {
         Some(ago) if !is_heard(member) => refused(format!(
-            "member {to} was last heard {ago} ago, and the cluster would be without a leader: see that it runs and is reached, or name \
-             another"
+            "member {to} was last heard {ago} ago, so the transfer could leave the cluster without a \
+             leader: check that it is running and reachable, or name another voter"
         )),
         _ => Ok(Step::Lead(Some(to))),
     }
@@ -186,7 +187,7 @@ fn refused(why: String) -> Planned {
     Err(Unchanged::Refused(why))
 }
 
-/// An id that no member has or had.
+/// An id that was never used.
 fn unused(standing: &Standing) -> u64 {
     let last = [standing.members.keys().next_back(), standing.removed.last()];
     last.into_iter().flatten().max().map_or(1, |id| id.saturating_add(1))
@@ -204,14 +205,15 @@ fn known(standing: &Standing, id: u64) -> Result<&MemberView, Unchanged> {
 fn check_address(members: &BTreeMap<u64, MemberView>, id: u64, address: &str) -> Result<(), Unchanged> {
     if !is_address(address) {
         return Err(Unchanged::Refused(format!(
-            "{} is no address at which others reach a member: give HOST:PORT, a name of at most {HOST_BYTES_MAX} bytes or an IP address \
-             (not 0.0.0.0 or [::], where one only listens), and a port from 1 to 65535",
+            "{} is not a valid peer address: give HOST:PORT, with a name of at most {HOST_BYTES_MAX} \
+             bytes or an IP address (not the wildcards 0.0.0.0 or [::]), and a port from 1 to 65535",
             lease::Quoted(address)
         )));
     }
     match members.values().find(|member| member.address == address && member.id != id) {
         Some(other) => Err(Unchanged::Refused(format!(
-            "{address} is the address of member {0}: give member {id} one of its own; on the same machine, another port",
+            "{address} is the address of member {0}: give member {id} its own address, or another \
+             port on the same machine",
             other.id
         ))),
         None => Ok(()),
@@ -222,24 +224,26 @@ fn is_heard(member: &MemberView) -> bool {
     member.heard_ago.is_some_and(|ago| Duration::from_nanos(ago.as_nanos()) < HEARD_LATELY)
 }
 
-/// Whether the other voters that were heard lately are enough to elect one of them.
+/// Whether the other responsive voters form a quorum.
 fn others_could_lead(members: &BTreeMap<u64, MemberView>, leader: u64) -> bool {
     let voters = members.values().filter(|it| it.is_voter);
     let heard = |it: &&MemberView| it.id != leader && is_heard(it);
     2 * voters.clone().filter(heard).count() > voters.count()
 }
 
-/// A voter must have about all that the leader has: else the cluster might have to wait for it.
+/// Checks that a member has nearly caught up. A lagging voter could stall the cluster.
 fn check_near(member: &MemberView) -> Result<(), Unchanged> {
     let id = member.id;
     match member.lacks {
         _ if member.is_voter && member.leads => Ok(()),
         None => Err(Unchanged::Refused(format!(
-            "member {id} at {} has not been heard of: start it, and see with list that it lacks nothing",
+            "member {id} at {} has not been heard of: start it, and check with `tenure members list` \
+             that it has caught up",
             member.address
         ))),
         Some(lacks) if lacks > NEAR => Err(Unchanged::Refused(format!(
-            "member {id} lacks {lacks} entries of the log, and may lack {NEAR}: wait until it has caught up"
+            "member {id} lacks {lacks} log entries, and the limit is {NEAR}: wait until it has caught \
+             up"
         ))),
         Some(_) => Ok(()),
     }
@@ -260,14 +264,15 @@ fn check_voters(
     }
     if after.is_empty() {
         return refused(format!(
-            "no voter would be left, of {}: a cluster without a voter is none. Where it is to end, stop its members",
+            "no voter would be left of {}, and a cluster needs at least one. To shut the cluster \
+             down, stop its members",
             list(&before)
         ));
     }
-    // Three become one in no smaller step: two would be an even number.
+    // Going from three voters to one is allowed, because two would be even.
     if 2 * leaving > before.len() && before.len() > 3 {
         return refused(format!(
-            "{leaving} of the voters {} would go at once, and they are the majority: take two at a time",
+            "removing {leaving} of the voters {} would remove a majority at once: remove two at a time",
             list(&before)
         ));
     }
@@ -276,18 +281,15 @@ fn check_voters(
     }
     if after.len().is_multiple_of(2) {
         return refused(format!(
-            "the voters would be {}: {} bear no more losses than {}, so their number stays odd. Promote or remove two at a time, or \
-             replace one by another",
+            "the voters would be {}: {} voters tolerate no more failures than {}, so their number \
+             stays odd. Promote or remove two at a time, or replace one with another",
             list(&after),
             after.len(),
             after.len() - 1
         ));
     }
     if let Some(leader) = members.values().find(|member| member.leads && remove.contains(&member.id)) {
-        return refused(format!(
-            "member {} leads: hand the lead on first, with transfer-leadership",
-            leader.id
-        ));
+        return refused(format!("member {} leads: run transfer-leadership first", leader.id));
     }
     Ok(())
 }

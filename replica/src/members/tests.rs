@@ -1,4 +1,4 @@
-//! What may be asked of the members, and what is refused.
+//! Tests which membership changes are allowed.
 
 use super::*;
 
@@ -36,11 +36,11 @@ fn refused(voters: &[u64], observers: &[u64], change: &MemberChange, why: &str) 
 }
 
 #[test]
-fn a_new_member_is_an_observer_first_and_has_an_id_and_an_address_of_its_own() {
+fn new_member_needs_its_own_id_and_address() {
     let planned = plan(&standing(&[1, 2, 3], &[]), &add(4, "m4:7401"));
     assert_eq!(planned, Ok(Step::Add(4, "m4:7401".to_owned())));
     assert_eq!(plan(&standing(&[1, 2, 3], &[4]), &add(4, "m4:7401")), Ok(Step::Look), "asked again");
-    refused(&[1, 2, 3], &[], &add(3, "other:7401"), "member 3 is here already, at m3:7401");
+    refused(&[1, 2, 3], &[], &add(3, "other:7401"), "already exists, at m3:7401");
     refused(&[1, 2, 3], &[], &add(4, "m3:7401"), "m3:7401 is the address of member 3");
     refused(&[1, 2, 3], &[], &add(0, "m4:7401"), "a number from 1");
     for wrong in
@@ -51,11 +51,11 @@ fn a_new_member_is_an_observer_first_and_has_an_id_and_an_address_of_its_own() {
 }
 
 #[test]
-fn a_member_is_left_alone_as_long_as_another_voter_is_not() {
+fn one_voter_must_not_be_draining() {
     let mut standing = standing(&[1, 2, 3], &[4]);
     let drain = |id, on| MemberChange::Drain { id, on };
     assert_eq!(plan(&standing, &drain(4, true)), Ok(Step::Drain(4, true)));
-    assert_eq!(plan(&standing, &drain(2, false)), Ok(Step::Look), "it is so already");
+    assert_eq!(plan(&standing, &drain(2, false)), Ok(Step::Look), "it is not draining");
     for id in [1, 2] {
         assert_eq!(plan(&standing, &drain(id, true)), Ok(Step::Drain(id, true)));
         standing.members.get_mut(&id).unwrap().drains = true;
@@ -64,13 +64,13 @@ fn a_member_is_left_alone_as_long_as_another_voter_is_not() {
         let planned = plan(&standing, change);
         assert!(matches!(&planned, Err(Unchanged::Refused(said)) if said.contains(why)), "{planned:?}");
     };
-    refused(&drain(3, true), "no other voter is there that is not draining");
-    refused(&MemberChange::Lead(Some(2)), "member 2 is draining: end that first");
+    refused(&drain(3, true), "`tenure members drain ID --end`");
+    refused(&MemberChange::Lead(Some(2)), "`tenure members drain 2 --end`");
     assert_eq!(plan(&standing, &drain(2, false)), Ok(Step::Drain(2, false)));
 }
 
 #[test]
-fn voters_stay_odd_and_no_majority_goes_at_once_but_where_three_become_one() {
+fn voter_count_stays_odd_and_keeps_a_majority() {
     refused(&[1, 2, 3], &[4], &MemberChange::Promote(ids(&[4])), "the voters would be 1, 2, 3, 4");
     let two = MemberChange::Promote(ids(&[4, 5]));
     let step = Step::Change { promote: ids(&[4, 5]), remove: ids(&[]) };
@@ -80,12 +80,12 @@ fn voters_stay_odd_and_no_majority_goes_at_once_but_where_three_become_one() {
         &[1, 2, 3, 4, 5],
         &[],
         &MemberChange::Remove(ids(&[2, 3, 4, 5])),
-        "they are the majority: take two at a time",
+        "majority at once: remove two at a time",
     );
     let one_is_left = MemberChange::Remove(ids(&[2, 3]));
     let step = Step::Change { promote: ids(&[]), remove: ids(&[2, 3]) };
     assert_eq!(plan(&standing(&[1, 2, 3], &[]), &one_is_left), Ok(step), "there is no smaller step");
-    refused(&[1], &[], &MemberChange::Remove(ids(&[1])), "no voter would be left, of 1:");
+    refused(&[1], &[], &MemberChange::Remove(ids(&[1])), "no voter would be left of 1,");
     let step = Step::Change { promote: ids(&[]), remove: ids(&[4, 5]) };
     let back = MemberChange::Remove(ids(&[4, 5]));
     assert_eq!(plan(&standing(&[1, 2, 3, 4, 5], &[]), &back), Ok(step));
@@ -94,21 +94,21 @@ fn voters_stay_odd_and_no_majority_goes_at_once_but_where_three_become_one() {
 }
 
 #[test]
-fn a_voter_is_replaced_by_an_observer_in_one_step_and_the_leader_goes_only_when_it_leads_no_more() {
+fn observer_replaces_any_voter_but_the_leader() {
     let replace = |old, new| MemberChange::Replace { old, new };
     let step = Step::Change { promote: ids(&[4]), remove: ids(&[3]) };
     assert_eq!(plan(&standing(&[1, 2, 3], &[4]), &replace(3, 4)), Ok(step));
     refused(&[1, 2, 3], &[4], &replace(1, 4), "member 1 leads");
     refused(&[1, 2, 3], &[], &replace(3, 4), "there is no member 4: the members are 1, 2, 3");
-    refused(&[1, 2, 3], &[4, 5], &replace(4, 5), "member 4 is no voter");
+    refused(&[1, 2, 3], &[4, 5], &replace(4, 5), "4 is not a voter");
 }
 
-/// Each step that the refusal names is one that may be taken.
+/// Every step that the refusal recommends is allowed.
 #[test]
-fn whoever_would_replace_the_only_voter_is_told_a_way_that_leads_there() {
+fn remedy_for_replacing_the_only_voter_works() {
     let replace = MemberChange::Replace { old: 1, new: 2 };
     refused(&[1], &[2], &replace, "member 1 is the only voter");
-    refused(&[1], &[2], &replace, "promote both at once; hand the lead to member 2");
+    refused(&[1], &[2], &replace, "promote both at once; run transfer-leadership to member 2");
     let promote = MemberChange::Promote(ids(&[2, 3]));
     let step = Step::Change { promote: ids(&[2, 3]), remove: ids(&[]) };
     assert_eq!(plan(&standing(&[1], &[2, 3]), &promote), Ok(step));
@@ -121,7 +121,7 @@ fn whoever_would_replace_the_only_voter_is_told_a_way_that_leads_there() {
 }
 
 #[test]
-fn who_lacks_too_much_gets_no_vote_and_not_the_lead() {
+fn lagging_member_is_neither_promoted_nor_made_leader() {
     let mut those = members(&[1, 2, 3], &[4, 5]);
     those.get_mut(&4).unwrap().lacks = Some(1_000_000);
     let planned = plan(
@@ -145,7 +145,7 @@ fn who_lacks_too_much_gets_no_vote_and_not_the_lead() {
 }
 
 #[test]
-fn an_id_that_was_removed_is_nobodys_and_going_again_is_gone_already() {
+fn removal_is_permanent_and_idempotent() {
     let standing = Standing { removed: ids(&[3, 7]), ..standing(&[1, 2, 4], &[]) };
     let planned = plan(&standing, &add(3, "m3:7401"));
     let Err(Unchanged::Refused(said)) = planned else { panic!("{planned:?}") };
@@ -161,10 +161,10 @@ fn an_id_that_was_removed_is_nobodys_and_going_again_is_gone_already() {
 }
 
 #[test]
-fn a_token_is_good_once_and_not_for_who_was_removed() {
+fn join_token_works_once() {
     let join = |id| MemberChange::Join { id, address: "m4:7401".to_owned() };
     assert_eq!(plan(&standing(&[1, 2, 3], &[]), &join(4)), Ok(Step::Add(4, "m4:7401".to_owned())));
-    refused(&[1, 2, 3], &[4], &join(4), "the token is used: member 4 is here already");
+    refused(&[1, 2, 3], &[4], &join(4), "the token is used: member 4");
     let standing = Standing { removed: ids(&[4]), ..standing(&[1, 2, 3], &[]) };
     let planned = plan(&standing, &join(4));
     assert!(matches!(&planned, Err(Unchanged::Refused(why)) if why.contains("was removed")), "{planned:?}");
@@ -179,12 +179,16 @@ fn there_is_one_change_at_a_time() {
 }
 
 #[test]
-fn a_member_moves_to_an_address_of_its_own_and_a_leader_with_others_hands_on_first() {
+fn move_needs_a_free_address_and_another_leader() {
     let to = |id, address: &str| MemberChange::Move { id, address: address.to_owned() };
     assert_eq!(plan(&standing(&[1, 2, 3], &[]), &to(2, "n2:7401")), Ok(Step::Move(2, "n2:7401".to_owned())));
-    assert_eq!(plan(&standing(&[1, 2, 3], &[]), &to(2, "m2:7401")), Ok(Step::Look), "it is there");
+    assert_eq!(
+        plan(&standing(&[1, 2, 3], &[]), &to(2, "m2:7401")),
+        Ok(Step::Look),
+        "the address is unchanged"
+    );
     refused(&[1, 2, 3], &[], &to(2, "m3:7401"), "m3:7401 is the address of member 3");
-    refused(&[1, 2, 3], &[], &to(1, "n1:7401"), "hand the lead on first");
+    refused(&[1, 2, 3], &[], &to(1, "n1:7401"), "transfer-leadership first");
     let mut bare = standing(&[1, 2, 3], &[]);
     bare.members.get_mut(&3).unwrap().heard_ago = Some(Ttl::from_millis(6_000));
     assert_eq!(
@@ -198,5 +202,5 @@ fn a_member_moves_to_an_address_of_its_own_and_a_leader_with_others_hands_on_fir
         "{lead:?}"
     );
     let alone = plan(&standing(&[1], &[2]), &to(1, "n1:7401"));
-    assert_eq!(alone, Ok(Step::Move(1, "n1:7401".to_owned())), "no other voter is there to lead");
+    assert_eq!(alone, Ok(Step::Move(1, "n1:7401".to_owned())), "there is no other voter");
 }

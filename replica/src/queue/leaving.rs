@@ -1,10 +1,14 @@
-//! How acquires end that nobody waits for any more: given up, left by their connection, or sent away.
+//! Ends acquires without a grant: the caller cancelled or disconnected, or the member cannot serve
+//! them.
 //!
-//! An acquire that is given up is answered all the same, and truly:
-//! * not its turn, where it waits in line at this leader and no command is on its way for it;
-//! * with what comes of that command, where one is;
-//! * surely not begun, where nobody that leads has heard of it;
-//! * with the leader's own word, or unknown, where one has.
+//! A cancelled acquire still gets an accurate answer:
+//!
+//! | state | answer |
+//! |---|---|
+//! | queued at this leader, with no command in flight | `NotItsTurn` |
+//! | a command is in flight for it | the outcome of that command |
+//! | no leader knows of it | `NotBegun` |
+//! | another leader may know of it | that leader's answer, or `Unknown` |
 
 use lease::{Granted, Outcome};
 
@@ -14,8 +18,8 @@ use crate::clock::Mono;
 use crate::handle::{Answer, Reading, Unavailable};
 
 impl Queue {
-    /// Gives acquire `id` up, and its place in line. It is answered now, or once it is known what comes
-    /// of it: see [`Queue::end_given_up`].
+    /// Cancels acquire `id` and frees its position. It is answered now, or once its outcome is
+    /// known: see [`Queue::end_given_up`].
     pub(crate) fn give_up(&mut self, id: u64, at: Reading) -> Option<Due> {
         self.note(Changed::GivenUp(id));
         let ask = self.asks.get_mut(&id)?;
@@ -38,21 +42,21 @@ impl Queue {
         }
     }
 
-    /// Whether a claim that is about to be made of acquire `id` would be for nobody: its caller has given
-    /// up or is gone, and nothing was made of it before.
+    /// Whether a claim for acquire `id` is pointless: its caller is gone, or cancelled before it
+    /// had begun.
     pub(crate) fn is_moot(&self, id: u64) -> bool {
         self.asks.get(&id).is_none_or(|ask| ask.given_up && !ask.is_begun)
     }
 
-    /// The first claim of acquire `id` is granted, and the next one is about to be made.
+    /// Records the grant of the first claim of acquire `id`, before the second claim is made.
     pub(crate) fn note_won(&mut self, id: u64, granted: Granted) {
         if let Some(ask) = self.asks.get_mut(&id) {
             ask.won = Some(granted);
         }
     }
 
-    /// Answers acquire `id` with what came of its claim. Where the first one was granted and nothing is known to have come of the
-    /// next, its caller is told to confirm what it has.
+    /// Answers acquire `id` with the outcome of its claim. If the first claim was granted and the
+    /// second has no outcome, the answer is the first grant, unconfirmed.
     pub(crate) fn answer(&mut self, id: u64, answer: Answer, at: Reading) -> Option<Due> {
         let ask = self.remove(id)?;
         let is_open = matches!(answer, Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown);
@@ -71,8 +75,8 @@ impl Queue {
         self.asks.get(&id).is_some_and(|ask| ask.given_up)
     }
 
-    /// Answers acquires that are given up, where `answer` knows what becomes of one. It is told the number,
-    /// and whether anything may come of it.
+    /// Answers the cancelled acquires for which `answer` returns one. Its arguments are the id, and
+    /// whether the acquire may take effect.
     pub(crate) fn end_given_up(&mut self, mut answer: impl FnMut(u64, bool) -> Option<Answer>) -> Vec<Due> {
         let mut due = Vec::new();
         for id in std::mem::take(&mut self.given_up) {
@@ -85,7 +89,7 @@ impl Queue {
         due
     }
 
-    /// The connection that asked is gone: its place is kept for a while.
+    /// Removes an acquire after its connection was lost. Its position is kept for a while.
     pub(crate) fn leave(&mut self, id: u64, now: Mono) {
         if self.is_given_up(id) {
             return drop(self.remove(id));
@@ -101,11 +105,11 @@ impl Queue {
         }
     }
 
-    /// Forgets who stayed away.
+    /// Drops the absent waiters that have expired.
     pub(crate) fn forget_absent(&mut self, now: Mono) {
         while let Some((_, key, ticket)) = self.absent.pop_front_if(|(at, ..)| *at <= now) {
             let Some(line) = self.lines.get_mut(&key) else { continue };
-            // It may have come back since, and gone again.
+            // The waiter may have returned and left again, with a later expiry.
             let is_over =
                 |waiter: &Waiter| matches!(waiter.presence, Presence::Absent { until } if until <= now);
             if line.waiters.get(&ticket).is_some_and(is_over) {
@@ -115,19 +119,19 @@ impl Queue {
         }
     }
 
-    /// When the next absent one is to be forgotten.
+    /// When the next absent waiter expires.
     pub(crate) fn next_absent(&self) -> Option<Mono> {
         self.absent.front().map(|(at, ..)| *at)
     }
 
-    /// Takes every acquire out, to be answered with `why`; those that were not begun are told that too.
+    /// Removes all acquires and answers them with `why`, or as unknown if a claim may be in flight.
     pub(crate) fn drain(&mut self, why: Unavailable) -> Vec<Due> {
         let ids: Vec<u64> = self.asks.keys().copied().collect();
         ids.iter().for_each(|id| self.note(Changed::GivenUp(*id)));
         let asks = ids.into_iter().filter_map(|id| self.remove(id));
         let due = |ask: Ask| match ask {
             Ask { is_begun: false, .. } => (ask.reply, Answer::NotBegun(why)),
-            // Its claim may be on its way, or done.
+            // Its claim may be in flight or applied.
             Ask { given_up: true, .. } | Ask { place: None, .. } => (ask.reply, Answer::Unknown),
             _ => (ask.reply, Answer::Unavailable(why)),
         };

@@ -1,4 +1,4 @@
-//! One line: who waits for a lease at this leader, and how each is there.
+//! The leader's queue of waiters for one lease.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use lease::{Holder, Instance, Seq, Ttl};
 
 use crate::clock::Mono;
 
-/// A waiter's place: the leader's term, and a number in it.
+/// A waiter's position: the leader's term, and a sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Ticket {
     pub(crate) term: u64,
@@ -19,7 +19,7 @@ pub(super) type Who = (Holder, Instance);
 pub(super) struct Line {
     pub(super) waiters: BTreeMap<Ticket, Waiter>,
     pub(super) places: BTreeMap<Who, Ticket>,
-    /// To whom a `succeed` is on its way.
+    /// The waiter that has a `GrantNext` in flight.
     pub(super) succeeding: Option<Who>,
 }
 
@@ -32,11 +32,11 @@ pub(super) struct Waiter {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
-    /// The acquire of that number is to be answered.
+    /// The waiter is connected, and has the acquire with this id.
     Here(u64),
-    /// The member through which it came is silent.
+    /// The follower that it came through is silent.
     Silent(u64),
-    /// It is given up, and a `succeed` is on its way to it.
+    /// It has cancelled while a `GrantNext` is in flight for it.
     GivenUp(u64),
     /// Its connection is gone.
     Absent { until: Mono },

@@ -4,7 +4,7 @@ use lease::{Batch, Command, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, T
 
 use super::*;
 
-/// A table and the queue beside it, as a leader has them.
+/// A leader's table and queue.
 #[derive(Default)]
 struct Rig {
     table: Table,
@@ -67,7 +67,7 @@ impl Rig {
         std::mem::take(&mut *self.told.lock().unwrap())
     }
 
-    /// Who is told, and whether of a grant.
+    /// The answered acquires, and whether each was granted.
     fn told(&self) -> Vec<(u64, bool)> {
         let told = self.answers();
         let granted =
@@ -75,7 +75,7 @@ impl Rig {
         told.iter().map(|(id, answer)| (*id, granted(answer))).collect()
     }
 
-    /// Whose turns there are, sent and applied.
+    /// Applies all due grants, and returns their holders.
     fn turns(&mut self) -> Vec<String> {
         let turns: Vec<GrantNext> = std::iter::from_fn(|| self.queue.turn(&self.table)).collect();
         let names = turns.iter().map(|turn| turn.to.holder.as_str().to_owned()).collect();
@@ -102,7 +102,7 @@ impl Rig {
 }
 
 #[test]
-fn each_is_granted_in_its_turn_and_leaves_on_the_grant() {
+fn waiters_are_granted_in_order() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
@@ -119,12 +119,12 @@ fn each_is_granted_in_its_turn_and_leaves_on_the_grant() {
 }
 
 #[test]
-fn a_refused_succession_keeps_the_waiter_in_its_place() {
+fn refused_grant_keeps_the_position() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
-    // As when a release in flight is followed by a succession, and the release was lost.
+    // For example, the `GrantNext` followed a release that failed.
     let sent = rig.queue.succeed(&key("a")).unwrap();
-    assert!(rig.queue.succeed(&key("a")).is_none(), "one is on its way");
+    assert!(rig.queue.succeed(&key("a")).is_none(), "a grant is in flight");
     let Outcome::Refused(refusal) = rig.apply(vec![Command::GrantNext(sent)]).remove(0) else {
         panic!("granted")
     };
@@ -135,7 +135,7 @@ fn a_refused_succession_keeps_the_waiter_in_its_place() {
 }
 
 #[test]
-fn one_that_can_never_be_granted_is_told_why() {
+fn permanent_refusal_is_reported_to_the_waiter() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
@@ -144,11 +144,11 @@ fn one_that_can_never_be_granted_is_told_why() {
     let (min, max) = (Ttl::from_millis(1_000), Ttl::from_millis(5_000));
     rig.settle(&key("a"), Some(Refusal::Ttl { ttl: Ttl::from_millis(10_000), min, max }));
     assert_eq!(rig.told(), [(1, false)]);
-    assert_eq!(rig.turns(), ["h2"], "the next one's turn has come");
+    assert_eq!(rig.turns(), ["h2"], "the next waiter is served");
 }
 
 #[test]
-fn the_newest_connection_of_a_waiter_is_the_one_that_is_answered_in_its_old_place() {
+fn newest_acquire_takes_over_the_position() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
@@ -162,13 +162,13 @@ fn the_newest_connection_of_a_waiter_is_the_one_that_is_answered_in_its_old_plac
 }
 
 #[test]
-fn an_absent_waiter_is_skipped_keeps_its_place_and_is_forgotten_in_time() {
+fn absent_waiter_is_skipped_until_it_returns_or_expires() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
     rig.queue.leave(1, Mono(0));
     rig.release();
-    assert_eq!(rig.turns(), ["h2"], "it is not there");
+    assert_eq!(rig.turns(), ["h2"], "h1 is absent");
     rig.join(3, claim("h1", 1, 1));
     rig.join(4, claim("h3", 1, 1));
     rig.queue.leave(3, Mono(5));
@@ -176,14 +176,14 @@ fn an_absent_waiter_is_skipped_keeps_its_place_and_is_forgotten_in_time() {
     rig.queue.forget_absent(Mono(kept));
     rig.join(5, claim("h1", 1, 1));
     rig.release();
-    assert_eq!(rig.turns(), ["h1"], "its old place was still its own");
+    assert_eq!(rig.turns(), ["h1"], "h1 kept its position");
     rig.queue.leave(4, Mono(10));
     rig.queue.forget_absent(Mono(kept + 10));
     assert!(!rig.queue.has_lines(), "forgotten");
 }
 
 #[test]
-fn one_that_went_away_while_it_was_granted_gives_its_place_up_once_it_confirms() {
+fn absent_waiter_loses_its_position_on_confirmation() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
@@ -200,7 +200,7 @@ fn one_that_went_away_while_it_was_granted_gives_its_place_up_once_it_confirms()
 }
 
 #[test]
-fn only_those_that_are_there_bar_a_claim() {
+fn only_live_waiters_block_a_claim() {
     let (mut rig, _) = Rig::held();
     assert!(!rig.queue.bars(&claim("h2", 1, 1)));
     rig.join(1, claim("h1", 1, 1));
@@ -211,7 +211,7 @@ fn only_those_that_are_there_bar_a_claim() {
 }
 
 #[test]
-fn a_grant_that_came_another_way_is_the_waiters_too() {
+fn transfer_answers_the_waiter() {
     let (mut rig, token) = Rig::held();
     rig.join(1, claim("h1", 7, 1));
     let (instance, ttl) = rig.queue.waiter(&key("a"), &Holder::parse("h1").unwrap()).unwrap();
@@ -223,10 +223,10 @@ fn a_grant_that_came_another_way_is_the_waiters_too() {
     assert!(!rig.queue.has_lines());
 }
 
-// The claim may have been stamped long before the acquire was sent: told that the grant is confirmed, its holder would count
-// from that.
+// The claim may have been stamped long before the acquire was sent. Given a confirmed grant, the
+// holder would count its ttl from the acquire.
 #[test]
-fn a_grant_by_an_older_claim_of_the_waiter_is_to_be_confirmed() {
+fn grant_from_an_older_claim_is_unconfirmed() {
     let (mut rig, token) = Rig::held();
     rig.join(1, claim("h1", 1, 2));
     rig.apply(vec![Command::Release { token }, Command::Claim(claim("h1", 1, 1))]);
@@ -238,7 +238,7 @@ fn a_grant_by_an_older_claim_of_the_waiter_is_to_be_confirmed() {
 }
 
 #[test]
-fn what_is_given_up_is_told_so_and_answered_no_more() {
+fn cancelled_acquire_is_answered_once() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.give_up(1);
@@ -249,19 +249,19 @@ fn what_is_given_up_is_told_so_and_answered_no_more() {
 }
 
 #[test]
-fn what_is_given_up_while_it_is_its_turn_is_answered_with_what_comes_of_that() {
+fn cancelled_acquire_receives_the_grant_in_flight() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.release();
     let turn = rig.queue.turn(&rig.table).unwrap();
     rig.give_up(1);
-    assert!(rig.told().is_empty(), "a grant is on its way");
+    assert!(rig.told().is_empty(), "a grant is in flight");
     rig.apply(vec![Command::GrantNext(turn)]);
     assert_eq!(rig.told(), [(1, true)]);
 }
 
 #[test]
-fn what_is_given_up_while_a_grant_is_on_its_way_is_not_asked_twice() {
+fn failed_grant_is_not_retried_after_cancellation() {
     for (refusal, answer) in
         [(Some(Refusal::Retry), Answer::NotItsTurn { at: Reading::default() }), (None, Answer::Unknown)]
     {
@@ -277,7 +277,7 @@ fn what_is_given_up_while_a_grant_is_on_its_way_is_not_asked_twice() {
 }
 
 #[test]
-fn what_is_given_up_while_its_claim_is_on_its_way_is_told_once_that_is_refused() {
+fn cancelled_acquire_waits_for_its_claim() {
     let (mut rig, _) = Rig::held();
     rig.queue.lead();
     rig.ask(1, claim("h1", 1, 1));
@@ -289,20 +289,20 @@ fn what_is_given_up_while_its_claim_is_on_its_way_is_told_once_that_is_refused()
 }
 
 #[test]
-fn what_waits_at_another_leader_and_is_given_up_is_answered_by_that_or_unknown() {
+fn cancelled_acquire_is_unknown_after_a_leader_change() {
     let mut rig = Rig::default();
     rig.ask(1, claim("h1", 1, 1));
     rig.queue.placed(1, Ticket { term: 1, number: 1 });
     rig.give_up(1);
     assert_eq!(rig.queue.take_changed(), [Changed::Asked(1), Changed::GivenUp(1)]);
-    assert!(rig.told().is_empty(), "the leader says");
+    assert!(rig.told().is_empty(), "only the leader can answer");
     let unknown = rig.queue.ask_all_again();
     assert_eq!(unknown.into_iter().map(|(_, answer)| answer).collect::<Vec<_>>(), [Answer::Unknown]);
     assert!(rig.queue.take_changed().is_empty() && rig.queue.len() == 0);
 }
 
 #[test]
-fn what_is_sent_away_is_told_whether_anything_was_sent_on_for_it() {
+fn drain_reports_whether_an_acquire_may_take_effect() {
     let behind = Unavailable::Behind;
     let drained = |rig: &mut Rig| {
         rig.queue.drain(behind).into_iter().for_each(|(reply, answer)| reply(answer));
@@ -316,15 +316,15 @@ fn what_is_sent_away_is_told_whether_anything_was_sent_on_for_it() {
     rig.queue.begin(6);
     rig.queue.placed(6, Ticket { term: 1, number: 1 });
     let told = [(1, Answer::Unknown), (2, Answer::NotBegun(behind)), (6, Answer::Unavailable(behind))];
-    assert_eq!(drained(&mut rig), told, "by a member that another leads: only one in line has no claim");
+    assert_eq!(drained(&mut rig), told, "on a follower, only a queued acquire has no claim in flight");
     rig.queue.lead();
     rig.ask(3, claim("h3", 3, 1));
     rig.ask(4, claim("h4", 4, 1));
     assert_eq!(rig.queue.begin(3), Some(&claim("h3", 3, 1)));
     rig.give_up(3);
     let told = [(3, Answer::Unknown), (4, Answer::NotBegun(behind))];
-    assert_eq!(drained(&mut rig), told, "and by one that leads");
-    // Also where it is asked for again by a member that leads no more: something may have come of what it sent then.
+    assert_eq!(drained(&mut rig), told, "on the leader");
+    // A claim made as leader may still take effect after the loss of leadership.
     rig.ask(5, claim("h5", 5, 1));
     rig.queue.begin(5);
     rig.queue.follow();
@@ -332,7 +332,7 @@ fn what_is_sent_away_is_told_whether_anything_was_sent_on_for_it() {
 }
 
 #[test]
-fn a_place_that_is_kept_is_known_before_its_acquire_is_in_line_again() {
+fn kept_position_is_found_before_rejoining() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.queue.leave(1, Mono(0));
@@ -343,7 +343,7 @@ fn a_place_that_is_kept_is_known_before_its_acquire_is_in_line_again() {
 }
 
 #[test]
-fn a_late_acquire_leaves_its_place_to_the_newer_one_that_has_it() {
+fn late_acquire_does_not_displace_a_newer_one() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 2));
     let place = rig.queue.place(1);
@@ -357,11 +357,11 @@ fn a_late_acquire_leaves_its_place_to_the_newer_one_that_has_it() {
         panic!("{told:?}")
     };
     rig.release();
-    assert_eq!(rig.turns().len(), 1, "the newer one has its place yet");
+    assert_eq!(rig.turns().len(), 1, "the newer acquire is still queued");
 }
 
 #[test]
-fn a_leader_that_leads_no_more_keeps_its_own_waiters_and_their_places_for_the_next() {
+fn deposed_leader_keeps_local_acquires_and_tickets() {
     let (mut rig, _) = Rig::held();
     rig.queue.lead();
     rig.join(1, claim("h1", 1, 1));
@@ -370,8 +370,12 @@ fn a_leader_that_leads_no_more_keeps_its_own_waiters_and_their_places_for_the_ne
     let via = Via { member: 2, id: 9 };
     rig.queue.ask(3, claim("h3", 1, 1), Some(via), None, Box::new(|_| {}));
     rig.queue.follow();
-    assert!(!rig.queue.has_lines() && !rig.queue.has_ready(), "it keeps no lines");
-    assert_eq!(rig.queue.take_changed(), [Changed::Asked(1), Changed::Asked(2)], "but those of others");
+    assert!(!rig.queue.has_lines() && !rig.queue.has_ready(), "a follower keeps no queues");
+    assert_eq!(
+        rig.queue.take_changed(),
+        [Changed::Asked(1), Changed::Asked(2)],
+        "only local acquires remain"
+    );
     assert_eq!(rig.queue.place(1), Some(place));
     rig.give_up(2);
     rig.queue.leave(1, Mono(0));
@@ -379,7 +383,7 @@ fn a_leader_that_leads_no_more_keeps_its_own_waiters_and_their_places_for_the_ne
 }
 
 #[test]
-fn who_comes_with_a_place_of_an_earlier_term_goes_before_the_others() {
+fn ticket_of_an_earlier_term_goes_first() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     let earlier = Some(Ticket { term: 0, number: 7 });
@@ -393,7 +397,7 @@ fn who_comes_with_a_place_of_an_earlier_term_goes_before_the_others() {
 }
 
 #[test]
-fn who_came_through_a_silent_member_is_passed_over_until_that_is_heard_again() {
+fn waiters_of_a_silent_member_are_skipped() {
     let (mut rig, _) = Rig::held();
     let via = Via { member: 2, id: 9 };
     rig.queue.ask(1, claim("h1", 1, 1), Some(via), None, Box::new(|_| {}));

@@ -1,15 +1,16 @@
-//! Whether this member still belongs to its cluster: one that was removed is told, and ends.
+//! Detects that this member was removed from its cluster, and stops it.
 //!
 //! ```text
-//!   removed, and does not know it                     another, which has applied the entry that removed it
-//!     asks for votes, for its clients, ─────────────▶   looks who calls, and answers `removed`
-//!     or, without a leader for 3 s, who leads               │
-//!     ends, and says why ◀──────────────────────────────────┘
+//!   removed member                            member that has applied the removal
+//!     requests a vote, forwards a request, ──▶  checks the caller, responds `removed`
+//!     or polls after 3 s without a leader           │
+//!     stops with an error ◀─────────────────────────┘
 //! ```
 //!
-//! Nobody sends a removed member the entry that removes it, so it would go on without a leader for ever. The word of one other is enough,
-//! and cannot be stale: it is given from applied entries alone, which are committed and stand, and an id that was removed is never given
-//! to anybody again. A cluster that was restored or recovered has another id, and does not talk to this one.
+//! A removed member is not sent the entry that removes it, so it would otherwise wait for a leader
+//! indefinitely. One response is enough and cannot be stale: it is based on committed entries, and
+//! ids are never reused. A restored or recovered cluster has a different id and does not talk to
+//! this member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +23,14 @@ use super::{Raft, asks::Ask, frame_of};
 use crate::World;
 use crate::shared::Shared;
 
-/// How long a member hears no leader before it asks the others.
+/// How long a member hears no leader before it polls the others.
 const ASK_AFTER: Ttl = Ttl::from_millis(3_000);
-/// How often one of them is asked, each in its turn.
+/// The interval between polls. Each poll goes to the next member.
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// How long it may take to answer.
+/// The timeout of one poll.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// This member's place in its cluster.
+/// Stops this member once it is known to be removed.
 #[derive(Clone)]
 pub(crate) struct Belonging {
     shared: Arc<Shared>,
@@ -42,24 +43,24 @@ impl Belonging {
         Belonging { shared, cluster, member }
     }
 
-    /// It was removed: it ends, and says so.
+    /// Stops the member with the error `removed`.
     pub(crate) fn is_over(&self) {
         self.shared.end_because(format!(
-            "removed: member {} was removed from cluster {:032x}, and no member has its id again. Remove its data folder; to take part \
-             again it comes as a new member, with an id that none has had and an empty folder: `tenure members invite ID`, then `tenure \
-             join`",
+            "removed: member {} was removed from cluster {:032x}, and its id cannot be reused. Remove \
+             its data folder. To rejoin, use a new id and an empty folder: `tenure members invite ID`, \
+             then `tenure join`",
             self.member, self.cluster
         ));
     }
 
-    /// Whether it has applied the entry that removed it itself.
+    /// Whether this member has applied its own removal.
     fn knows_it_is_over(&self) -> bool {
         self.shared.state().removed.contains(&self.member)
     }
 }
 
 impl<W: World> Raft<W> {
-    /// Looks from time to time whether this member was removed, until it ends.
+    /// Checks periodically whether this member was removed, until it stops.
     pub(crate) async fn look_whether_removed(self) {
         let began = self.shared.clock.now();
         for turn in 0.. {
@@ -75,13 +76,13 @@ impl<W: World> Raft<W> {
                 continue;
             }
             if let Some((id, address)) = self.another(turn) {
-                // Whatever is asked, the answer may be that; and any member of any version answers this.
+                // Any request can get the response `removed`, and all versions understand this one.
                 drop(self.ask_at(id, &address, frame_of(&Ask::Index), PATIENCE).await);
             }
         }
     }
 
-    /// The other members in turn, and where they are.
+    /// The id and address of another member, chosen round-robin.
     fn another(&self, turn: usize) -> Option<(u64, String)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -1,4 +1,4 @@
-//! Our own bytes for what openraft keeps: an entry's payload, and a membership.
+//! The encoding of an entry's payload and of a membership.
 //!
 //! ```text
 //! payload      kind u8: 0 blank │ 1 batch, then lease::Batch's bytes │ 2 membership, then as below
@@ -6,7 +6,7 @@
 //!              nodes u16, each: id u64, ascending, length u16 (its highest bit: draining), address in UTF-8
 //! ```
 //!
-//! Little-endian. The version of what stands here is the log's and the snapshot's format version.
+//! Integers are little-endian. The format versions of the log and the snapshot cover this encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const BLANK: u8 = 0;
 const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-/// A payload on its way to the log's writer thread, which encodes it.
+/// A payload that the log's writer thread will encode.
 pub(crate) struct Encoded {
     pub(crate) payload: Payload,
     /// Counts the bytes that have been written to the log.
@@ -51,7 +51,7 @@ pub(super) fn encode_payload(payload: &Payload, into: &mut Vec<u8>) {
     }
 }
 
-/// The payload that [`encode_payload`] wrote.
+/// Decodes the output of [`encode_payload`].
 pub(crate) fn decode_payload(bytes: &[u8]) -> Result<Payload, DecodeError> {
     match bytes.split_first() {
         Some((&BLANK, [])) => Ok(EntryPayload::Blank),
@@ -61,7 +61,7 @@ pub(crate) fn decode_payload(bytes: &[u8]) -> Result<Payload, DecodeError> {
     }
 }
 
-/// In the length of a member's address: it is to be left alone.
+/// The bit in an address length that marks the member as draining.
 const DRAINS: usize = 1 << 15;
 
 pub(crate) fn encode_membership(membership: &Membership<u64, Peer>, into: &mut Vec<u8>) {
@@ -81,7 +81,8 @@ pub(crate) fn encode_membership(membership: &Membership<u64, Peer>, into: &mut V
     }
 }
 
-// At most 64 members; a host has at most 253 bytes and a port 5, so that an address leaves the highest bit free. Admission sees to both.
+// Validation allows at most 64 members, 253 bytes for a host and 5 for a port. The highest bit is
+// therefore free.
 fn put_count(count: usize, into: &mut Vec<u8>) {
     debug_assert!(count <= usize::from(u16::MAX), "{count} does not fit into a membership record");
     into.extend_from_slice(&(count as u16).to_le_bytes());
@@ -110,12 +111,12 @@ pub(crate) fn decode_membership(bytes: &[u8]) -> Result<Membership<u64, Peer>, D
     }
 }
 
-/// Reads what was written above, and what peers say; never past the end.
+/// A bounds-checked reader for payloads and peer messages.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
     offset: usize,
     what: &'static str,
-    /// The namespace that was read last: the next key's is most often the same, and then shares its text.
+    /// The last namespace read. The next key usually has the same one and shares its allocation.
     namespace: Option<Namespace>,
 }
 
@@ -131,7 +132,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// All that is left.
+    /// Takes the remaining bytes.
     pub(super) fn rest(&mut self) -> &'a [u8] {
         let rest = &self.bytes[self.offset..];
         self.offset = self.bytes.len();
@@ -166,7 +167,7 @@ impl<'a> Reader<'a> {
         self.array().map(u64::from_le_bytes)
     }
 
-    /// A namespace: its length, and its text.
+    /// Reads a length-prefixed namespace.
     pub(super) fn namespace(&mut self) -> Result<Namespace, DecodeError> {
         let length = usize::from(self.u16()?);
         let text = std::str::from_utf8(self.take(length)?).map_err(|_| self.damaged())?;
@@ -176,7 +177,7 @@ impl<'a> Reader<'a> {
         Ok(namespace)
     }
 
-    /// So many ids, each above the one before it: as a set is written.
+    /// Reads a set of `count` ids, which must be strictly ascending.
     pub(super) fn ids(&mut self, count: usize) -> Result<BTreeSet<u64>, DecodeError> {
         let mut ids = BTreeSet::new();
         for _ in 0..count {
@@ -220,14 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn a_payload_comes_back_as_it_was() {
+    fn payload_round_trips() {
         for payload in [EntryPayload::Blank, EntryPayload::Membership(membership())] {
             assert_eq!(decode_payload(&encoded(payload.clone())), Ok(payload));
         }
     }
 
     #[test]
-    fn a_payload_that_is_cut_or_too_long_is_refused() {
+    fn truncated_or_overlong_payload_is_rejected() {
         let whole = encoded(EntryPayload::Membership(membership()));
         for length in 0..whole.len() {
             assert!(decode_payload(&whole[..length]).is_err(), "cut at {length}");
@@ -240,10 +241,10 @@ mod tests {
     }
 
     #[test]
-    fn members_out_of_order_or_there_twice_are_refused() {
+    fn unordered_or_duplicate_members_are_rejected() {
         let whole = encoded(EntryPayload::Membership(membership()));
         assert!(parsers::payload(&whole));
-        // The kind, two configs, the first of two members: 1 and 2.
+        // Bytes 5 and 13 are the ids 1 and 2 of the first config.
         for (first, second) in [(2, 1), (1, 1)] {
             let mut other = whole.clone();
             (other[5], other[13]) = (first, second);
@@ -253,7 +254,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_payload_that_was_changed_is_what_it_says_then_or_refused(edits in edits(), with in any::<bool>()) {
+        fn mutated_payload_round_trips_or_is_rejected(edits in edits(), with in any::<bool>()) {
             let command = lease::Command::Release { token: lease::Token::from_u64(9) };
             let requests = vec![lease::Request { not_after: None, command }; 3];
             let batch = Batch { term: 6, stamp: lease::Time::ZERO, sweep: 1, requests };
@@ -262,7 +263,7 @@ mod tests {
         }
 
         #[test]
-        fn bytes_of_any_kind_are_the_payload_that_they_say_or_refused(bytes in proptest::collection::vec(0_u8..4, 0..80)) {
+        fn random_bytes_round_trip_or_are_rejected(bytes in proptest::collection::vec(0_u8..4, 0..80)) {
             within_bounds(&bytes, parsers::payload);
         }
     }

@@ -1,12 +1,13 @@
-//! The log's entries in memory, until they are purged: the newest as they are, the older ones as bytes.
+//! Caches all unpurged log entries in memory: the newest decoded, the older ones encoded.
 //!
 //! ```text
 //!     purged │ bytes  bytes  bytes … │ entry  entry … entry │ the next
 //!            first                    └──── at most 64 ─────┘
 //! ```
 //!
-//! Whoever applies or replicates reads the newest entries, which are shared as they are. The others stay only for a member that lags,
-//! and there are as many as the log has since its last snapshot. As bytes an extend takes 26 of them, where a request takes 112.
+//! Applying and replicating normally read only the newest entries, and share them without copying.
+//! The older entries, back to the last snapshot, serve lagging members. An extend takes 26 bytes
+//! encoded and 112 decoded.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,10 +16,10 @@ use std::ops::{Bound, Range, RangeBounds};
 use super::codec::{decode_payload, encode_payload};
 use super::types::{Entry, LogId};
 
-/// So many of the newest entries are kept as they are: more than are on their way to a member in step.
+/// The number of entries kept decoded. It exceeds the number in flight to an up-to-date member.
 const WHOLE: usize = 64;
 
-/// Entries without a gap.
+/// A contiguous range of entries.
 #[derive(Default)]
 pub(super) struct Kept {
     old: VecDeque<(LogId, Box<[u8]>)>,
@@ -58,10 +59,10 @@ impl Kept {
         self.whole.drain(..(count - old).min(self.whole.len()));
     }
 
-    /// The entry at this place.
+    /// The entry at offset `at`.
     ///
     /// # Errors
-    /// Its bytes cannot be read, which would be a mistake of ours: we have written them.
+    /// The entry cannot be decoded. That is a bug, because this process encoded it.
     pub(super) fn get(&self, at: usize) -> io::Result<Option<Entry>> {
         let Some((log_id, bytes)) = self.old.get(at) else {
             return Ok(self.whole.get(at.wrapping_sub(self.old.len())).cloned());
@@ -70,8 +71,8 @@ impl Kept {
         Ok(Some(Entry { log_id: *log_id, payload }))
     }
 
-    /// As many of the entries with these indexes as take `bytes` before they are read, and one at least; the first one's index is
-    /// `first`.
+    /// A prefix of `range` that needs at most `bytes` bytes decoded, but has at least one entry.
+    /// `first` is the index of the oldest cached entry.
     ///
     /// # Errors
     /// As [`Kept::get`].
@@ -85,12 +86,12 @@ impl Kept {
             left = left.saturating_sub(size);
             full
         });
-        // Those that are whole are not read, but shared.
+        // Decoded entries are shared, and do not count against the limit.
         let most = read.map_or(u64::MAX, |count| count.max(1) as u64);
         self.range(first, start..range.end.min(start.saturating_add(most)))
     }
 
-    /// The entries with these indexes, as far as they are here; the first one's is `first`.
+    /// The cached entries in `range`. `first` is the index of the oldest cached entry.
     pub(super) fn range(&self, first: u64, range: impl RangeBounds<u64>) -> io::Result<Vec<Entry>> {
         let from = match range.start_bound() {
             Bound::Included(index) => *index,
@@ -133,12 +134,12 @@ mod tests {
 
     fn indexes(kept: &Kept, first: u64, range: impl RangeBounds<u64>) -> Vec<u64> {
         let entries = kept.range(first, range).unwrap();
-        entries.iter().for_each(|it| assert_eq!(*it, entry(it.log_id.index), "it comes back as it was"));
+        entries.iter().for_each(|it| assert_eq!(*it, entry(it.log_id.index), "the entry is unchanged"));
         entries.iter().map(|entry| entry.log_id.index).collect()
     }
 
     #[test]
-    fn old_entries_and_new_ones_come_back_alike() {
+    fn encoded_and_decoded_entries_read_alike() {
         let kept = kept(200);
         assert_eq!((kept.old.len(), kept.whole.len()), (200 - WHOLE, WHOLE));
         assert_eq!(indexes(&kept, 0, ..), (0..200).collect::<Vec<_>>());
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_piece_is_bounded_and_never_empty() {
+    fn limited_read_is_bounded_and_never_empty() {
         let kept = kept(200);
         let size = kept.old[0].1.len();
         let piece = |range: Range<u64>, bytes| {
@@ -159,7 +160,7 @@ mod tests {
         assert_eq!(piece(3..200, 1), [3]);
         assert_eq!(piece(3..200, 4 * size), [3, 4, 5, 6]);
         assert_eq!(piece(3..5, 4 * size), [3, 4]);
-        assert_eq!(piece(134..200, 2 * size), (134..200).collect::<Vec<_>>(), "what is whole is not read");
+        assert_eq!(piece(134..200, 2 * size), (134..200).collect::<Vec<_>>(), "decoded entries do not count");
         assert_eq!(piece(150..160, 0), (150..160).collect::<Vec<_>>());
         let mut purged = kept;
         purged.forget(100);
@@ -168,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_purged_or_cut_away_is_gone_from_either_part() {
+    fn purge_and_truncate_cover_both_parts() {
         for purged in [0, 3, 136, 150, 200] {
             for left in [0, 1, 100, 170] {
                 let mut kept = kept(200);

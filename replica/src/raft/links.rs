@@ -1,25 +1,26 @@
-//! The ways to the other members, for openraft and for what this member asks them besides.
+//! Routes requests to the current address of each member.
 //!
 //! ```text
-//!   openraft's streams ──▶ way ──▶ link to the present address
-//!   what is asked besides ─┘ ▲
-//!                            └── the membership says another: a new link, from the next frame on
+//!   openraft's streams ──▶ route ──▶ link to the current address
+//!   other peer requests ────┘ ▲
+//!                             └── a new address replaces the link, from the next frame on
 //! ```
 //!
-//! openraft makes its streams once for each member that a leader finds or takes in, and keeps them over a change of address.
+//! The indirection is needed because openraft creates a member's streams once and keeps them when
+//! its address changes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Asked, Link, Network};
 
-/// The ways to the other members, one to each, and for each address a link.
+/// One route to each other member.
 pub(crate) struct Links<N: Network> {
     network: N,
     ways: Mutex<BTreeMap<u64, Arc<Way<N::Link>>>>,
 }
 
-/// The way to a member, wherever it is.
+/// A route to one member, which stays valid when the member's address changes.
 pub(crate) struct Way<L>(Mutex<Known<L>>);
 
 struct Known<L> {
@@ -32,7 +33,7 @@ impl<L: Link> Way<L> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a frame to where the member is now.
+    /// Sends a frame to the member's current address.
     pub(crate) fn ask(&self, frame: Vec<u8>) -> Asked {
         let link = Arc::clone(&self.known().link);
         link.ask(frame)
@@ -48,7 +49,7 @@ impl<N: Network> Links<N> {
         self.ways.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The way to a member, which is at `address` now.
+    /// Returns the route to `member`, pointed at `address`.
     pub(crate) fn way(&self, member: u64, address: &str) -> Arc<Way<N::Link>> {
         let new = || {
             let (address, link) = (address.to_owned(), Arc::new(self.network.link(member, address)));
@@ -64,7 +65,7 @@ impl<N: Network> Links<N> {
         Arc::clone(way)
     }
 
-    /// Members are at these addresses now: ways that lead elsewhere lead there.
+    /// Points the existing routes at the members' current addresses.
     pub(super) fn follow<'a>(&self, members: impl Iterator<Item = (u64, &'a str)>) {
         for (member, address) in members {
             let known = self.ways().contains_key(&member);
@@ -74,8 +75,8 @@ impl<N: Network> Links<N> {
         }
     }
 
-    /// A way to where a member may be, tried once: what goes to it otherwise keeps its own, as two connections of one caller would
-    /// end each other for ever.
+    /// A temporary link for testing a new address. The route is left unchanged, because two lasting
+    /// connections from one caller would keep closing each other.
     pub(super) fn untried(&self, member: u64, address: &str) -> N::Link {
         self.network.link(member, address)
     }
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
     use crate::raft::Unreached;
 
-    /// Links that say where they lead.
+    /// Links that fail with their target as the message.
     struct Signposts;
 
     struct Signpost(String);
@@ -110,18 +111,19 @@ mod tests {
         let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
         match asked.as_mut().poll(&mut cx) {
             std::task::Poll::Ready(Err(unreached)) => unreached.why,
-            _ => panic!("a signpost answers at once"),
+            _ => panic!("this link fails at once"),
         }
     }
 
-    /// Found by the simulation of whole clusters: a member that had moved heard nothing of its leader until another led.
+    /// Regression test from the cluster simulation: a moved member got no heartbeats until the
+    /// leader changed.
     #[test]
-    fn a_way_that_is_in_use_leads_to_where_its_member_has_moved() {
+    fn route_in_use_follows_an_address_change() {
         let links = Links::new(Signposts);
         let way = links.way(2, "old:1");
         assert_eq!(leads_to(&way), "2 at old:1");
         links.follow([(1, "one:1"), (2, "new:1")].into_iter());
         assert_eq!(leads_to(&way), "2 at new:1");
-        assert!(links.ways().keys().eq([&2]), "whoever was never asked has no way yet");
+        assert!(links.ways().keys().eq([&2]), "routes are created on first use");
     }
 }

@@ -1,7 +1,7 @@
-//! Our segmented log behind openraft's storage trait.
+//! Implements openraft's log storage on the segmented log.
 //!
-//! Entries are kept in memory until they are purged ([`Kept`]): whoever replicates or applies reads them there, and the disk is
-//! read only at the start. What is appended is readable at once and durable when the writer thread says so.
+//! Entries stay in memory until they are purged ([`Kept`]), so the disk is read only at startup. An
+//! appended entry is readable at once, and durable when the writer thread reports it.
 
 use std::fmt::Debug;
 use std::io;
@@ -20,7 +20,8 @@ use super::kept::Kept;
 use super::types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 use crate::log::{Log, Record, Recovered};
 
-/// So much of what is kept as bytes is read at once for a member that lags: some milliseconds of the replica's thread.
+/// The most bytes decoded at once for a lagging member. This takes a few milliseconds of the
+/// replica's thread.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// The log as openraft sees it.
@@ -46,7 +47,7 @@ struct Memory {
 }
 
 impl Memory {
-    /// The index of `entries`' front.
+    /// The index of the first element of `entries`.
     fn first(&self) -> u64 {
         self.purged.map_or(0, |id| id.index + 1)
     }
@@ -57,10 +58,10 @@ impl Memory {
 }
 
 impl<R> Store<R> {
-    /// Takes over what the log on disk had.
+    /// Creates the store from the recovered log.
     ///
     /// # Errors
-    /// An entry whose bytes have a sound checksum and still cannot be read was written by a newer program.
+    /// An entry has a valid checksum but cannot be decoded, because a newer version wrote it.
     pub(crate) fn new(
         log: Log,
         recovered: Recovered,
@@ -105,9 +106,11 @@ pub(super) fn record_id(id: LogId) -> crate::log::LogId {
 }
 
 impl<R: AsyncRuntime> Store<R> {
-    /// Has entries that disagree with a snapshot give way to it, as openraft has them when it installs one: where the power fails
-    /// between its rename and that, both are on the disk. What the snapshot ends with is committed, so an entry of an older term in
-    /// its place never was, nor was any behind it.
+    /// Discards entries that conflict with a snapshot.
+    ///
+    /// openraft does this when it installs a snapshot, but a power failure after the snapshot's
+    /// rename leaves both on disk. The snapshot's last entry is committed. An entry of an older
+    /// term at the same index was therefore never committed, nor was any entry after it.
     ///
     /// # Errors
     /// The log could not be written.
@@ -130,7 +133,7 @@ impl<R: AsyncRuntime> Store<R> {
     async fn write(&self, record: Record) -> io::Result<()> {
         let (sender, receiver) = <R::Oneshot as Oneshot>::channel();
         let done = move |result| {
-            // Who asked may be gone with the node; then nobody is misled.
+            // The receiver is gone if the member has stopped.
             let _ = sender.send(result);
         };
         self.inner.log.append(vec![record], Box::new(done));
@@ -185,7 +188,8 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
         self.write(Record::Vote(record)).await
     }
 
-    // It only spares the next start from serving a state older than one that was shown, so it is not worth a sync of its own.
+    // This only keeps a restarted member from serving an older state than before, which is not
+    // worth an extra sync.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let mut memory = self.memory();
         memory.committed = committed;
@@ -220,7 +224,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             callback.io_completed(Ok(()));
             return Ok(());
         }
-        // Under the lock, so that two appends reach the writer in the order in which they can be read.
+        // Hold the lock, so that appends reach the writer in the same order as the cache.
         self.inner.log.append(records, Box::new(move |result| callback.io_completed(result)));
         Ok(())
     }

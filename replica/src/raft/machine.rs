@@ -1,7 +1,8 @@
-//! The lease table behind openraft's state machine.
+//! Implements openraft's state machine on the lease table.
 //!
-//! Applying an entry is: lock, `Table::apply`, find the waits that are due, unlock, answer. The state lives in memory alone;
-//! a start takes it from the newest snapshot and the log behind it.
+//! To apply an entry, it takes the lock, calls `Table::apply`, collects the due notifications,
+//! unlocks and sends them. The state is only in memory. Startup rebuilds it from the newest
+//! snapshot and the log.
 
 use std::io;
 use std::sync::Arc;
@@ -47,7 +48,7 @@ impl<W: World> Machine<W> {
         Done { outcomes: applied.outcomes, reading }
     }
 
-    /// Puts a snapshot's table in the place of ours, and gives that.
+    /// Replaces the state with a snapshot's, and returns the old table.
     fn take(&self, meta: &SnapshotMeta, head: Head, table: lease::Table) -> lease::Table {
         let mut state = self.shared.state();
         #[cfg(planted)]
@@ -59,7 +60,7 @@ impl<W: World> Machine<W> {
         state.removed = head.removed;
         state.applied = meta.last_log_id;
         state.membership = meta.last_membership.clone();
-        // Whatever a wait was told to expect, the state it now looks at is this one.
+        // Any lease may have been freed, so check every wait.
         let reading = state.reading();
         let State { table, waits, .. } = &mut *state;
         let due = waits.recheck(reading.revision, |key| table.is_free(key));
@@ -111,7 +112,8 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFile) -> io::Result<()> {
-        // A million leases take a second to read, and as long to let go of: both happen elsewhere, since on this thread are heartbeats too.
+        // Reading or dropping a million leases takes a second, which would delay the heartbeats on
+        // this thread.
         let owner = self.snapshots.owner;
         let read = <W::Runtime as AsyncRuntime>::spawn_blocking(move || snapshot.read(owner)).await?;
         let (head, table) = read.map_err(io::Error::other)?;
@@ -120,13 +122,13 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot<W::Runtime>>> {
-        // A builder works beside us and does not report here: the folder has the truth.
+        // The builder runs concurrently and does not report here, so read the folder.
         let newest = self.snapshots.newest_file().map_err(io::Error::other)?;
         Ok(newest.map(|(meta, snapshot)| Snapshot::<W::Runtime> { meta, snapshot }))
     }
 }
 
-/// A planted bug: the commands of an entry, from the last to the first where it has none to answer.
+/// A planted bug: reverses an entry's commands on members that do not answer them.
 #[cfg(planted)]
 fn in_other_order(mut entry: Entry, answers: bool) -> Entry {
     if let EntryPayload::Normal(Data(batch)) = &mut entry.payload
@@ -140,10 +142,10 @@ fn in_other_order(mut entry: Entry, answers: bool) -> Entry {
     entry
 }
 
-/// How long a snapshot waits before it asks a full disk again.
+/// The pause before a snapshot is retried on a full disk.
 const ROOM_RETRY: Duration = Duration::from_millis(500);
 
-/// Writes a frozen table beside the state machine, which goes on.
+/// Writes a frozen table while the state machine continues.
 pub(crate) struct Builder<W> {
     head: Head,
     /// None once it is written.
@@ -159,7 +161,7 @@ impl<W: World> RaftSnapshotBuilder<Types<W::Runtime>> for Builder<W> {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot<W::Runtime>> {
         loop {
             match self.write().await {
-                // An error would end the engine, and with it the member; a full disk does not last.
+                // An error would stop the member, but a full disk is temporary.
                 Err(error) if is_room(&error) && !self.shared.is_stopping() => {
                     self.wait_for_room(&error).await
                 }
@@ -182,7 +184,7 @@ impl<W: World> Builder<W> {
         };
         let (head, snapshots) = (self.head.clone(), self.snapshots.clone());
         let written = <W::Runtime as AsyncRuntime>::spawn_blocking(move || {
-            // What the table has changed meanwhile is let go of there: of a million leases that takes long.
+            // Drop the frozen table on this thread too, which is slow for a million leases.
             let written = snapshots.write(&head, &table);
             let again = written.is_err().then_some(table);
             (written, again)
@@ -194,7 +196,7 @@ impl<W: World> Builder<W> {
 
     async fn wait_for_room(&self, error: &io::Error) {
         if !self.shared.snapshot_waits() {
-            tracing::error!(%error, "disk full: a snapshot waits for room, and goes on by itself once there is some");
+            tracing::error!(%error, "disk full: the snapshot will resume automatically once there is free space");
             self.shared.set_snapshot_waits(true);
         }
         W::Runtime::sleep(ROOM_RETRY).await;

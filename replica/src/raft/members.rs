@@ -1,4 +1,4 @@
-//! The members, as openraft has them, and their changes.
+//! Reads the membership from openraft, and executes membership changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,15 +17,15 @@ use crate::beginning::{Far, how_far, knows};
 use crate::engine::Engine as _;
 use crate::members::{MemberChange, MemberView, Standing, Step, UNDER_WAY, Unchanged, plan};
 
-/// How long a leader that is asked to hand on is waited for.
+/// The timeout of a leadership transfer.
 const HAND_ON_WITHIN: Duration = Duration::from_secs(3);
-/// How long an observer that has nearly all may take to come into step.
+/// How long a promotion waits for a nearly caught-up observer to finish bootstrap.
 const BEGINS_WITHIN: Duration = Duration::from_secs(1);
-/// How often it is looked whether one of them has.
+/// The polling interval during these waits.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 impl<W: World> Raft<W> {
-    /// The members as this one knows them, and whether a change of them is under way.
+    /// The members as known here, and whether the configuration is joint.
     pub(super) fn members(&self) -> (BTreeMap<u64, MemberView>, bool) {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -57,11 +57,11 @@ impl<W: World> Raft<W> {
         (membership.nodes().map(view).collect(), membership.get_joint_config().len() > 1)
     }
 
-    /// Changes the members, as the leader, and answers how they stand then.
+    /// Executes a change on the leader, and returns the resulting members.
     pub(super) async fn change_members(self, change: MemberChange) -> Result<Vec<MemberView>, Unchanged> {
-        // A leader that was deposed and has not heard of it would still name itself in a list, and a new
-        // one may not have applied the last removal yet. Past the barrier a quorum follows this member,
-        // and it knows all that was committed before. Other changes need a quorum to be committed.
+        // A deposed leader could still list itself as leader, and a new leader may not have applied
+        // the last removal. The barrier rules out both. Other changes need a quorum to commit
+        // anyway.
         let needs_barrier =
             matches!(change, MemberChange::List | MemberChange::Add { .. } | MemberChange::Join { .. });
         if needs_barrier && !self.read_barrier().await {
@@ -76,11 +76,11 @@ impl<W: World> Raft<W> {
             && !promote.is_empty()
         {
             self.check_begun(promote).await?;
-            // Much may have changed while they were asked.
+            // The membership may have changed during the check.
             step = self.plan(&change, &removed)?;
         }
         if let Step::Move(id, address) = &step
-            // A leader moves itself only where no other could lead: it is the one voter, or its quorum is bare. It cannot call itself.
+            // A leader cannot call itself. It moves itself only if no other voter could be elected.
             && Some(*id) != self.leader_here()
         {
             self.check_reached(*id, address).await?;
@@ -90,7 +90,7 @@ impl<W: World> Raft<W> {
         Ok(self.members().0.into_values().collect())
     }
 
-    /// What to do, as things stand now.
+    /// Plans a change against the current membership.
     fn plan(&self, change: &MemberChange, removed: &BTreeSet<u64>) -> Result<Step, Unchanged> {
         let (members, joint) = self.members();
         if !members.values().any(|member| member.leads && Some(member.id) == self.leader_here()) {
@@ -100,7 +100,7 @@ impl<W: World> Raft<W> {
         plan(&Standing { members, removed: removed.clone(), changing }, change)
     }
 
-    /// Whoever is made a voter must be one that cannot have voted yet, or else has all that it had: see [`crate::beginning`].
+    /// Checks that each observer to be promoted has its mark: see [`crate::beginning`].
     async fn check_begun(&self, promote: &BTreeSet<u64>) -> Result<(), Unchanged> {
         let (members, _) = self.members();
         for member in promote.iter().filter_map(|id| members.get(id)).filter(|member| !member.is_voter) {
@@ -111,20 +111,22 @@ impl<W: World> Raft<W> {
                     W::Runtime::sleep(LOOK_EVERY).await;
                 }
             };
-            // What it said last counts, where it has not said enough by then.
+            // After a timeout, the last response decides.
             let _ = <W::Runtime as AsyncRuntime>::timeout(BEGINS_WITHIN, asks).await;
             match far {
                 Some(Far::Begun) => {}
                 Some(_) => {
                     return Err(Unchanged::Refused(format!(
-                        "member {} has not come into step yet: see with list that it lacks nothing, and ask again",
+                        "member {} has not caught up yet: check its progress with `tenure members \
+                         list`, then retry",
                         member.id
                     )));
                 }
                 None => {
                     return Err(Unchanged::Refused(format!(
-                        "member {} at {} does not answer the leader how far it is: see that it runs, can be reached there, and is of the \
-                         leader's version or a newer one",
+                        "member {} at {} does not answer the leader's bootstrap check: make sure that \
+                         it is running, is reachable there, and has the leader's version or a newer \
+                         one",
                         member.id, member.address
                     )));
                 }
@@ -163,7 +165,8 @@ impl<W: World> Raft<W> {
         }
     }
 
-    /// A member that drains is done with only once it leads no more: whoever asks may stop it next.
+    /// Starts or ends draining. A start returns only once the member no longer leads, because the
+    /// operator may stop it next.
     async fn drain(&self, id: u64, on: bool) -> Result<(), Unchanged> {
         if self.peer(id).is_none_or(|peer| peer.drains != on) {
             if on {
@@ -175,27 +178,30 @@ impl<W: World> Raft<W> {
             return Ok(());
         }
         for _ in 0..how_often(HAND_ON_WITHIN) {
-            // The driver hands on.
+            // The driver starts the leadership transfer.
             if self.members().0.values().any(|member| member.leads && member.id != id) {
                 return Ok(());
             }
             W::Runtime::sleep(LOOK_EVERY).await;
         }
         Err(Unchanged::Refused(format!(
-            "member {id} drains, and still leads: no other voter has taken the lead within {HAND_ON_WITHIN:?}. It goes on trying; see with \
-             list that another voter is heard and lacks nothing, and wait until that one leads before member {id} is stopped"
+            "member {id} is draining but still leads: no other voter took over within \
+             {HAND_ON_WITHIN:?}. It keeps trying. Check with `tenure members list` that another voter \
+             is reachable and caught up, and wait until that voter leads before you stop member {id}"
         )))
     }
 
-    /// A member of a version that knows no draining could not read the entry that begins it: each of them must show first that it
-    /// does, by an answer that came with draining.
+    /// Checks that all members support draining, because an older version could not decode the
+    /// entry. The bootstrap stage request serves as the test: it was introduced together with
+    /// draining.
     async fn check_all_know_draining(&self) -> Result<(), Unchanged> {
         let me = self.leader_here();
         for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
             if how_far(self, member.id, &member.address).await.is_none() {
                 return Err(Unchanged::Refused(format!(
-                    "member {} does not answer whether it knows draining: it is down, or of an older version that would end at it. Nothing was \
-                     changed: start it, or upgrade it, and ask again",
+                    "member {} did not confirm that it supports draining: it is down, or runs an \
+                     older version that would crash. Nothing was changed: start it, or upgrade it, \
+                     then retry",
                     member.id
                 )));
             }
@@ -203,14 +209,15 @@ impl<W: World> Raft<W> {
         Ok(())
     }
 
-    /// A member of an older version could not read what comes with a newer cluster version, and would end at it: each of them must
-    /// show first that it can.
+    /// Checks that all members support a cluster version. An older member could not decode its
+    /// entries and would stop.
     async fn check_all_know(&self, version: u32) -> Result<(), Unchanged> {
         let me = self.leader_here();
         let refused = |why: String| Err(Unchanged::Refused(why));
         if version > CLUSTER_VERSION_KNOWN {
             return refused(format!(
-                "the leader knows cluster version {CLUSTER_VERSION_KNOWN}, and not {version}: upgrade it first"
+                "the leader supports cluster version {CLUSTER_VERSION_KNOWN}, not {version}: upgrade \
+                 it first"
             ));
         }
         for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
@@ -218,7 +225,9 @@ impl<W: World> Raft<W> {
                 Some(known) if known >= version => {}
                 _ => {
                     return refused(format!(
-                        "member {} does not say that it knows cluster version {version}: it is down, or of an older version that would end at                          it. Nothing was changed: start it, or upgrade it, and ask again",
+                        "member {} did not confirm that it supports cluster version {version}: it is \
+                         down, or runs an older version that would crash. Nothing was changed: start \
+                         it, or upgrade it, then retry",
                         member.id
                     ));
                 }
@@ -228,7 +237,7 @@ impl<W: World> Raft<W> {
     }
 
     async fn set(&self, id: u64, set: impl FnOnce(&mut Peer)) -> Result<(), Unchanged> {
-        let gone = || Unchanged::Refused(format!("member {id} is gone: see with list who is there"));
+        let gone = || Unchanged::Refused(format!("member {id} no longer exists: see `tenure members list`"));
         let mut peer = self.peer(id).ok_or_else(gone)?;
         set(&mut peer);
         self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, peer)]))).await
@@ -242,7 +251,7 @@ impl<W: World> Raft<W> {
 
     async fn transfer_leadership_to(&self, to: Option<u64>) -> Result<(), Unchanged> {
         let Some(to) = to.or_else(|| self.fit_to_lead()) else {
-            let why = "no other voter is in step and was heard lately: see with list which are";
+            let why = "no other voter is reachable and caught up: see `tenure members list`";
             return Err(Unchanged::Refused(why.to_owned()));
         };
         self.until_caught_up(to).await?;
@@ -254,12 +263,14 @@ impl<W: World> Raft<W> {
             W::Runtime::sleep(LOOK_EVERY).await;
         }
         Err(Unchanged::Refused(format!(
-            "member {to} has not taken the lead within {HAND_ON_WITHIN:?}: see with list who leads"
+            "member {to} did not become leader within {HAND_ON_WITHIN:?}: `tenure members list` shows \
+             the current leader"
         )))
     }
 
-    /// Waits until a member has all that the log has now. A leader that hands on takes no commands any more: were the next one far
-    /// behind, nobody would, until it had caught up or another was elected.
+    /// Waits until a member has all current entries. A leader accepts no commands during a
+    /// transfer, so a lagging target would stall the cluster until it caught up or another voter
+    /// was elected.
     async fn until_caught_up(&self, to: u64) -> Result<(), Unchanged> {
         let last = self.raft.metrics().borrow_watched().last_log_index;
         for _ in 0..how_often(HAND_ON_WITHIN) {
@@ -272,18 +283,19 @@ impl<W: World> Raft<W> {
             W::Runtime::sleep(LOOK_EVERY).await;
         }
         Err(Unchanged::Refused(format!(
-            "member {to} has not caught up within {HAND_ON_WITHIN:?}: wait until list says that it lacks nothing, or name another"
+            "member {to} has not caught up within {HAND_ON_WITHIN:?}: wait until `tenure members \
+             list` shows that it lacks no entries, or name another voter"
         )))
     }
 
-    /// How far a member has the log, as its leader knows.
+    /// The leader's match index for a member.
     pub(super) fn matched(&self, id: u64) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.replication.as_ref()?.get(&id)?.map(|id| id.index)
     }
 
-    /// Goes on with a change that an earlier leader has begun and not ended.
+    /// Completes a joint configuration that an earlier leader left.
     pub(super) async fn finish_change(&self) {
         let voters = {
             let metrics = self.raft.metrics();
@@ -296,16 +308,16 @@ impl<W: World> Raft<W> {
         if self.changing.swap(true, Ordering::AcqRel) {
             return;
         }
-        tracing::info!(?voters, "going on with a change of the members that an earlier leader has begun");
+        tracing::info!(?voters, "completing a membership change that an earlier leader started");
         let _changing = Changing(&self.changing);
         let changed = self.raft.change_membership(ChangeMembers::ReplaceAllVoters(voters), false).await;
         if let Err(error) = changed {
-            tracing::warn!(%error, "the change of the members is not ended yet");
+            tracing::warn!(%error, "the membership change is not complete yet");
         }
     }
 }
 
-/// A change is under way for as long as this lives: whoever waits for it may give it up at any time.
+/// Marks a change as in progress until it is dropped, also if the caller cancels the change.
 struct Changing<'a>(&'a AtomicBool);
 
 impl<'a> Changing<'a> {

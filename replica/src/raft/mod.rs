@@ -1,17 +1,24 @@
-//! openraft behind a few words of our own, so that it can be replaced: [`Engine`].
+//! Implements [`Engine`] with openraft.
 //!
-//! * [`types`] says which types openraft is used with;
-//! * [`log`] puts our segmented log behind its storage trait, and [`kept`] has its entries in memory;
-//! * [`machine`] puts the lease table behind its state machine;
-//! * [`codec`] has our own encodings of what openraft wants kept: its serde layout is neither on disk nor on the wire;
-//! * [`peers`] is its network, and [`links`] keeps the ways to the other members;
-//! * [`members`] changes who they are, [`reached`] looks where they are, [`belonging`] whether this is still one of
-//!   them, and [`touch`] whether it can talk to the voters.
+//! | module | job |
+//! |---|---|
+//! | [`log`], [`kept`] | openraft's log storage, and its entries in memory |
+//! | [`machine`] | openraft's state machine |
+//! | [`peers`], [`links`] | openraft's network, and the routes to other members |
+//! | [`bootstrap`] | gets a new member to its first vote |
+//! | [`members`], [`reached`] | membership changes, and the check of a new address |
+//! | [`belonging`] | detects this member's removal |
+//! | [`touch`] | probes the voters for the failure detector |
 //!
-//! Settings, and why: a restarted leader does not lead on without an election (`enable_leader_restore` off: it would report
-//! itself leader of a term that may be over); candidates ask before they raise the term (`enable_pre_vote`), so that a
-//! member that was cut off does not disturb; one leader a term (`leader_id_std`), so that a term fences; reads are ReadIndex
-//! only, because lease reads are unsafe across a voter's restart.
+//! openraft's serde layout is used neither on disk nor on the wire: see `codec`.
+//!
+//! Settings:
+//! * `enable_leader_restore` is off, or a restarted leader would claim to lead a term that may be
+//!   over.
+//! * `enable_pre_vote` is on, so that a member returning from a partition does not disrupt the
+//!   cluster.
+//! * `leader_id_std` allows one leader per term, so that terms can fence.
+//! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
 
 pub(crate) mod belonging;
 pub(crate) mod codec;
@@ -60,17 +67,17 @@ use belonging::Belonging;
 use links::Links;
 use machine::Machine;
 
-/// One group's consensus, as openraft has it.
+/// openraft's handle of one group.
 pub(crate) type Group<W> = openraft::Raft<Types<<W as World>::Runtime>, Machine<W>>;
 
-/// One group's consensus, and the log that it writes.
+/// The consensus engine of one group, with its log.
 pub(crate) struct Raft<W: World> {
     raft: Group<W>,
     log: Log,
     shared: Arc<Shared>,
     links: Arc<Links<W::Network>>,
     belonging: Belonging,
-    /// A change of the members is under way here.
+    /// Whether this member is executing a membership change.
     changing: Arc<AtomicBool>,
 }
 
@@ -87,7 +94,7 @@ impl<W: World> Clone for Raft<W> {
     }
 }
 
-/// A proposal under way.
+/// A proposal in flight.
 pub(crate) struct Proposing<W: World>(Answered<W>);
 
 type Answered<W> = <<<W as World>::Runtime as AsyncRuntime>::Oneshot as Oneshot>::Receiver<
@@ -102,7 +109,7 @@ impl<W: World> Future for Proposing<W> {
     }
 }
 
-/// Entries in one append: so many at their fullest fit into a frame.
+/// The most entries in one append. This many full entries fit into a frame.
 pub(crate) const ENTRIES_MAX: u64 = 512;
 
 fn config<W: World>(cluster: u128) -> Result<Arc<Config>, StartError> {
@@ -123,7 +130,8 @@ fn config<W: World>(cluster: u128) -> Result<Arc<Config>, StartError> {
     config.validate().map(Arc::new).map_err(|error| StartError::Engine(error.to_string()))
 }
 
-/// How often it is looked whether a change of the members is left over, besides whenever who leads may have changed.
+/// The interval between checks for an incomplete membership change. Each leadership change also
+/// triggers a check.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 impl<W: World> Raft<W> {
@@ -145,22 +153,23 @@ impl<W: World> Raft<W> {
         Ok(Raft { raft, log, shared, links, belonging, changing: Arc::default() })
     }
 
-    /// Makes these the voters of a new cluster; this member has no log yet. Every one of them may call this, with the same voters.
+    /// Initializes a new cluster on a member without a log. Every initial voter may call this, with
+    /// the same voters.
     pub(crate) async fn form(&self, members: BTreeMap<u64, Peer>) -> Result<(), StartError> {
         let formed = self.raft.initialize(members).await;
         formed.map_err(|error| StartError::Engine(error.to_string()))
     }
 
-    /// This member, as the others ask it.
+    /// The interface for requests from other members.
     pub(crate) fn peers(&self, snapshots: Snapshots) -> Peers<W> {
         Peers::new(self.raft.clone(), snapshots, Arc::clone(&self.shared), self.log.clone())
     }
 
-    /// Pokes `shared` whenever who leads may have changed, and tells it when the engine has ended.
+    /// Wakes the driver whenever leadership may have changed, and when the engine ends.
     pub(crate) async fn watch(self) {
         let mut metrics = self.raft.server_metrics();
-        // A timeout is no news. But a change of the members that is to be ended may have been refused, as it is until the first
-        // entry of a leader's term is committed, and nothing tells when that is over.
+        // The timeout retries an incomplete membership change. openraft rejects it until the first
+        // entry of the term is committed, and does not signal that moment.
         while !matches!(W::Runtime::timeout(LOOK_EVERY, metrics.changed()).await, Ok(Err(_))) {
             self.shared.poke();
             self.follow_members();
@@ -170,7 +179,7 @@ impl<W: World> Raft<W> {
         self.shared.end_engine();
     }
 
-    /// Members may be at other addresses than before.
+    /// Updates the routes to the members' current addresses.
     fn follow_members(&self) {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -180,7 +189,7 @@ impl<W: World> Raft<W> {
 
     pub(crate) async fn shutdown(&self) {
         if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "the engine did not end as it should");
+            tracing::warn!(%error, "the engine did not shut down cleanly");
         }
     }
 }
@@ -230,7 +239,7 @@ impl<W: World> Engine for Raft<W> {
 
     fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked {
         let Some(peer) = self.peer(member) else {
-            let why = format!("member {member} is not of this cluster");
+            let why = format!("member {member} does not belong to this cluster");
             return Box::pin(std::future::ready(Err(Unreached::never_left(why))));
         };
         self.ask_at(member, &peer.address, frame, patience)
@@ -268,31 +277,32 @@ impl<W: World> Engine for Raft<W> {
 
     async fn transfer_leadership(&self) -> bool {
         let Some(to) = self.fit_to_lead() else { return false };
-        // A leader that hands on takes no commands: one that drains leads on until another has nearly all.
+        // A leader accepts no commands during a transfer, so a draining leader waits until the
+        // target has nearly caught up.
         let last = self.raft.metrics().borrow_watched().last_log_index;
         if self.drains() && self.matched(to).zip(last).is_none_or(|(has, last)| has + NEARLY_ALL < last) {
             return false;
         }
-        tracing::info!(to, "handing the lead on");
+        tracing::info!(to, "transferring leadership");
         if let Err(error) = self.raft.trigger().transfer_leader(to).await {
-            tracing::warn!(%error, "the lead could not be handed on");
+            tracing::warn!(%error, "the leadership transfer failed");
         }
         true
     }
 }
 
-/// Entries of the log that whoever takes the lead from a member that drains may lack yet.
+/// The most entries that the target of a draining leader's transfer may lag.
 const NEARLY_ALL: u64 = 64;
 
 impl<W: World> Raft<W> {
-    /// A member, by the newest membership in the log.
+    /// Looks a member up in the newest membership in the log.
     fn peer(&self, member: u64) -> Option<Peer> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.membership().get_node(&member).cloned()
     }
 
-    /// Asks whoever is at `address`.
+    /// Sends a request to `member` at `address`.
     pub(crate) fn ask_at(&self, member: u64, address: &str, frame: Vec<u8>, patience: Duration) -> Asked {
         let asked = self.links.way(member, address).ask(frame);
         let belonging = self.belonging.clone();
@@ -310,13 +320,13 @@ impl<W: World> Raft<W> {
         })
     }
 
-    /// This member gives votes, and asks for them.
+    /// Ends bootstrap: this member now votes and stands for election.
     pub(crate) fn vote_from_now_on(&self) {
         self.shared.set_far(Far::Begun);
         self.raft.runtime_config().elect(true);
     }
 
-    /// What this member is by the log that it has.
+    /// This member's state according to its own log.
     pub(crate) fn place(&self) -> Place {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -340,13 +350,13 @@ impl<W: World> Raft<W> {
         Arc::clone(&self.shared)
     }
 
-    /// Whether it has a log with members in it.
+    /// Whether the log contains a membership.
     pub(crate) async fn has_members(&self) -> Result<bool, StartError> {
         let has = self.raft.is_initialized().await;
         has.map_err(|error| StartError::Engine(error.to_string()))
     }
 
-    /// The voter that has most of the log, of those that were heard lately and do not drain.
+    /// The most up-to-date voter among those that are responsive and not draining.
     fn fit_to_lead(&self) -> Option<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -364,18 +374,18 @@ impl<W: World> Raft<W> {
     }
 }
 
-/// What a member is by the log that it has.
+/// An added member's state according to its own log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// A voter, as soon as its vote counts to anyone.
+    /// A voter, possibly in a joint or uncommitted configuration.
     Voter,
-    /// An observer that has all that its leader had committed, after something of that leader's own.
+    /// An observer that has applied all committed entries, including one of the current term.
     InStep,
-    /// None yet, or an observer that lacks some.
+    /// Not a member yet, or a lagging observer.
     Behind,
 }
 
-/// What openraft's answer to a proposal means for those who wait for it.
+/// Translates openraft's result of a proposal.
 fn proposed<R: AsyncRuntime, E>(result: Result<ClientWriteResult<Types<R>>, E>) -> Proposed {
     match result {
         Ok(Ok(response)) => Proposed::Applied(response.data),

@@ -1,4 +1,4 @@
-//! Asks every voter in every round whether it is there, for [`Contacts`]: see `contact.rs`.
+//! Probes every voter in every round, and feeds the results to [`Contacts`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future as _, poll_fn};
@@ -16,20 +16,21 @@ use super::{Raft, frame_of};
 use crate::World;
 use crate::contact::{Contacts, ROUND, SILENT_ROUNDS};
 
-/// How long an answer may take. One that comes a few rounds late shows all the same that the way is open.
+/// The timeout of a probe. A response that is a few rounds late still proves connectivity.
 const PATIENCE: Duration = ROUND.saturating_mul(SILENT_ROUNDS);
-/// How often a member that is the only voter looks whether it still is.
+/// How often the only voter checks for new voters.
 const ALONE: Duration = Duration::from_secs(1);
 
 impl<W: World> Raft<W> {
-    /// Stays in touch with the voters until the member ends.
+    /// Probes the voters until the member stops.
     pub(crate) async fn stay_in_touch(self) {
         let me = self.shared.status().member;
         let (mut contacts, mut asked) = (Contacts::default(), FuturesUnordered::new());
         while !self.shared.engine_has_ended() {
             let voters = self.voters();
             for (id, address) in voters.iter().filter(|(id, _)| **id != me) {
-                // Any member of any version answers it at once, without its driver, and it changes nothing.
+                // All versions answer this request at once, without their driver and without side
+                // effects.
                 let (id, answer) = (*id, self.ask_at(*id, address, frame_of(&Ask::Knows), PATIENCE));
                 asked.push(async move { answer.await.is_ok().then_some(id) });
             }
@@ -50,7 +51,7 @@ impl<W: World> Raft<W> {
         }
     }
 
-    /// The voters, and where they are.
+    /// The voters' addresses, by id.
     fn voters(&self) -> BTreeMap<u64, String> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

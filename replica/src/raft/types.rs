@@ -1,4 +1,4 @@
-//! Which types openraft is used with.
+//! The type parameters of openraft.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -47,7 +47,8 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type ErrorSource = BoxedErrorSource;
 }
 
-/// What an entry carries: a batch, shared by the log, the peers and the table, and encoded where it leaves the process.
+/// An entry's payload. The log, the peers and the table share the batch; it is encoded when it
+/// leaves the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Data(pub Arc<Batch>);
 
@@ -57,23 +58,24 @@ impl fmt::Display for Data {
     }
 }
 
-/// What the members know of each other: where one is reached, and whether it is to be left alone.
+/// A member's record in the membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Peer {
-    /// Host and port of its peer listener; empty where it has no peers.
+    /// Host and port of its peer listener; empty if it has no peers.
     pub address: String,
-    /// Whether it is to be left alone: it leads only where nobody else can, and its clients go elsewhere.
+    /// Whether it is draining: it leads only if no other voter can, and its clients move to other
+    /// members.
     pub drains: bool,
 }
 
 impl Peer {
-    /// One that is reached there.
+    /// A member at `address` that is not draining.
     pub fn at(address: impl Into<String>) -> Peer {
         Peer { address: address.into(), drains: false }
     }
 }
 
-// By hand, because derives would ask the same of `R`, of which there is never a value.
+// Derives would require the same traits of `R`, which is only a marker.
 impl<R> fmt::Debug for Types<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Types")

@@ -1,4 +1,4 @@
-//! A roster and a desk, and between them a network that loses, doubles and delays.
+//! Tests both sides of waiter sync over a network that loses, duplicates and delays messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -28,7 +28,7 @@ fn claim(id: u64) -> Claim {
 
 type Replies = Arc<Mutex<Vec<(u32, Heard)>>>;
 
-/// What the leader has on its books: its own number of each acquire, and whose it is.
+/// The leader's sessions, and its acquires by its own ids.
 #[derive(Default)]
 struct Leader {
     desks: Desks,
@@ -41,7 +41,7 @@ struct Rig {
     roster: Roster,
     leader: Leader,
     now: Mono,
-    /// Rolls and answers on their way.
+    /// Requests and responses in flight.
     rolls: Vec<Roll>,
     replies: Replies,
     asked: u64,
@@ -87,7 +87,7 @@ impl Rig {
         }
     }
 
-    /// The leader takes a roll in, which may be one that it had before.
+    /// Delivers a request to the leader. With `again`, a duplicate stays in flight.
     fn deliver(&mut self, at: usize, again: bool) {
         if self.rolls.is_empty() {
             return;
@@ -133,14 +133,14 @@ impl Rig {
         let (answers, due) = self.roster.came_back(desk, heard, &mut self.queue);
         let is_open =
             |answer: &Answer| matches!(answer, Answer::Unknown | Answer::NotBegun(Unavailable::NoLeader));
-        assert!(due.iter().all(|(_, answer)| is_open(answer)), "no leader has said what came of it");
+        assert!(due.iter().all(|(_, answer)| is_open(answer)), "no leader has reported an outcome");
         due.into_iter().for_each(|(reply, answer)| reply(answer));
         for (id, answer) in answers {
             self.queue.take(id).into_iter().for_each(|reply| reply(answer.clone()));
         }
     }
 
-    /// The leader answers one of those on its books.
+    /// Makes the leader answer one of its acquires.
     fn answer(&mut self, at: usize) {
         let ids: Vec<u64> = self.leader.books.keys().copied().collect();
         if ids.is_empty() {
@@ -176,7 +176,7 @@ impl Rig {
         }
     }
 
-    /// Nothing is lost any more, and all that is on its way arrives.
+    /// Delivers all messages without further loss.
     fn settle(&mut self) {
         for _ in 0..8 {
             self.send();
@@ -188,7 +188,8 @@ impl Rig {
                 self.come_back(0, false);
             }
         }
-        // Where nobody waits any more no roll is sent, and what a late one has left at the leader is forgotten there.
+        // A follower without waiters sends nothing, so leftovers of a late request expire with the
+        // session.
         if self.queue.len() == 0 {
             self.pass(6_000);
         }
@@ -200,19 +201,19 @@ impl Rig {
         once.sort_unstable();
         once.dedup();
         assert_eq!(once.len(), answered.len(), "each acquire is answered once");
-        assert!(once.iter().all(|id| !self.left.contains(id)), "and none whose connection had gone");
+        assert!(once.iter().all(|id| !self.left.contains(id)), "no disconnected acquire is answered");
         let stopped = |id: &&u64| !self.left.contains(id) && !once.contains(id);
-        assert_eq!(self.given_up.iter().find(stopped), None, "each that was given up is answered");
+        assert_eq!(self.given_up.iter().find(stopped), None, "each cancelled acquire is answered");
         let open: BTreeSet<u64> = (1..=self.asked).filter(|id| self.queue.claim(*id).is_some()).collect();
         let booked: Vec<u64> = self.leader.books.values().map(|(via, ..)| via.id).collect();
         let booked_once: BTreeSet<u64> = booked.iter().copied().collect();
-        assert_eq!(booked.len(), booked_once.len(), "nobody is on the books twice");
-        assert_eq!(booked_once, open, "the leader has exactly those who wait");
+        assert_eq!(booked.len(), booked_once.len(), "the leader has no duplicates");
+        assert_eq!(booked_once, open, "the leader has exactly the waiting acquires");
     }
 }
 
 #[test]
-fn who_waits_is_registered_told_its_place_and_answered() {
+fn waiter_receives_its_ticket_and_answer() {
     let mut rig = Rig::new();
     rig.ask();
     rig.settle();
@@ -228,7 +229,7 @@ fn who_waits_is_registered_told_its_place_and_answered() {
 }
 
 #[test]
-fn another_leader_is_told_of_everyone_with_their_places() {
+fn new_leader_receives_all_waiters_and_tickets() {
     let mut rig = Rig::new();
     rig.ask();
     rig.ask();
@@ -245,7 +246,7 @@ fn another_leader_is_told_of_everyone_with_their_places() {
 }
 
 #[test]
-fn a_member_that_was_forgotten_registers_anew() {
+fn follower_registers_again_after_its_session_expires() {
     let mut rig = Rig::new();
     rig.ask();
     rig.settle();
@@ -257,17 +258,21 @@ fn a_member_that_was_forgotten_registers_anew() {
 }
 
 #[test]
-fn an_acquire_that_was_sent_away_before_its_roll_arrived_joins_no_line() {
+fn rejected_acquire_is_not_resent() {
     let mut rig = Rig::new();
     rig.ask();
     rig.send();
-    assert_eq!(rig.rolls.drain(..).map(|roll| roll.changes.len()).sum::<usize>(), 1, "it was to join");
+    assert_eq!(
+        rig.rolls.drain(..).map(|roll| roll.changes.len()).sum::<usize>(),
+        1,
+        "the request carried the join"
+    );
     rig.roster.came_back(rig.roster.desk(), None, &mut rig.queue);
     let sent_away = rig.queue.drain(Unavailable::Behind);
     assert_eq!(sent_away.len(), 1);
     rig.settle();
     rig.check();
-    assert_eq!(rig.leader.next, 0, "the leader never had it on its books");
+    assert_eq!(rig.leader.next, 0, "the leader never received the acquire");
 }
 
 #[derive(Clone, Debug)]
@@ -299,7 +304,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_the_network_does_everyone_is_answered_once_and_the_books_agree(
+    fn sync_converges_on_a_faulty_network(
         steps in proptest::collection::vec(step(), 0..120),
     ) {
         let mut rig = Rig::new();

@@ -1,7 +1,6 @@
-//! What doors ask: it is put into the inbox, and whoever asks where it cannot be taken is answered at once.
+//! Puts client requests into the inbox, or rejects them at once if the member is full or stopping.
 //!
-//! Where both locks are needed, the state's is taken first. A read is answered under the state's lock, and its caller may
-//! propose from there, which takes the inbox's lock: the opposite order would deadlock the member.
+//! If both locks are needed, `state` is taken first: see the parent module.
 
 use std::sync::atomic::Ordering;
 
@@ -16,7 +15,7 @@ use crate::members::{MemberChange, Unchanged};
 use crate::queue::Via;
 use crate::waits::tell_free;
 
-/// How soon another try is likelier to pass, when the queue is full.
+/// The retry hint when a queue is full.
 pub(crate) const RETRY_AFTER: Ttl = RETRY_AFTER_MIN;
 
 impl Shared {
@@ -30,7 +29,7 @@ impl Shared {
         let (backlog, is_full) = (self.backlog.load(Ordering::Relaxed), self.is_full());
         let mut refused = Vec::new();
         for proposal in proposals {
-            // As in the batcher: extends find room where nothing else does, and who frees a lease where claims do not.
+            // The priorities match the batcher's: extends are rejected last, and claims first.
             let room = match &proposal.command {
                 Command::Extend { .. } => 2 * self.room,
                 Command::Claim(_) if is_full => 0,
@@ -80,8 +79,8 @@ impl Shared {
             reply(Waited::Unavailable(Unavailable::Stopping));
             return WaitId(id);
         }
-        // Without a revision, the wait stays behind every state until a barrier, asked for after it, has passed. With one that this
-        // member's state has not reached, the barrier shows whether there is such a state at all.
+        // A wait without a revision is not checked before a new barrier has passed. For a revision
+        // that is not applied here yet, the barrier shows whether it exists.
         if state.waits.is_full() {
             drop((state, inbox));
             reply(Waited::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER }));
@@ -144,16 +143,16 @@ impl Shared {
         let due = state.queue.give_up(acquire.0, at);
         drop(state);
         due.into_iter().for_each(|(reply, answer)| reply(answer));
-        // Where another member leads, it is to know.
+        // A follower must send the cancellation to the leader.
         self.poke();
     }
 
-    /// A number for a wait, an acquire or a watch.
+    /// A new id for a wait, an acquire or a watch.
     pub(crate) fn new_id(&self) -> u64 {
         self.next_wait.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Keeps what an acquire that came through another member was answered, until the driver sends it there.
+    /// Stores the answer to a follower's acquire until the driver sends it.
     pub(crate) fn post(&self, via: Via, registration: Registration, answer: Answer) {
         self.inbox().letters.push((via, registration, answer));
         self.poke();

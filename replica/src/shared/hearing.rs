@@ -1,9 +1,10 @@
-//! What a member hears of who leads: when there was news last, and whether it is answered.
+//! Records this member's contact with the leader and the voters.
 //!
 //! ```text
-//!   heard        heartbeats and entries come from the leader     else `behind`, and a new election
-//!   news         a quorum answers: by a leader, or as one        how old a stale answer may be
-//!   contact      voters answer questions, and ask them           else `unanswered`, or cut off
+//!   signal            source                                   used for
+//!   leader heard      heartbeats and entries from the leader   `behind`
+//!   quorum contact    the leader, or on the leader a quorum    the age of a stale read
+//!   connectivity      probes to and from the voters            `unanswered`, cut off
 //! ```
 
 use std::collections::BTreeSet;
@@ -18,18 +19,18 @@ use crate::handle::Age;
 
 #[derive(Default)]
 pub(super) struct Hearing {
-    /// The newest term of which a leader was heard, and when that was last.
+    /// The newest term in which a leader was heard, and the time of its last message.
     heard: Mutex<Option<(u64, Mono)>>,
-    /// When there was last news of a quorum, as far as the driver has looked.
+    /// The last quorum contact, as of the driver's last step.
     news: Mutex<Option<Mono>>,
-    /// What the present round has brought so far, but for the answers.
+    /// The probes and connections received in the current round.
     round: Mutex<Round>,
-    /// How this member stood to the voters after the last one.
+    /// The connectivity after the last round.
     contact: Mutex<Contact>,
 }
 
 impl Shared {
-    /// A leader of that term sends entries or a heartbeat.
+    /// Records entries or a heartbeat from the leader of `term`.
     pub(crate) fn hear_leader(&self, term: u64) {
         let now = self.clock.now();
         let mut heard = self.hearing.heard.lock().unwrap_or_else(PoisonError::into_inner);
@@ -44,7 +45,7 @@ impl Shared {
         heard.map(|(_, at)| self.clock.now().since(at))
     }
 
-    /// There was news of a quorum at that time.
+    /// Records a contact with a quorum.
     pub(crate) fn note_news(&self, at: Mono) {
         let mut news = self.hearing.news.lock().unwrap_or_else(PoisonError::into_inner);
         *news = (*news).max(Some(at));
@@ -54,7 +55,7 @@ impl Shared {
         let member = self.status.lock().unwrap_or_else(PoisonError::into_inner).member;
         let news = *self.hearing.news.lock().unwrap_or_else(PoisonError::into_inner);
         let looked = news.map(|at| self.clock.now().since(at));
-        // The driver looks once a second where nothing goes on.
+        // An idle driver steps only once a second, so a heartbeat may be more recent.
         let heard_ago = [looked, self.leader_heard_ago()].into_iter().flatten().min();
         Age { member, heard_ago }
     }
@@ -67,22 +68,22 @@ impl Shared {
         self.hearing.contact.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Another member has asked whether this one is there.
+    /// Records a probe from another member.
     pub(crate) fn note_asked(&self, caller: u64) {
         self.round().asked.insert(caller);
     }
 
-    /// Another member has made a connection to this one.
+    /// Records a new connection from another member.
     pub(crate) fn note_connected(&self, caller: u64) {
         self.round().connected.insert(caller);
     }
 
-    /// Ends a round in which these have answered, and begins the next.
+    /// Returns the observations of the current round, and starts the next.
     pub(crate) fn end_round(&self, answered: BTreeSet<u64>) -> Round {
         Round { answered, ..std::mem::take(&mut *self.round()) }
     }
 
-    /// Has the driver look again where something has changed.
+    /// Stores the connectivity, and wakes the driver if it has changed.
     pub(crate) fn set_contact(&self, contact: Contact) {
         let before = std::mem::replace(&mut *self.contact(), contact.clone());
         if before != contact {
@@ -101,7 +102,7 @@ impl Shared {
         self.contact().lacks_quorum
     }
 
-    /// Whether the other members go on without this one: it reaches no quorum, or no quorum reaches it.
+    /// Whether this member is partitioned from a quorum of the others, in either direction.
     pub(crate) fn is_cut_off(&self) -> bool {
         self.contact().is_cut_off
     }

@@ -1,4 +1,5 @@
-//! What doors see of a member's load, without waiting for its driver: so whoever is turned away costs the driver nothing.
+//! Publishes the member's load, so that front ends can reject requests without involving the
+//! driver.
 
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
@@ -7,7 +8,7 @@ use lease::{READS_MAX, READS_PRESSED_MAX, RETRY_AFTER_MIN, Ttl};
 use super::Shared;
 use crate::admission::Load;
 
-/// As of the driver's last step.
+/// The load as of the driver's last step.
 #[derive(Default)]
 pub(super) struct Seen {
     load: AtomicU8,
@@ -15,7 +16,7 @@ pub(super) struct Seen {
 }
 
 impl Shared {
-    /// Tells doors how much waits, and when whoever is turned away should come back.
+    /// Publishes the load level and the retry hint.
     pub(crate) fn set_load(&self, load: Load, retry_after: Ttl) {
         self.seen.load.store(load as u8, Ordering::Relaxed);
         self.seen.retry_after.store(retry_after.as_nanos(), Ordering::Relaxed);
@@ -26,12 +27,12 @@ impl Shared {
         self.seen.load.load(Ordering::Relaxed) >= Load::Full as u8
     }
 
-    /// Whether reads and newcomers are to be held back.
+    /// Whether reads and new connections should be throttled.
     pub(crate) fn is_pressed(&self) -> bool {
         self.seen.load.load(Ordering::Relaxed) >= Load::Pressed as u8
     }
 
-    /// When another try is likelier to pass.
+    /// The retry hint for a rejected request.
     pub(crate) fn retry_after(&self) -> Ttl {
         Ttl::from_nanos(self.seen.retry_after.load(Ordering::Relaxed)).max(RETRY_AFTER_MIN)
     }

@@ -1,4 +1,4 @@
-//! Who the members are, as applied entries say; and who is none any more, for ever.
+//! The current and the removed members, according to the applied entries.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::raft::{Membership, Peer};
 use crate::snapshot::Head;
 
 impl Shared {
-    /// The members by what is applied here, and who leads by what this member knows.
+    /// The applied membership, with the leader as this member knows it.
     pub(crate) fn members(&self) -> Vec<MemberView> {
         let leader = self.status().leader;
         let state = self.state();
@@ -29,7 +29,7 @@ impl Shared {
 }
 
 impl State {
-    /// Takes in who the members are from an entry on.
+    /// Applies a membership entry, and records the members that it removes.
     pub(crate) fn take_members(&mut self, membership: Membership) {
         let ids = |membership: &Membership| {
             membership.membership().nodes().map(|(id, _)| *id).collect::<BTreeSet<u64>>()

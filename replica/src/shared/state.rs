@@ -1,4 +1,4 @@
-//! What applied entries make, and whom they have news for.
+//! The applied state, and the notifications that a batch causes.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::queue::{self, Queue};
 use crate::raft::{LogId, Membership};
 use crate::waits::{self, Waits, tell_free};
 
-/// What applied entries make.
+/// The applied state, with the waiters and watches that depend on it.
 pub(crate) struct State {
     pub(crate) table: Table,
     pub(crate) waits: Waits,
@@ -19,13 +19,14 @@ pub(crate) struct State {
     pub(crate) events: Events,
     pub(crate) applied: Option<LogId>,
     pub(crate) membership: Membership,
-    /// Ids of members that were removed, which no other may have: what one of them has voted and acknowledged stands.
+    /// The ids of removed members. They are never reused, because their votes and acknowledgements
+    /// still count.
     pub(crate) removed: BTreeSet<u64>,
-    /// The last term that this member has anchored the lease clock in as its leader, in this life.
+    /// The last term in which this incarnation anchored the lease clock as leader.
     pub(crate) led: Option<u64>,
 }
 
-/// Whom an applied batch has news for, to be told once the lock is released.
+/// The notifications of an applied batch, to be sent once the lock is released.
 pub(crate) struct Told {
     free: waits::Due,
     granted: Vec<queue::Due>,
@@ -41,7 +42,7 @@ impl Told {
 }
 
 impl State {
-    /// Takes in what a batch of this term did.
+    /// Updates the waits, the queue and the events after a batch of `term`.
     pub(crate) fn take_in(&mut self, term: u64, applied: &Applied, at: Reading, now: Mono) -> Told {
         let State { table, waits, queue, events, led, .. } = self;
         let free = waits.batch_applied(&applied.freed, at.revision, |key| table.is_free(key));

@@ -12,7 +12,7 @@ impl Clock for Still {
 }
 
 #[test]
-fn a_wait_more_than_a_member_keeps_is_answered_overloaded() {
+fn wait_over_the_limit_is_rejected() {
     let shared = Shared::new(Arc::new(Still), Table::new(0), Window::default());
     shared.state().waits.set_room(2);
     let told = Arc::new(Mutex::new(Vec::new()));
@@ -36,7 +36,7 @@ fn a_wait_more_than_a_member_keeps_is_answered_overloaded() {
 }
 
 #[test]
-fn a_watch_more_than_a_member_keeps_is_answered_overloaded() {
+fn watch_over_the_limit_is_rejected() {
     let shared = Shared::new(Arc::new(Still), Table::new(0), Window::default());
     shared.state().events.set_room(2);
     let told = Arc::new(Mutex::new(Vec::new()));

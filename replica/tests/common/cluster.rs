@@ -21,16 +21,16 @@ impl World for Wired {
     type Network = Port;
 }
 
-/// The kind of a frame that has a piece of a snapshot.
+/// The frame kind of a snapshot chunk.
 const PIECE: u8 = 5;
-/// The kind of a frame that asks whether a member is there.
+/// The frame kind of a probe.
 const QUESTION: u8 = 23;
-/// The kinds of frames from here on are asks, and those below are Raft's.
+/// Frame kinds below this one are Raft's.
 const FIRST_ASK: u8 = 16;
 
 type Frame = (Vec<u8>, oneshot::Sender<Vec<u8>>);
 
-/// Where the members' links end.
+/// The in-memory network that connects the members.
 #[derive(Clone, Default)]
 pub struct Switch(Arc<Mutex<Wires>>);
 
@@ -38,19 +38,19 @@ pub struct Switch(Arc<Mutex<Wires>>);
 struct Wires {
     members: BTreeMap<u64, Peers<Wired>>,
     connections: BTreeMap<(u64, u64), mpsc::UnboundedSender<Frame>>,
-    /// Members that hear nobody and are heard by nobody.
+    /// Members that are isolated in both directions.
     cut: BTreeSet<u64>,
-    /// A member that elects nobody and is sent no entries: only what members ask each other besides is carried.
+    /// A member that neither sends nor receives Raft frames. Other requests still pass.
     muted: Option<u64>,
-    /// From the one to the other no requests are carried; answers are.
+    /// Pairs `(from, to)` for which requests are dropped. Responses still pass.
     one_way: BTreeSet<(u64, u64)>,
-    /// Pieces of snapshots that were carried.
+    /// The number of snapshot chunks delivered.
     pieces: usize,
-    /// How often one member has asked another whether it is there.
+    /// The number of probes for each pair `(from, to)`.
     questions: BTreeMap<(u64, u64), usize>,
 }
 
-/// One member's side of it.
+/// One member's connection to the switch.
 #[derive(Clone)]
 pub struct Port {
     from: u64,
@@ -80,12 +80,12 @@ impl Link for Port {
 }
 
 impl Switch {
-    /// How many pieces of snapshots were carried.
+    /// The number of snapshot chunks delivered.
     pub fn pieces(&self) -> usize {
         self.0.lock().unwrap().pieces
     }
 
-    /// The fewest times that one of these has asked another whether it is there.
+    /// The lowest number of probes between any two of these members.
     pub fn questions(&self, members: &[u64]) -> usize {
         let wires = self.0.lock().unwrap();
         let pairs = members.iter().flat_map(|a| members.iter().map(move |b| (*a, *b)));
@@ -111,8 +111,11 @@ impl Switch {
         if is_rafts && wires.muted.is_some_and(|muted| [from, to].contains(&muted)) {
             return Err(lost());
         }
-        let peers =
-            wires.members.get(&to).cloned().ok_or_else(|| Unreached::never_left("it does not run"))?;
+        let peers = wires
+            .members
+            .get(&to)
+            .cloned()
+            .ok_or_else(|| Unreached::never_left("the member is not running"))?;
         let connection = wires.connections.entry((from, to)).or_insert_with(|| connect(&peers, from));
         let (answer, answered) = oneshot::channel();
         let (is_piece, is_question) = (frame[3] == PIECE, frame[3] == QUESTION);
@@ -138,7 +141,7 @@ impl Switch {
         self.0.lock().unwrap().cut.insert(id);
     }
 
-    /// Requests of one member do not arrive at another, which it hears all the same.
+    /// Drops the requests of `from` to `to`, but not those in the other direction.
     pub fn cut_one_way(&self, from: u64, to: u64) {
         self.0.lock().unwrap().one_way.insert((from, to));
     }
@@ -156,27 +159,27 @@ fn connect(peers: &Peers<Wired>, caller: u64) -> mpsc::UnboundedSender<Frame> {
     let mut connection = peers.connection(caller);
     tokio::spawn(async move {
         while let Some((frame, answer)) = frames.recv().await {
-            let answering = connection.take(&frame).expect("a frame of our own");
+            let answering = connection.take(&frame).expect("a valid frame");
             tokio::spawn(async move { drop(answer.send(answering.await)) });
         }
     });
     sender
 }
 
-/// The members of a cluster, and what they keep over a restart.
+/// The members of a cluster, and their disks.
 pub struct Cluster {
     pub switch: Switch,
-    /// How many first voters it has: from member 1 on.
+    /// The number of initial voters, numbered from 1.
     size: u64,
     disks: BTreeMap<u64, (MemoryDisk, MemoryDisk)>,
     pub members: BTreeMap<u64, Member<Wired>>,
-    /// Members whose folders bear the mark of one that has begun, and their logs when it was made.
+    /// The members that have the bootstrap mark, each with its log as of that moment.
     begun: Arc<Mutex<BTreeMap<u64, MemoryDisk>>>,
-    /// Members whose clocks disagree.
+    /// Members with drifting clocks.
     pub strays: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-/// A member's clock, which may be said to disagree with another.
+/// A clock that reports drift when the test says so.
 struct StrayingClock {
     clock: ProcessClock,
     member: u64,
@@ -198,7 +201,7 @@ impl Cluster {
         Cluster::start_with(size, None).await
     }
 
-    /// Starts a cluster in which one member hears no Raft.
+    /// Starts a cluster in which `muted` gets no Raft traffic.
     pub async fn start_with(size: u64, muted: Option<u64>) -> Cluster {
         let ids = 1..=size;
         let (switch, members) = (Switch::default(), BTreeMap::new());
@@ -233,7 +236,7 @@ impl Cluster {
         self.begin_as(id, First::Alone).await;
     }
 
-    /// Waits until a member ends by itself, and gives what it says then: it names what to do.
+    /// Waits until a member stops by itself, and returns its error, which must name the remedy.
     pub async fn ends_with(&mut self, id: u64) -> String {
         let why = self.members.get_mut(&id).unwrap().ended().await.expect("it says why");
         assert!(why.contains("tenure members invite"), "{why}");
@@ -241,13 +244,13 @@ impl Cluster {
         why
     }
 
-    /// A member's disks are new ones.
+    /// Replaces a member's disks with empty ones.
     pub fn wipe(&mut self, id: u64) {
         self.disks.remove(&id);
         self.begun.lock().unwrap().remove(&id);
     }
 
-    /// A member's disks are as they were when it was about to begin.
+    /// Resets a member's disks to the moment at which it wrote the mark.
     pub fn take_back_to_the_mark(&mut self, id: u64) {
         let log = self.begun.lock().unwrap()[&id].fork();
         self.disks.insert(id, (log, MemoryDisk::new()));
@@ -294,14 +297,14 @@ impl Cluster {
         self.members[&id].handle()
     }
 
-    /// The one that serves, among these.
+    /// Waits until one of `ids` leads.
     pub async fn leader_of(&self, ids: &[u64]) -> u64 {
         let start = Instant::now();
         loop {
             if let Some(leader) = ids.iter().find(|id| self.status(**id).leads) {
                 return *leader;
             }
-            assert!(start.elapsed() < Duration::from_secs(10), "nobody leads");
+            assert!(start.elapsed() < Duration::from_secs(10), "no leader");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
@@ -314,7 +317,7 @@ impl Cluster {
         self.members.keys().copied().filter(|other| *other != id).collect()
     }
 
-    /// Waits until all members have applied as much.
+    /// Waits until all members have the same revision.
     pub async fn until_alike(&self) {
         let start = Instant::now();
         loop {
@@ -323,7 +326,7 @@ impl Cluster {
             if revisions.len() == 1 {
                 return;
             }
-            assert!(start.elapsed() < Duration::from_secs(10), "they stay apart: {revisions:?}");
+            assert!(start.elapsed() < Duration::from_secs(10), "the members do not converge: {revisions:?}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }

@@ -99,7 +99,7 @@ pub async fn ask_named(handle: &Handle, command: Command, named: Option<Named>, 
         deadline: Ttl::from_millis(deadline_ms),
         reply: Box::new(move |answer| drop(sender.send(answer))),
     });
-    receiver.await.expect("every ask is answered")
+    receiver.await.expect("every request is answered")
 }
 
 pub fn token(answer: &Answer) -> Token {
@@ -111,7 +111,7 @@ pub fn token(answer: &Answer) -> Token {
     }
 }
 
-/// What a linearizable read sees of `look`.
+/// Runs `look` in a linearizable read.
 pub async fn read<T: Send + 'static>(
     handle: &Handle,
     look: impl FnOnce(&lease::Table, Reading) -> T + Send + 'static,
@@ -152,7 +152,7 @@ impl Disks {
     }
 }
 
-/// An acquire under way.
+/// A pending acquire.
 pub struct Waiting {
     pub id: WaitId,
     pub answered: oneshot::Receiver<Answer>,
@@ -167,9 +167,9 @@ impl Waiting {
     }
 }
 
-/// Acquires for a minute.
+/// Acquires a lease with a ttl of one minute.
 pub fn acquire(handle: &Handle, name: &str, holder: &str) -> Waiting {
-    let Command::Claim(claim) = claim(name, holder, 1, 60_000) else { panic!("a claim is a claim") };
+    let Command::Claim(claim) = claim(name, holder, 1, 60_000) else { panic!("expected a claim") };
     let (sender, answered) = oneshot::channel();
     let reply = move |answer| _ = sender.send(answer);
     Waiting { id: handle.acquire(claim, Box::new(reply)), answered }

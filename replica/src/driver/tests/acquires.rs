@@ -1,4 +1,4 @@
-//! What comes of an acquire whose caller is gone by the time at which its claim is granted.
+//! Tests acquires that lose their caller before the claim is granted.
 
 use tokio::sync::oneshot;
 
@@ -8,12 +8,12 @@ use crate::handle::WaitId;
 use crate::raft::{LogId, types};
 
 const TERM: u64 = 1;
-/// What each acquire asks for.
+/// The ttl that each acquire requests.
 const WANTED: Ttl = Ttl::from_millis(600_000);
 
 type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<Proposed>)>>>;
 
-/// Consensus on one voter, which commits what it is given when the test says so.
+/// A single-voter engine that commits only when the test says so.
 #[derive(Default)]
 struct ByHand {
     proposals: Proposals,
@@ -112,7 +112,7 @@ impl Rig {
         let mut cx = Context::from_waker(std::task::Waker::noop());
         self.driver.poll_outcomes(&mut cx);
         let mut step = std::pin::pin!(self.driver.step());
-        assert!(step.as_mut().poll(&mut cx).is_ready(), "this engine keeps nobody waiting");
+        assert!(step.as_mut().poll(&mut cx).is_ready(), "this engine never blocks");
     }
 
     fn acquire(&mut self) -> (WaitId, oneshot::Receiver<Answer>) {
@@ -123,7 +123,7 @@ impl Rig {
         (id, answered)
     }
 
-    /// For how long each claim is made that was proposed since the last look. Nothing of it is committed yet.
+    /// The ttls of the claims that are proposed but not yet committed.
     fn take_claims(&self) -> Vec<Ttl> {
         let proposals = self.proposals.lock().unwrap();
         let requests = proposals.iter().flat_map(|(batch, _)| &batch.requests);
@@ -134,7 +134,7 @@ impl Rig {
         claims.collect()
     }
 
-    /// Commits what was proposed, and lets the driver see it.
+    /// Commits all proposals and steps the driver.
     fn commit(&mut self) {
         let proposals = std::mem::take(&mut *self.proposals.lock().unwrap());
         for (batch, sender) in proposals {
@@ -144,7 +144,7 @@ impl Rig {
         self.step();
     }
 
-    /// For how long the lease is held.
+    /// The ttl of the current grant.
     fn held_for(&self) -> Option<Ttl> {
         self.shared.state().table.get(&claim().key)?.grant.map(|grant| grant.ttl)
     }
@@ -158,19 +158,19 @@ fn granted(answered: &mut oneshot::Receiver<Answer>) -> (Ttl, bool) {
 }
 
 #[test]
-fn an_acquire_whose_caller_waits_is_granted_for_as_long_as_it_asked() {
+fn waiting_caller_gets_the_full_ttl() {
     let mut rig = Rig::leading();
     let (_, mut answered) = rig.acquire();
     rig.step();
     rig.commit();
-    assert!(answered.try_recv().is_err(), "its caller may be gone yet");
+    assert!(answered.try_recv().is_err(), "the short first claim is not answered");
     assert_eq!(rig.take_claims(), [WANTED]);
     rig.commit();
     assert_eq!((granted(&mut answered), rig.held_for()), ((WANTED, true), Some(WANTED)));
 }
 
 #[test]
-fn an_acquire_whose_caller_left_holds_its_lease_no_longer_than_an_unconfirmed_grant() {
+fn disconnected_caller_leaves_only_a_short_grant() {
     let mut rig = Rig::leading();
     let (id, _) = rig.acquire();
     rig.step();
@@ -182,20 +182,20 @@ fn an_acquire_whose_caller_left_holds_its_lease_no_longer_than_an_unconfirmed_gr
 }
 
 #[test]
-fn an_acquire_that_was_given_up_must_confirm_what_it_won() {
+fn cancelled_acquire_gets_an_unconfirmed_grant() {
     let mut rig = Rig::leading();
     let (id, mut answered) = rig.acquire();
     rig.step();
     rig.shared.give_up(id);
     rig.commit();
     let held_for = rig.held_for().expect("it is held");
-    assert_eq!(granted(&mut answered), (held_for, false), "an extend without a ttl is for as long");
+    assert_eq!(granted(&mut answered), (held_for, false), "the answer has the grant's actual ttl");
     assert!(rig.take_claims().is_empty());
     assert!(rig.held_for().is_some_and(|ttl| ttl <= lease::CONFIRM_MAX));
 }
 
 #[test]
-fn an_acquire_whose_next_claim_is_turned_away_must_confirm_what_it_has() {
+fn failed_second_claim_yields_an_unconfirmed_grant() {
     let mut rig = Rig::leading();
     let (_, mut answered) = rig.acquire();
     rig.step();
@@ -210,7 +210,7 @@ fn an_acquire_whose_next_claim_is_turned_away_must_confirm_what_it_has() {
 }
 
 #[test]
-fn nothing_is_claimed_for_a_caller_that_has_given_up_or_left_before() {
+fn abandoned_acquire_makes_no_claim() {
     for leaves in [false, true] {
         let mut rig = Rig::leading();
         let (id, mut answered) = rig.acquire();
@@ -226,7 +226,7 @@ fn nothing_is_claimed_for_a_caller_that_has_given_up_or_left_before() {
 }
 
 #[test]
-fn an_acquire_that_no_leader_has_heard_of_is_surely_not_begun() {
+fn acquire_without_a_leader_is_not_begun() {
     let (mut rig, _) = Rig::new(false);
     let (id, mut answered) = rig.acquire();
     rig.step();

@@ -1,11 +1,13 @@
-//! What another member has acknowledged, and so must have until another leads.
+//! Tracks the entries that a member has acknowledged, and must therefore keep for the rest of the
+//! term.
 //!
-//! One that has it no more has an older folder than its own, or an empty one: whatever it has voted and acknowledged since is
-//! forgotten. openraft takes it for granted that this does not happen, and would panic, or never feed it again.
+//! A member that lacks them runs on an old or empty data folder, and has forgotten votes and
+//! acknowledgements. openraft assumes that this never happens: it would panic, or stop replicating
+//! to that member.
 
 use std::sync::{Mutex, PoisonError};
 
-/// What one member has acknowledged to this one, over all connections to it.
+/// One member's highest acknowledgement, across all connections to it.
 #[derive(Default)]
 pub(super) struct Acknowledged(Mutex<Newest>);
 
@@ -16,7 +18,8 @@ struct Newest {
 }
 
 impl Acknowledged {
-    /// The last entry that it has acknowledged to the leader of `term`; one of an earlier term may have been overwritten since.
+    /// The last index acknowledged in `term`. Entries acknowledged in earlier terms may have been
+    /// overwritten.
     pub(super) fn in_term(&self, term: u64) -> Option<u64> {
         let newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         newest.index.filter(|_| newest.term == term)
@@ -36,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_acknowledged_to_an_earlier_leader_is_of_no_account() {
+    fn acknowledgements_of_earlier_terms_are_ignored() {
         let acknowledged = Acknowledged::default();
         assert_eq!(acknowledged.in_term(0), None);
         acknowledged.add(2, 7);

@@ -1,4 +1,4 @@
-//! A snapshot on its way in: pieces, into a file aside, until it is whole.
+//! Receives a snapshot in chunks, into a temporary file.
 
 use std::io;
 use std::sync::{Mutex, PoisonError};
@@ -8,8 +8,8 @@ use crate::log::LogFile;
 use crate::raft::types::{LogId, Snapshot};
 use crate::snapshot::Snapshots;
 
-/// The one snapshot that a member takes in at a time; the first piece of another takes its place. What has come stays over a
-/// lost connection, and a piece that is not the next is answered with how much there is.
+/// Receives one snapshot at a time; the first chunk of another replaces it. A transfer resumes
+/// after a lost connection, because an out-of-order chunk is answered with the expected offset.
 pub(crate) struct Arriving {
     snapshots: Snapshots,
     part: Mutex<Option<Part>>,
@@ -27,10 +27,11 @@ impl Arriving {
         Arriving { snapshots, part: Mutex::new(None) }
     }
 
-    /// Takes a piece in: the snapshot, once it is whole and was checked; till then, how many bytes there are.
+    /// Stores a chunk. Returns the verified snapshot once it is complete, and otherwise the number
+    /// of bytes received.
     ///
     /// # Errors
-    /// The disk's; or what came is no snapshot of this cluster, and is forgotten.
+    /// The disk failed, or the data is not a snapshot of this cluster and was discarded.
     pub(crate) fn take(&self, piece: &Piece) -> io::Result<Result<Snapshot, u64>> {
         let mut part = self.part.lock().unwrap_or_else(PoisonError::into_inner);
         let is_its = |part: &Part| part.last == piece.last && part.total == piece.total;

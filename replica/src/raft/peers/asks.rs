@@ -1,36 +1,38 @@
-//! What members ask each other besides Raft, most of it for their clients, and what is said: in bytes.
+//! The messages between members other than Raft's, and their encoding. Most carry client requests
+//! to the leader.
 //!
 //! ```text
-//! ask      16 commands   count u32, each: deadline u64 ns │ heir u8 │ named │ length u32 │ lease::Request
-//!          17 index      nothing more: how far must my state have come for a read that is asked for now?
-//!          18 roll       member, life u64 │ desk u32 │ term, opened, heard, from u64 │ count u32, each a change
+//! request  16 commands   count u32, each: deadline u64 ns │ transfer policy u8 │ grant │ length u32 │ lease::Request
+//!          17 read index no body
+//!          18 sync       member, incarnation u64 │ registration u32 │ term, session, next update, first change u64
+//!                        │ count u32, each a change
 //!          19 members    deadline u64 ns │ change: members.rs
-//!          20 how far    nothing more: how far are you on your way to your first vote?
-//!          23 knows      nothing more: which cluster version do you know?
-//!          21 lost       index u64: you have acknowledged the log up to there, and lack some of it; answered as 20
-//! said     16 answers    count u32, each: length u32 │ answer
-//!          17 index      index u64? : none where it does not lead
-//!          18 roll       known u8 │ opened, taken, from u64 │ count u32, each a piece of news
-//!          19 members    done: members.rs
-//!          20 how far    u8: 0 waiting, 1 forming, 2 ready, 3 begun
-//!          23 knows      version u32
-//!          22 removed    nothing more: an entry that is applied has removed the member that asks; said to whatever it asks
+//!          20 stage      no body: requests the bootstrap stage
+//!          21 data lost  index u64: the receiver lacks entries it acknowledged up to here; answered like 20
+//!          23 version    no body: requests the highest supported cluster version
+//! response 16 answers    count u32, each: length u32 │ answer
+//!          17 read index index u64? : absent if the member does not lead
+//!          18 sync       known u8 │ session, next change, first update u64 │ count u32, each an update
+//!          19 members    result: members.rs
+//!          20 stage      u8: 0 waiting, 1 forming, 2 ready, 3 begun
+//!          22 removed    no body: an applied entry has removed the caller; may answer any request
+//!          23 version    version u32
 //!
-//! named    u8: 0 nothing │ 1 key │ 2 key, instance u64 │ 3 key, holder text │ 4 key, instance u64, holder text
+//! grant    u8: 0 nothing │ 1 key │ 2 key, instance u64 │ 3 key, holder text │ 4 key, instance u64, holder text
 //! key      text namespace, text name; a text is its length as u16, then UTF-8
 //! change   1 joins     id u64 │ ticket? │ length u32 │ lease::Request with its claim
 //!          2 given up  id u64        3 left  id u64
-//! news     1 ticket    id u64 │ ticket
+//! update   1 ticket    id u64 │ ticket
 //!          2 answer    id u64 │ length u32 │ answer
 //! ticket   term u64 │ number u64
 //!
-//! answer   1 decided       reading │ lease::Outcome          2 not yours    reading │ whose u8 │ held?: holder text, token u64
-//!          3 queued        reading                           4 not waiting  reading        5 replaced  reading
-//!          6 unavailable   why u8 │ retry after u64 ns       7 unknown      8 not its turn  reading
+//! answer   1 decided       reading │ lease::Outcome      2 not yours    reading │ mismatch u8 │ held?: holder text, token u64
+//!          3 queued        reading                       4 not waiting  reading        5 replaced  reading
+//!          6 unavailable   why u8 │ retry after u64 ns   7 unknown      8 not its turn  reading
 //! reading  revision u64 │ lease clock u64 ns
 //! ```
 //!
-//! A thing with `?` has a byte before it that says whether it is there. Little-endian.
+//! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
 
 mod members;
 mod named;
@@ -47,48 +49,49 @@ use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
 use crate::raft::codec::Reader;
 
-/// What a member asks the leader.
+/// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Ask {
-    /// To have these commands carried out.
+    /// Forwards commands.
     Commands(Vec<Forwarded>),
-    /// How far a state must have come for a read that is asked for now.
+    /// Requests the index that a linearizable read must wait for.
     Index,
-    /// To keep its waiters in line.
+    /// Syncs the sender's waiters.
     Roll(Roll),
-    /// To change the members, within so long.
+    /// Forwards a membership change, with its timeout.
     Members(MemberChange, Ttl),
-    /// How far it is on its way to its first vote.
+    /// Requests the bootstrap stage.
     HowFar,
-    /// Which cluster version it knows: up to which it reads what comes with it.
+    /// Requests the highest supported cluster version. Also serves as the failure detector's probe.
     Knows,
-    /// It is told that it lacks entries, and had acknowledged all up to this one; and answers as to the one above.
+    /// Reports that the receiver lacks entries it acknowledged up to this index. It responds with
+    /// its bootstrap stage.
     Lost(u64),
 }
 
-/// A command of a member's client.
+/// A command that a follower forwards for its client.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Forwarded {
     pub(crate) request: Request,
     pub(crate) named: Option<Named>,
     pub(crate) heir: TransferPolicy,
-    /// How long its caller waits yet.
+    /// The caller's remaining timeout.
     pub(crate) deadline: Ttl,
 }
 
-/// What has changed among a member's waiters since the leader last said how much it knows.
+/// The changes to a follower's waiters that the leader has not acknowledged.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Roll {
     pub(crate) member: u64,
-    /// Which life of the member: its numbers begin anew in each.
+    /// The follower's incarnation. Its counters restart in each one.
     pub(crate) incarnation: u64,
-    /// Which of its registrations in that life.
+    /// The number of the registration within that incarnation.
     pub(crate) desk: u32,
     /// The leader's term, as the member knows it.
     pub(crate) term: u64,
-    /// Which of the leader's desks has answered it before; 0 where none has.
+    /// The leader's session that responded before; 0 if none has.
     pub(crate) opened: u64,
-    /// All news before this number have come.
+    /// Acknowledges all updates before this number.
     pub(crate) heard: u64,
     /// The number of the first change.
     pub(crate) from: u64,
@@ -97,15 +100,15 @@ pub(crate) struct Roll {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Change {
-    /// The acquire of that number, at the place in line that an earlier leader gave it.
+    /// A new acquire, with its ticket from an earlier leader if it has one.
     Joins { id: u64, claim: Claim, ticket: Option<Ticket> },
-    /// It is to be answered no more.
+    /// The acquire was cancelled.
     GivenUp(u64),
-    /// Its connection is gone.
+    /// The acquire's connection is gone.
     Left(u64),
 }
 
-/// What the leader answers.
+/// The response to a [`Ask`].
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Said {
     Answers(Vec<Answer>),
@@ -114,29 +117,30 @@ pub(crate) enum Said {
     Members(Result<Vec<MemberView>, Unchanged>),
     HowFar(Far),
     Knows(u32),
-    /// Whoever asks was removed, by an entry that is applied where it asks: no answer to what it asked.
+    /// The responder has applied the caller's removal, and did not handle the request.
     Removed,
 }
 
-/// What a member is told of its waiters.
+/// The leader's updates for a follower's waiters.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Heard {
-    /// Whether this leader has the registration; where not, it is to be made anew.
+    /// Whether the leader knows the registration. If not, the follower must register again.
     pub(crate) known: bool,
-    /// Which desk this is, of those that the leader has opened: one that it has forgotten is not the one it opens anew.
+    /// The session's serial number, which distinguishes it from a dropped session of the same
+    /// registration.
     pub(crate) opened: u64,
-    /// All changes before this number were taken in.
+    /// Acknowledges all changes before this number.
     pub(crate) taken: u64,
-    /// The number of the first piece of news.
+    /// The number of the first update.
     pub(crate) from: u64,
     pub(crate) news: Vec<News>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum News {
-    /// It waits in line, at this place.
+    /// The acquire was queued with this ticket.
     Ticket(u64, Ticket),
-    /// It is answered.
+    /// The acquire was answered.
     Answer(u64, Answer),
 }
 
@@ -183,7 +187,7 @@ impl Ask {
         }
     }
 
-    /// Reads an ask of this kind; none where there is no such kind.
+    /// Decodes a request. Returns `None` if `kind` is unknown.
     pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<Ask>, DecodeError> {
         Ok(Some(match kind {
             COMMANDS => Ask::Commands(many(from, forwarded)?),
@@ -242,7 +246,7 @@ impl Said {
         }
     }
 
-    /// Reads what was said, of this kind; none where there is no such kind.
+    /// Decodes a response. Returns `None` if `kind` is unknown.
     pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<Said>, DecodeError> {
         Ok(Some(match kind {
             COMMANDS => Said::Answers(many(from, |from| sized(from, answer))?),
@@ -358,13 +362,13 @@ fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         Answer::Queued { at } => put_reading(3, at, to),
         Answer::NotWaiting { at } => put_reading(4, at, to),
         Answer::Replaced { at } => put_reading(5, at, to),
-        // It is of this member alone that an acquire was not begun here: others are told the rest of it.
+        // `NotBegun` holds only for this member, so other members get just the reason.
         Answer::Unavailable(why) | Answer::NotBegun(why) => {
             to.push(6);
             let (why, retry_after) = match why {
                 Unavailable::Overloaded { retry_after } => (0, *retry_after),
                 Unavailable::NoLeader => (1, Ttl::ZERO),
-                // Only a leader is asked; what is neither is told as what older members know.
+                // Older versions do not know `Unanswered`, and a leader never reports it.
                 Unavailable::Behind | Unavailable::Unanswered => (2, Ttl::ZERO),
                 Unavailable::Stopping => (3, Ttl::ZERO),
                 Unavailable::DiskFull => (4, Ttl::ZERO),
@@ -378,7 +382,7 @@ fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
     }
 }
 
-/// An answer that fills what it is read from.
+/// Decodes an answer, which must use all of `from`.
 fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
     let kind = from.u8()?;
     let answer = match kind {
@@ -441,7 +445,7 @@ fn key(from: &mut Reader<'_>) -> Result<Key, DecodeError> {
     Ok(Key { namespace: from.namespace()?, name: text(from, Name::parse)? })
 }
 
-// What a text holds was parsed, and is far shorter than 64 KiB.
+// Texts are validated, and far shorter than 64 KiB.
 fn put_text(text: &str, to: &mut Vec<u8>) {
     to.extend_from_slice(&(text.len() as u16).to_le_bytes());
     to.extend_from_slice(text.as_bytes());
@@ -465,7 +469,7 @@ fn option<T>(
     if from.flag()? { read(from).map(Some) } else { Ok(None) }
 }
 
-/// Puts a thing's length in front of it.
+/// Prefixes the output of `put` with its length.
 fn put_sized(to: &mut Vec<u8>, put: impl FnOnce(&mut Vec<u8>)) {
     let at = to.len();
     put_u32(0, to);
@@ -482,7 +486,7 @@ fn sized<T>(
     read(Reader::new(from.take(length)?, "an answer from a peer"))
 }
 
-/// So many things: nothing is allocated that the bytes do not fill.
+/// Decodes a counted list, without preallocating for the untrusted count.
 fn many<T>(
     from: &mut Reader<'_>,
     read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,

@@ -1,4 +1,4 @@
-//! What the other members ask of this one.
+//! Handles the frames that other members send to this one.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -27,7 +27,7 @@ use crate::raft::types::Types;
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 
-/// This member, as the others ask it.
+/// Accepts connections from other members.
 pub struct Peers<W: World> {
     group: Group<W>,
     arriving: Arc<Arriving>,
@@ -51,14 +51,16 @@ impl<W: World> Peers<W> {
         Peers { group, arriving: Arc::new(Arriving::new(snapshots)), shared, log }
     }
 
-    /// Why this member gives no vote, where it does not: its own could not be kept, or it may have lost one.
+    /// Why this member must not vote, if so: it cannot store a vote, or may have forgotten one.
     fn unfit(&self) -> Option<&'static str> {
         let stalled = self.log.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         match () {
             () if stalled || self.log.no_room().is_some() => {
-                Some("its disk takes no more, and so it gives no vote")
+                Some("the member does not vote, because its disk is full or stalled")
             }
-            () if self.shared.far() != Far::Begun => Some("it has not begun, and so it gives no vote"),
+            () if self.shared.far() != Far::Begun => {
+                Some("the member does not vote before it has finished bootstrap")
+            }
             () => None,
         }
     }
@@ -69,18 +71,19 @@ impl<W: World> Peers<W> {
         metrics.id
     }
 
-    /// Why this member cannot be the one that `caller` means by what it says of Raft.
+    /// Returns a fatal error if Raft traffic from `caller` proves that this member has lost its
+    /// data.
     fn lost_to(&self, caller: u64) -> Option<String> {
         match self.shared.far() {
-            // Nobody begins before this one bears the mark.
+            // No voter begins before this member has the mark.
             Far::Forming => Some(beginning::lost_while_forming(self.me(), caller)),
             Far::Begun if self.is_alone() => Some(beginning::another_cluster(self.me(), caller)),
             _ => None,
         }
     }
 
-    /// Whether this member's log knows of nobody else, and never did: where all changes of the members in it are applied, as those
-    /// that were removed are known by then.
+    /// Whether this member has always been alone according to its log. All membership entries must
+    /// be applied, because only then are the removed members known.
     fn is_alone(&self) -> bool {
         let metrics = self.group.metrics();
         let metrics = metrics.borrow_watched();
@@ -91,7 +94,7 @@ impl<W: World> Peers<W> {
         is_only_one && state.removed.is_empty() && state.membership.log_id() == newest.log_id()
     }
 
-    /// A connection from the member `caller`, as it was proven to be.
+    /// Accepts a connection from the authenticated member `caller`.
     pub fn connection(&self, caller: u64) -> Connection<W> {
         let lane = || Appends::start(self.group.clone());
         self.shared.note_connected(caller);
@@ -99,7 +102,7 @@ impl<W: World> Peers<W> {
     }
 }
 
-/// A connection from another member. Dropped, it leaves unanswered what it has not answered.
+/// A connection from another member. Dropping it leaves pending requests unanswered.
 pub struct Connection<W: World> {
     peers: Peers<W>,
     caller: u64,
@@ -107,26 +110,28 @@ pub struct Connection<W: World> {
     heartbeats: Appends<W::Runtime>,
 }
 
-/// Whether a removed member that sends this is told that it was removed.
+/// Whether a removed member gets the response `removed` to this request.
 fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
     match request {
-        // Whoever is yet to join under that id, or asks again to, has nothing to end, and is refused in more words.
+        // A joining member has no replica to stop, and gets a more detailed refusal.
         Request::Ask(Ask::Members(MemberChange::Join { .. }, _)) => false,
         Request::Ask(Ask::Members(MemberChange::Add { id, .. }, _)) if *id == caller => false,
-        // Whoever leads learns of it by the terms; what it sends comes too often to be looked at each time.
+        // A removed leader is deposed by a higher term. Its frames are too frequent to check each
+        // one.
         Request::Append(..) | Request::Piece(_) => false,
         Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Ask(_) => true,
     }
 }
 
-/// The answer to a frame, as it comes about.
+/// Resolves to the encoded reply to a frame.
 pub type Answering = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
 impl<W: World> Connection<W> {
-    /// Takes the next frame in, in the order in which they came. Their answers may come in any.
+    /// Handles a frame. Frames must be passed in order of arrival; their replies may complete in
+    /// any order.
     ///
     /// # Errors
-    /// [`WireError`]: the connection is of no use.
+    /// [`WireError`]: the connection must be closed.
     pub fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
         let peers = self.peers.clone();
         let request = Request::decode(frame)?;
@@ -141,14 +146,14 @@ impl<W: World> Connection<W> {
             {
                 answering(async { Reply::<W::Runtime>::Said(Said::Removed) })
             }
-            Request::Append(..) | Request::Piece(_) if peers.shared.far() == Far::Ready => {
-                answering(async { not_now::<W::Runtime>("it waits for the first voters of a new cluster") })
-            }
+            Request::Append(..) | Request::Piece(_) if peers.shared.far() == Far::Ready => answering(async {
+                not_now::<W::Runtime>("the member is waiting for the initial voters of a new cluster")
+            }),
             Request::Append(_, append)
                 if peers.shared.far() == Far::Waiting && makes_voter(&append, peers.me()) =>
             {
                 peers.shared.end_because(beginning::lost_vote(peers.me()));
-                answering(async { not_now::<W::Runtime>("it is a voter, and has lost what it had") })
+                answering(async { not_now::<W::Runtime>("the member is a voter, but has lost its data") })
             }
             Request::Append(lane, append) => {
                 peers.shared.hear_leader(append.vote.leader_id.term);
@@ -160,7 +165,7 @@ impl<W: World> Connection<W> {
                 answering(async move {
                     match answer.await {
                         Ok(result) => Reply::<W::Runtime>::Appended(result),
-                        Err(_) => not_now("an append before it was refused"),
+                        Err(_) => not_now("an earlier append was rejected"),
                     }
                 })
             }
@@ -191,7 +196,7 @@ impl<W: World> Connection<W> {
     }
 }
 
-/// Which member speaks of Raft; none of what is asked besides.
+/// The sender of an append, a vote request or a snapshot chunk.
 fn caller<R: AsyncRuntime>(request: &Request<R>) -> Option<u64> {
     match request {
         Request::Append(_, append) => Some(append.vote.leader_id.voted_for),
@@ -243,14 +248,14 @@ struct Queue<R: AsyncRuntime>(Mutex<Queued<R>>);
 
 struct Queued<R: AsyncRuntime> {
     appends: VecDeque<(Rpc<R>, ResultTo<R>)>,
-    /// Which stream takes from it.
+    /// The number of the stream that currently consumes the queue.
     stream: u64,
     waker: Option<Waker>,
     closed: bool,
 }
 
 impl<R: AsyncRuntime> Queue<R> {
-    // Nothing can panic halfway through a change of it.
+    // Poisoning is harmless: no update can panic halfway.
     fn state(&self) -> MutexGuard<'_, Queued<R>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -287,7 +292,7 @@ impl<R: AsyncRuntime> Appends<R> {
 
     fn push(&self, append: Rpc<R>) -> ResultOf<R> {
         let (result, answer) = R::Oneshot::channel();
-        // A result that is dropped says that there is none.
+        // Dropping the sender fails the append.
         self.queue.change(|queued| match queued.closed {
             true => drop(result),
             false => queued.appends.push_back((append, result)),
@@ -302,9 +307,10 @@ impl<R: AsyncRuntime> Drop for Appends<R> {
     }
 }
 
-/// Feeds the lane's appends to openraft, which takes several in before the first is synced, and gives their results out. After
-/// a refusal openraft goes on with no more of that stream: what it had been given is left unanswered, and the rest goes on in a
-/// new one. Where openraft itself is over, so is the lane.
+/// Feeds a lane's appends to openraft, which pipelines them, and delivers their results.
+///
+/// openraft ends a stream at the first rejection. The appends it had already taken then fail, and
+/// the rest continue in a new stream. The lane closes when openraft stops.
 async fn serve<W: World>(group: Group<W>, queue: Arc<Queue<W::Runtime>>) {
     loop {
         let mut stream = 0;
@@ -330,14 +336,14 @@ async fn serve<W: World>(group: Group<W>, queue: Arc<Queue<W::Runtime>>) {
 }
 
 impl<R: AsyncRuntime> Queued<R> {
-    /// Whatever waits is left unanswered, and so is what comes.
+    /// Fails all queued and future appends.
     fn close(&mut self) {
         self.closed = true;
         self.appends.clear();
     }
 }
 
-/// The appends that one stream is given.
+/// The input of one append stream.
 struct Input<R: AsyncRuntime> {
     queue: Arc<Queue<R>>,
     stream: u64,

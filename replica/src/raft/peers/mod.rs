@@ -1,19 +1,18 @@
-//! The network between members: what one asks of another, over links that carry frames and know nothing of them.
+//! openraft's network, over links that carry opaque frames.
 //!
 //! ```text
-//!   openraft ──▶ remote ──frame──▶ Link ┄┄┄┄┄┄┄┄┄▶ Connection ──▶ incoming ──▶ openraft of the other
+//!   openraft ──▶ remote ──frame──▶ Link ┄┄┄┄┄┄┄┄┄▶ Connection ──▶ incoming ──▶ the peer's openraft
 //!                   ▲                                                 │
-//!                   └───────────────── answer ◀───────────────────────┘
+//!                   └────────────────── reply ◀───────────────────────┘
 //! ```
 //!
-//! * [`wire`] has the bytes; [`remote`] asks; [`incoming`] answers; [`arriving`] is a snapshot on its way in;
-//!   [`acknowledged`] is what another must have.
-//! * [`asks`] is what a member asks the leader for its own clients: no business of openraft's.
-//! * Appends are pipelined: up to 32 are on their way to a member, which takes them in the order in which they left.
-//!   Heartbeats have a lane of their own, so that no disk that is slow to sync delays the news that a leader lives.
-//! * A link that fails fails whatever was asked over it, and openraft asks anew: everything said here may be said twice.
+//! [`wire`] encodes frames, [`remote`] sends requests and [`incoming`] handles them. [`arriving`]
+//! receives snapshots, and [`acknowledged`] detects members that have lost entries.
 //!
-//! A cluster of one has no peers: [`Alone`] is its network, and whatever is asked of it is unreachable.
+//! * Appends are pipelined: up to 32 are in flight to a member, which handles them in order.
+//! * Heartbeats have their own lane, so that a slow disk does not delay them.
+//! * A failed link fails all its requests, and openraft retries. Any request may therefore arrive
+//!   twice.
 
 mod acknowledged;
 mod arriving;
@@ -33,42 +32,42 @@ pub(crate) use remote::Remotes;
 pub use wire::{PEER_FRAME_BYTES_MAX, WireError, asks_for_vote};
 pub(crate) use wire::{ask_of, frame_of, frame_of_said, said_of, says_removed};
 
-/// How members reach each other: it carries frames, and decides nothing.
+/// The transport between members. It only carries frames.
 pub trait Network: Send + Sync + 'static {
-    /// A way to one member.
+    /// A connection to one member.
     type Link: Link;
 
-    /// A way to the member of this id, whose peer listener is at `address`. It connects when it is first asked, and again
-    /// after it has failed; links to one member share a connection.
+    /// Returns a link to `member`, which listens at `address`. It connects on first use and
+    /// reconnects after a failure. Links to one member share a connection.
     fn link(&self, member: u64, address: &str) -> Self::Link;
 }
 
-/// A way to one member.
+/// A connection to one member.
 pub trait Link: Send + Sync + 'static {
-    /// Sends a frame behind those that were sent over this link before, and comes back with its answer. Dropped, it takes
-    /// nothing back.
+    /// Sends a frame, after all earlier frames of this link, and returns its response. Dropping the
+    /// future does not cancel the request.
     fn ask(&self, frame: Vec<u8>) -> Asked;
 }
 
-/// A frame under way, and then its answer.
+/// Resolves to the response to a frame.
 pub type Asked = Pin<Box<dyn Future<Output = Result<Vec<u8>, Unreached>> + Send>>;
 
-/// Why a frame has no answer.
+/// Why a frame got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreached {
-    /// In words.
+    /// A message for people.
     pub why: String,
-    /// Whether it may have arrived all the same.
+    /// Whether the frame may still have arrived.
     pub may_have_arrived: bool,
 }
 
 impl Unreached {
-    /// No byte of the frame has left.
+    /// No byte of the frame was sent.
     pub fn never_left(why: impl Into<String>) -> Unreached {
         Unreached { why: why.into(), may_have_arrived: false }
     }
 
-    /// It may have arrived, and its answer been lost.
+    /// The frame may have arrived, but there was no response.
     pub fn unanswered(why: impl Into<String>) -> Unreached {
         Unreached { why: why.into(), may_have_arrived: true }
     }
@@ -82,7 +81,7 @@ impl fmt::Display for Unreached {
 
 impl std::error::Error for Unreached {}
 
-/// The network of a cluster of one.
+/// The network of a single-member cluster, on which every request fails.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Alone;
 

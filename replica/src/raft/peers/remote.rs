@@ -1,4 +1,4 @@
-//! Another member, as openraft asks it.
+//! Sends openraft's requests to another member.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -31,20 +31,21 @@ use crate::raft::links::{Links, Way};
 use crate::raft::types::{Peer, Types, Vote};
 use crate::snapshot::SnapshotFile;
 
-/// Appends on their way to one member at a time.
+/// The most appends in flight to one member.
 const APPENDS_MAX: usize = 32;
-/// How long an append may be without an answer: a disk may stall, and one that takes longer is not waited for by a pipeline.
+/// The timeout of an append. It allows for a short disk stall.
 const APPEND_PATIENCE: Duration = Duration::from_secs(3);
-/// How long one that has lost what it had may take to hear of it; it is told again at the next append.
+/// The timeout for notifying a member that it has lost entries. The next append repeats the notice.
 const TOLD_WITHIN: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot in one frame.
 const PIECE_BYTES: usize = 256 * 1024;
-/// How long a piece may be without an answer; the last one is answered once the snapshot is installed.
+/// The timeout of a snapshot chunk. The last chunk is answered only after the snapshot is
+/// installed.
 const PIECE_PATIENCE: Duration = Duration::from_secs(30);
-/// Bytes of snapshots a second to one member: they must not crowd out what keeps leases.
+/// The rate limit for snapshots to one member, so that they do not crowd out extends.
 const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 
-/// Makes openraft's ways to the other members.
+/// Creates openraft's clients for the other members.
 pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
     belonging: Belonging,
@@ -81,7 +82,7 @@ impl<N: Network> Remotes<N> {
     }
 }
 
-/// One member.
+/// openraft's client for one member.
 pub(crate) struct Remote<R, L> {
     target: u64,
     way: Arc<Way<L>>,
@@ -92,7 +93,8 @@ pub(crate) struct Remote<R, L> {
 }
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
-    /// Sends a request behind those before it, at once; its answer comes within `patience`, or not at all.
+    /// Sends a request at once, after all earlier ones. Fails if no reply arrives within
+    /// `patience`.
     fn ask(
         &self,
         request: &Request<R>,
@@ -125,7 +127,7 @@ fn failed<R: AsyncRuntime>(why: String) -> RPCError<Types<R>> {
 }
 
 fn nonsense<R: AsyncRuntime>(reply: &Reply<R>) -> RPCError<Types<R>> {
-    failed(format!("an answer to something else: {reply:?}"))
+    failed(format!("unexpected kind of reply: {reply:?}"))
 }
 
 impl<R: AsyncRuntime, L: Link> NetBackoff<Types<R>> for Remote<R, L> {
@@ -160,7 +162,7 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
                 async move { remote.appended(asked.await?, term, had).await }
             })
             .buffered(APPENDS_MAX);
-        // What follows a failure or a conflict was sent in vain.
+        // End the stream at the first failure or conflict, because later appends cannot succeed.
         let answers = answers.scan(false, |over, answer| {
             let before = std::mem::replace(over, !matches!(answer, Ok(Ok(_))));
             std::future::ready((!before).then_some(answer))
@@ -170,7 +172,8 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
 }
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
-    /// Looks at the answer to an append, before which it `had` acknowledged so much: what it had, it must have.
+    /// Handles the reply to an append. The member must still have the entries up to `had`, which it
+    /// acknowledged earlier.
     async fn appended(
         &self,
         reply: Reply<R>,
@@ -184,7 +187,8 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
                     member = target,
                     acknowledged = had,
                     lacks = at.index,
-                    "A MEMBER HAS LOST WHAT IT HAD ACKNOWLEDGED, and is told to end: its data folder is an older one, or was empty"
+                    "A MEMBER HAS LOST ACKNOWLEDGED ENTRIES and is being stopped: its data folder is \
+                     an older copy, or was empty"
                 );
                 let told = R::timeout(TOLD_WITHIN, self.way.ask(frame_of(&Ask::Lost(had)))).await;
                 drop(told);
@@ -221,7 +225,7 @@ impl<R: AsyncRuntime, L: Link> NetVote<Types<R>> for Remote<R, L> {
         self.ask_vote(&Request::Vote(vote), &option).await
     }
 
-    // openraft's default grants every one.
+    // openraft's default would grant every pre-vote.
     async fn pre_vote(
         &mut self,
         vote: VoteRequest<Types<R>>,
@@ -264,7 +268,7 @@ impl<R: AsyncRuntime, L: Link> NetSnapshot<Types<R>> for Remote<R, L> {
 }
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
-    /// Sends a snapshot piece by piece, from wherever the other has it already.
+    /// Sends a snapshot in chunks, resuming at the offset that the receiver reports.
     async fn send(
         &self,
         vote: Vote,

@@ -1,26 +1,27 @@
-//! What members say to each other, in our own bytes.
+//! The encoding of Raft's messages between members.
 //!
 //! ```text
 //! frame     version u8 │ group u16 │ kind u8 │ body
 //!
 //! request   1 append     lane u8 │ vote │ previous id? │ committed id? │ entries u32, each: id │ length u32 │ payload
-//!           2 vote       vote │ last id? │ handed on u8
-//!           3 pre-vote   as a vote: would you?
-//!           4 lead       vote │ to u64 │ last id?                     the leader hands on
-//!           5 piece      vote │ last id? │ total u64 │ offset u64 │ bytes to the end           of a snapshot
-//!          16 and on     asks.rs: for the member's clients
+//!           2 vote       vote │ last id? │ leadership transfer u8
+//!           3 pre-vote   like a vote
+//!           4 lead       vote │ to u64 │ last id?                     a leadership transfer
+//!           5 chunk      vote │ last id? │ total u64 │ offset u64 │ snapshot bytes to the end
+//!          16 and up     peer_messages.rs
 //! reply     1 appended   last id?        2 conflict  id             3 higher    vote
 //!           4 vote       vote │ granted u8 │ last id?
-//!           5 leads      nothing more        6 does not    text: why
-//!           7 have       offset u64: the piece to go on with        8 installed  vote
-//!           9 not now    text: ask again later                16 and on     asks.rs
+//!           5 transfer accepted          6 transfer rejected    text: why
+//!           7 have       offset u64 of the next chunk           8 installed  vote
+//!           9 not now    text: why; retry later                16 and up     peer_messages.rs
 //!
 //! vote      term u64 │ member u64 │ committed u8
-//! id        term u64 │ index u64; id? has a byte before it that says whether there is one
-//! payload   raft/codec.rs
+//! id        term u64 │ index u64; id? is optional, and preceded by a presence byte
+//! payload   codec.rs
 //! ```
 //!
-//! Little-endian. A frame of another version is refused with both numbers, before anything else in it is read.
+//! Integers are little-endian. A frame of another version is rejected before the rest is read, with
+//! an error that names both versions.
 
 use openraft::async_runtime::AsyncRuntime;
 use openraft::raft::{
@@ -36,24 +37,25 @@ use crate::raft::types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote}
 pub(crate) const VERSION: u8 = 1;
 const GROUP: u16 = 0;
 
-/// The longest frame between members: the most entries that go out at once, or a piece of a snapshot, with room to spare.
+/// The size limit of a frame between members. It is well above the largest append or snapshot
+/// chunk.
 pub const PEER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 const _: () = assert!(
     2 * ENTRIES_MAX as usize * lease::BATCH_BYTES_SEAL <= PEER_FRAME_BYTES_MAX,
-    "the entries of one append must fit into a frame, also where each is sealed a little late"
+    "the entries of one append must fit into a frame, even if each exceeds the sealing size"
 );
 
-/// Appends of one lane are taken in the order in which they were sent; a lane waits for no other.
+/// Appends are handled in order within a lane. Lanes are independent of each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
     /// Entries, each answered once it is synced.
     Entries,
-    /// Heartbeats, which must not wait behind those.
+    /// Heartbeats, which must not wait for syncs.
     Heartbeats,
 }
 
-/// What one member asks of another.
+/// Any request between members.
 #[derive(Debug)]
 pub(crate) enum Request<R: AsyncRuntime> {
     Append(Lane, AppendEntriesRequest<Types<R>>),
@@ -64,25 +66,25 @@ pub(crate) enum Request<R: AsyncRuntime> {
     Ask(Ask),
 }
 
-/// A part of a snapshot.
+/// A chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Piece {
-    /// The sender's, as the leader.
+    /// The sending leader's vote.
     pub(crate) vote: Vote,
-    /// The last entry that the snapshot has.
+    /// The snapshot's last entry.
     pub(crate) last: Option<LogId>,
-    /// How many bytes the snapshot has.
+    /// The snapshot's size in bytes.
     pub(crate) total: u64,
     pub(crate) offset: u64,
     pub(crate) bytes: Vec<u8>,
 }
 
-/// What it is answered.
+/// The reply to a [`Request`].
 #[derive(Debug)]
 pub(crate) enum Reply<R: AsyncRuntime> {
     Appended(StreamAppendResult<Types<R>>),
     Vote(VoteResponse<Types<R>>),
-    /// It takes the lead on, or why it does not: in words.
+    /// Accepts a leadership transfer, or says why not.
     Lead(Result<(), String>),
     Have(u64),
     Installed(SnapshotResponse<Types<R>>),
@@ -93,19 +95,19 @@ pub(crate) enum Reply<R: AsyncRuntime> {
 /// Why a frame cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WireError {
-    /// It is in another version of what members say to each other.
+    /// The frame uses another version of the peer protocol.
     Version {
-        /// The frame's.
+        /// The frame's version.
         theirs: u8,
-        /// This program's.
+        /// This program's version.
         ours: u8,
     },
     /// It is longer than [`PEER_FRAME_BYTES_MAX`].
     TooLong {
-        /// How many bytes it has.
+        /// The frame's size.
         bytes: usize,
     },
-    /// It does not fit its own form.
+    /// The frame is malformed.
     Damaged(lease::DecodeError),
 }
 
@@ -114,7 +116,8 @@ impl std::fmt::Display for WireError {
         match self {
             WireError::Version { theirs, ours } => write!(
                 f,
-                "a frame in version {theirs} of the peers' protocol, and this program speaks {ours}: upgrade the older one"
+                "a peer sent a frame in protocol version {theirs}, but this program speaks {ours}: \
+                 upgrade the older member"
             ),
             WireError::TooLong { bytes } => {
                 write!(f, "a frame of {bytes} bytes from a peer; the limit is {PEER_FRAME_BYTES_MAX}")
@@ -168,8 +171,10 @@ impl<R: AsyncRuntime> Request<R> {
         to
     }
 
+    /// Decodes a request. Allocations are proportional to the frame's actual size.
+    ///
     /// # Errors
-    /// [`WireError`]; nothing is allocated that the frame's own bytes do not fill.
+    /// [`WireError`].
     pub(crate) fn decode(bytes: &[u8]) -> Result<Request<R>, WireError> {
         let mut from = opened(bytes)?;
         let request = match from.u8()? {
@@ -274,17 +279,17 @@ impl<R: AsyncRuntime> Reply<R> {
     }
 }
 
-/// An ask as a frame.
+/// Encodes a request as a frame.
 pub(crate) fn frame_of(ask: &Ask) -> Vec<u8> {
     let mut to = frame();
     ask.put(&mut to);
     to
 }
 
-/// The ask that a frame is.
+/// Decodes a frame as a request.
 ///
 /// # Errors
-/// [`WireError`], also where it is something else.
+/// [`WireError`], also for a Raft message.
 pub(crate) fn ask_of(bytes: &[u8]) -> Result<Ask, WireError> {
     let mut from = opened(bytes)?;
     let kind = from.u8()?;
@@ -293,27 +298,27 @@ pub(crate) fn ask_of(bytes: &[u8]) -> Result<Ask, WireError> {
     Ok(ask)
 }
 
-/// Whether a frame asks for a vote that counts, which a pre-vote does not.
+/// Whether a frame is a vote request. A pre-vote is not.
 pub fn asks_for_vote(bytes: &[u8]) -> bool {
     opened(bytes).is_ok_and(|mut from| matches!(from.u8(), Ok(2)))
 }
 
-/// Whether an answer says that the asker was removed.
+/// Whether a response says that the caller was removed.
 pub(crate) fn says_removed(bytes: &[u8]) -> bool {
     matches!(said_of(bytes), Ok(Said::Removed))
 }
 
-/// What was said, as a frame.
+/// Encodes a response as a frame.
 pub(crate) fn frame_of_said(said: &Said) -> Vec<u8> {
     let mut to = frame();
     said.put(&mut to);
     to
 }
 
-/// What an answering frame says.
+/// Decodes a frame as a response.
 ///
 /// # Errors
-/// [`WireError`], also where it is something else.
+/// [`WireError`], also for a Raft message.
 pub(crate) fn said_of(bytes: &[u8]) -> Result<Said, WireError> {
     let mut from = opened(bytes)?;
     let kind = from.u8()?;
@@ -337,7 +342,7 @@ fn opened(bytes: &[u8]) -> Result<Reader<'_>, WireError> {
     if theirs != VERSION {
         return Err(WireError::Version { theirs, ours: VERSION });
     }
-    // One group, until there are more.
+    // Only one group exists so far.
     if from.u16()? != GROUP {
         return Err(from.damaged().into());
     }
@@ -417,7 +422,7 @@ pub(super) fn put_u64(number: u64, to: &mut Vec<u8>) {
     to.extend_from_slice(&number.to_le_bytes());
 }
 
-// Counts and lengths here are bounded by what one frame holds.
+// The frame size limit bounds all counts and lengths.
 pub(super) fn put_u32(number: usize, to: &mut Vec<u8>) {
     debug_assert!(u32::try_from(number).is_ok(), "{number} does not fit into a frame");
     to.extend_from_slice(&(number as u32).to_le_bytes());

@@ -1,4 +1,4 @@
-//! Changes of the members, and what came of them, in bytes.
+//! The encoding of membership changes and their results.
 //!
 //! ```text
 //! change   1 list   2 add  id u64 │ text address   3 promote ids   4 remove ids   5 replace  old u64 │ new u64
@@ -6,7 +6,7 @@
 //!          8 join   id u64 │ text address          9 drain   id u64 │ on u8
 //!         10 knows   version u32
 //! ids      count u32, each u64, ascending
-//! done     1 members    count u32, each: id u64 │ text address │ voter u8 │ flags u8: 1 leads, 2 draining │ lacks u64? │ heard ago u64 ns?
+//! result   1 members    count u32, each: id u64 │ text address │ voter u8 │ flags u8: 1 leads, 2 draining │ lacks u64? │ heard ago u64 ns?
 //!          2 no leader      3 unknown      4 refused    text: why
 //! ```
 
@@ -20,7 +20,7 @@ use crate::raft::codec::Reader;
 
 pub(super) type Done = Result<Vec<MemberView>, Unchanged>;
 
-/// How much of a refusal or an address crosses the wire, in bytes.
+/// Refusal messages and addresses are truncated to this many bytes.
 const WHY_BYTES_MAX: usize = 4_096;
 
 pub(super) fn put_change(change: &MemberChange, to: &mut Vec<u8>) {
@@ -98,7 +98,8 @@ fn put_member(member: &MemberView, to: &mut Vec<u8>) {
     put_u64(member.id, to);
     put_text(&member.address, to);
     to.push(u8::from(member.is_voter));
-    // Programs from before know the lowest bit alone, and one that drains from none of them.
+    // Older versions know only the lowest bit. No member drains while the cluster has such a
+    // version.
     to.push(u8::from(member.leads) | u8::from(member.drains) << 1);
     put_option(member.lacks.as_ref(), to, |lacks, to| put_u64(*lacks, to));
     put_option(member.heard_ago.as_ref(), to, |ago, to| put_u64(ago.as_nanos(), to));
@@ -146,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_and_what_came_of_them_come_back_as_they_were() {
+    fn changes_and_results_round_trip() {
         let address = "host:7401".to_owned();
         let changes = [
             MemberChange::List,

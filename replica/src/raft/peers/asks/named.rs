@@ -1,4 +1,4 @@
-//! Whose grant a command names by its token, in bytes: drawn in the module above.
+//! The encoding of the `grant` field, as drawn in the parent module.
 
 use lease::{DecodeError, Holder, Instance};
 
@@ -8,7 +8,8 @@ use crate::raft::codec::Reader;
 
 pub(super) fn put_named(named: Option<&Named>, to: &mut Vec<u8>) {
     let Some(Named { key, instance, holder }) = named else { return to.push(0) };
-    // A holder is named only where there are credentials, and so no member from before.
+    // A holder is sent only once the cluster version supports credentials, so every member can
+    // decode it.
     to.push(1 + u8::from(instance.is_some()) + 2 * u8::from(holder.is_some()));
     put_key(key, to);
     instance.iter().for_each(|instance| put_u64(instance.0, to));

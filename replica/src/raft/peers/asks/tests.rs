@@ -135,7 +135,7 @@ fn read<T>(bytes: &[u8], read: impl Fn(u8, &mut Reader<'_>) -> Result<Option<T>,
 }
 
 #[test]
-fn whatever_is_asked_and_said_is_heard_as_it_was_and_not_where_it_is_cut() {
+fn messages_round_trip_and_truncation_is_rejected() {
     for ask in asks() {
         let bytes = bytes_of_ask(&ask);
         assert_eq!(read(&bytes, Ask::read), Some(ask));
@@ -149,7 +149,7 @@ fn whatever_is_asked_and_said_is_heard_as_it_was_and_not_where_it_is_cut() {
 }
 
 #[test]
-fn a_waiter_joins_with_a_claim_and_nothing_else() {
+fn waiter_must_join_with_a_claim() {
     let ask = Ask::Roll(Roll {
         member: 1,
         incarnation: 1,
@@ -171,16 +171,16 @@ fn a_waiter_joins_with_a_claim_and_nothing_else() {
 }
 
 #[test]
-fn what_would_be_dropped_unseen_is_refused() {
+fn non_canonical_encodings_are_rejected() {
     let refused = |said: &Said, from_end: usize, with: u8| {
         let mut bytes = bytes_of_said(said);
         let at = bytes.len() - from_end;
         bytes[at] = with;
         assert_eq!(read(&bytes, Said::read), None, "{said:?} with {with} {from_end} from its end");
     };
-    // Only who is overloaded says when to come back.
+    // Only `Overloaded` has a retry hint.
     refused(&Said::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
-    // The time until which a claim counts is none of a waiter's.
+    // A waiter's claim has no `not_after`.
     let changes = vec![Change::Left(1)];
     let roll = Roll { member: 1, incarnation: 1, desk: 1, term: 1, opened: 0, heard: 0, from: 0, changes };
     let mut bytes = bytes_of_ask(&Ask::Roll(roll));
@@ -189,7 +189,7 @@ fn what_would_be_dropped_unseen_is_refused() {
     let command = Command::Claim(claim());
     put_sized(&mut bytes, |to| Request { not_after: Some(Time::from_nanos(1)), command }.encode(to));
     assert_eq!(read(&bytes, Ask::read), None);
-    // A set is written in order, and each of it once.
+    // A set is strictly ascending.
     for (second, is_right) in [(4, true), (3, false), (2, false)] {
         let mut bytes = bytes_of_ask(&Ask::Members(MemberChange::Remove([3].into()), Ttl::ZERO));
         let count = bytes.len() - 12;
@@ -197,7 +197,7 @@ fn what_would_be_dropped_unseen_is_refused() {
         put_u64(second, &mut bytes);
         assert_eq!(read(&bytes, Ask::read).is_some(), is_right, "3, {second}");
     }
-    // Nor more of a text than is ever sent.
+    // A text cannot exceed the sender's limit.
     let mut bytes = bytes_of_said(&Said::Members(Err(Unchanged::Refused(String::new()))));
     bytes.truncate(bytes.len() - 2);
     put_text(&"w".repeat(4_097), &mut bytes);

@@ -59,7 +59,7 @@ fn replies() -> Vec<Reply<Runtime>> {
 }
 
 #[test]
-fn whatever_is_said_is_heard_as_it_was_said() {
+fn frames_round_trip() {
     for request in requests() {
         let heard = Request::<Runtime>::decode(&request.encode()).unwrap();
         assert_eq!(format!("{heard:?}"), format!("{request:?}"));
@@ -71,8 +71,8 @@ fn whatever_is_said_is_heard_as_it_was_said() {
 }
 
 #[test]
-fn a_frame_that_is_cut_or_too_long_is_refused() {
-    // What ends in text or bytes of any length can be cut there.
+fn truncated_or_overlong_frame_is_rejected() {
+    // Truncation cannot be detected in a frame that ends with unsized text or bytes.
     let open = |bytes: &[u8]| matches!(bytes[3], 6 | 9);
     let requests: Vec<Vec<u8>> = requests().iter().map(Request::encode).collect();
     for bytes in requests.iter().filter(|bytes| bytes[3] != 5) {
@@ -89,7 +89,7 @@ fn a_frame_that_is_cut_or_too_long_is_refused() {
 }
 
 #[test]
-fn a_frame_over_the_limit_is_refused_before_it_is_read() {
+fn oversized_frame_is_rejected_unread() {
     let bytes = vec![VERSION; PEER_FRAME_BYTES_MAX + 1];
     let error = Reply::<Runtime>::decode(&bytes).unwrap_err();
     assert_eq!(error, WireError::TooLong { bytes: PEER_FRAME_BYTES_MAX + 1 });
@@ -97,7 +97,7 @@ fn a_frame_over_the_limit_is_refused_before_it_is_read() {
 }
 
 #[test]
-fn another_version_is_named_with_both() {
+fn version_error_names_both_versions() {
     let mut bytes = Reply::<Runtime>::Have(1).encode();
     bytes[0] = VERSION + 1;
     let error = Reply::<Runtime>::decode(&bytes).unwrap_err();
@@ -105,12 +105,12 @@ fn another_version_is_named_with_both() {
     assert!(error.to_string().contains("version 2") && error.to_string().contains("speaks 1"), "{error}");
 }
 
-/// Every kind of frame that is sent, those of asks.rs among them.
+/// Every kind of request frame, including those outside Raft.
 fn request_frames() -> Vec<Vec<u8>> {
     requests().iter().map(Request::encode).chain(asks_tests::asks().iter().map(frame_of)).collect()
 }
 
-/// And of those that answer.
+/// Every kind of reply frame.
 fn reply_frames() -> Vec<Vec<u8>> {
     replies().iter().map(Reply::encode).chain(asks_tests::said().iter().map(frame_of_said)).collect()
 }
@@ -123,7 +123,7 @@ fn every_frame_that_is_written_is_accepted() {
 
 proptest! {
     #[test]
-    fn bytes_of_any_kind_are_what_they_say_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200), kind in 0_u8..24) {
+    fn random_bytes_round_trip_or_are_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..200), kind in 0_u8..24) {
         let framed = [&[VERSION, 0, 0, kind], &bytes[..]].concat();
         for bytes in [&bytes, &framed] {
             within_bounds(bytes, parsers::request::<Runtime>);
@@ -132,7 +132,7 @@ proptest! {
     }
 
     #[test]
-    fn a_frame_that_was_changed_is_what_it_says_then_or_refused(
+    fn mutated_frame_round_trips_or_is_rejected(
         request in proptest::sample::select(request_frames()),
         reply in proptest::sample::select(reply_frames()),
         edits in edits(),
@@ -143,9 +143,9 @@ proptest! {
 }
 
 #[test]
-fn a_count_of_what_cannot_be_there_takes_no_memory() {
+fn false_count_allocates_no_memory() {
     let mut append = requests().remove(0).encode();
-    // Behind the header and the lane: a vote of 17 bytes, two ids of which one is there, and then the count of the entries.
+    // The entry count follows the header and lane, a vote, one present id and one absent id.
     let count = 5 + 17 + 17 + 1;
     assert_eq!(append[count..count + 4], [2, 0, 0, 0]);
     append[count..count + 4].fill(0xff);
