@@ -1,4 +1,4 @@
-//! What a client may ask for.
+//! Requests about leases.
 
 use std::fmt;
 
@@ -7,7 +7,8 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::{decimal, namespace_default};
 
-/// Implements `Debug` with these fields, and without the instance: it proves that a call is its holder's, and must not be logged.
+/// Implements `Debug` without the instance. The instance proves that a call comes from the holder,
+/// so it must not be logged.
 macro_rules! debug_without_instance {
     ($($call:ident { $($field:ident),* })*) => {$(
         impl fmt::Debug for $call {
@@ -26,7 +27,7 @@ debug_without_instance! {
     Transfer { namespace, name, token, to, force, ttl_ms, deadline_ms }
 }
 
-/// Take a free lease; or extend it, where this holder and instance hold it already.
+/// Claim a free lease. If this holder and instance already hold it, extend it.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Claim {
@@ -35,30 +36,31 @@ pub struct Claim {
     pub namespace: String,
     /// The lease's name, 1 to 256 bytes.
     pub name: String,
-    /// Who would hold it, 1 to 256 bytes.
+    /// The holder's name, 1 to 256 bytes.
     pub holder: String,
-    /// Tells this program from every other one with the same holder name: a random number from 1 to
-    /// 2^64 - 1, made once a session. Two programs with one number share a grant, and both act as the
-    /// holder. Without it, one is made for this call.
+    /// Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
+    /// generated once per session. Two programs with the same number share a grant, and both act as
+    /// the holder. If omitted, the server generates one for this call.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "a random number")]
     pub instance: Option<u64>,
-    /// Raised for each claim of this instance that is not a retry. It goes with `instance`.
+    /// Sequence number, used with `instance`. Increase it for each claim that is not a retry.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "1")]
     pub seq: Option<u64>,
-    /// How long, in milliseconds: 1,000 to 86,400,000 unless the namespace says otherwise; 200 is the least that any may allow. Default 15,000.
+    /// The grant's ttl in milliseconds: 1,000 to 86,400,000, unless the namespace sets another
+    /// range. No namespace allows less than 200. Default 15,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
-    /// What readers of the lease shall see: up to 1 KiB.
+    /// A value that readers of the lease see, up to 1 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// Move a grant's deadline to at least its ttl from now.
+/// Extend a grant, so that its deadline is at least one ttl from now.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Extend {
@@ -71,19 +73,19 @@ pub struct Extend {
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// The instance that claimed it. Without it, the act is an operator's or an app-admin's.
+    /// The instance that claimed the lease. Only an operator or an app-admin may omit it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub instance: Option<u64>,
-    /// The new ttl in milliseconds; without it, the grant's present one.
+    /// The new ttl in milliseconds. Default: the grant's current ttl.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// End a grant, so that the next one may claim.
+/// End a grant, so that the lease can be granted again.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
@@ -96,20 +98,23 @@ pub struct Release {
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// The instance that claimed it. Without it, the act is an operator's or an app-admin's.
+    /// The instance that claimed the lease. Only an operator or an app-admin may omit it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub instance: Option<u64>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// Take a lease as a claim does, or wait in line for it: first come, first served.
+/// Claim a lease, or wait for it in a first-in, first-out queue.
 ///
-/// A grant that came by waiting is unconfirmed: its holder may believe only after its first extend, or after a claim by the
-/// same instance, and has 500 ms to 2 s to do so: as long as its ttl, within these bounds. A waiter is a holder and an instance: asked again,
-/// it keeps its place, and its newest call is the one that is answered.
+/// A grant from the queue is unconfirmed. The holder must confirm it before acting on it, with an
+/// extend or with a claim by the same instance. The confirmation timeout is the ttl, limited to
+/// between 500 ms and 2 s.
+///
+/// A waiter is identified by its holder and instance. If it repeats the request, it keeps its
+/// position, and the newest request gets the response.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Acquire {
@@ -118,31 +123,35 @@ pub struct Acquire {
     pub namespace: String,
     /// The lease's name, 1 to 256 bytes.
     pub name: String,
-    /// Who would hold it, 1 to 256 bytes.
+    /// The holder's name, 1 to 256 bytes.
     pub holder: String,
-    /// Tells this program from every other one with the same holder name: a random number from 1 to
-    /// 2^64 - 1, made once a session. Two programs with one number share a grant, and both act as the
-    /// holder. Without it, one is made for this call.
+    /// Distinguishes programs that use the same holder name: a random number from 1 to 2^64 - 1,
+    /// generated once per session. Two programs with the same number share a grant, and both act as
+    /// the holder. If omitted, the server generates one for this call.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "a random number")]
     pub instance: Option<u64>,
-    /// As of a claim: raised for each claim or acquire of this instance that is not a retry.
+    /// Sequence number, used with `instance`. Increase it for each claim or acquire that is not a
+    /// retry.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "1")]
     pub seq: Option<u64>,
-    /// How long the grant lasts, in milliseconds: 200 to 86,400,000, within the namespace's range. Default 15,000.
+    /// How long the grant lasts, in milliseconds: 200 to 86,400,000, within the namespace's range.
+    /// Default 15,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
-    /// What readers of the lease shall see, up to 1 KiB. A grant that came by waiting has none until its holder claims it
-    /// with one.
+    /// A value that readers of the lease see, up to 1 KiB. A grant from the queue has no value
+    /// until its holder sets one with a claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// How long to wait, in milliseconds: 1 to 86,400,000. Over a session, for ever where not given; over HTTP 30,000.
+    /// How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
+    /// over HTTP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
 }
 
-/// Hand a grant on to another holder in one step. Whoever asks may not believe in it from the moment this leaves.
+/// Transfer a lease to another holder in one step. The caller must stop acting as the holder before
+/// it sends this request.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Transfer {
@@ -159,20 +168,21 @@ pub struct Transfer {
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub instance: u64,
-    /// To which holder: the first of its instances in line.
+    /// The new holder. Its first instance in the queue gets the grant.
     pub to: String,
-    /// Hand it on though nobody of that name waits: the first claim of that holder takes it, within 2 s.
+    /// Transfer even if the new holder is not waiting. It must then claim the lease within 2 s.
     #[serde(default, skip_serializing_if = "is_false")]
     pub force: bool,
-    /// How long the new grant lasts, in milliseconds; without it, as long as the waiter asked for, or as this one did.
+    /// The new grant's ttl in milliseconds. Default: the ttl that the waiter requested, or else
+    /// that of the current grant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// An operator takes a grant away: it may not be extended, and is free at its deadline.
+/// Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Revoke {
@@ -181,29 +191,34 @@ pub struct Revoke {
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// The grant's token: what is revoked is this grant, and not whoever holds the lease by then.
+    /// The token of the grant to revoke. A later grant of the same lease is not affected.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// The reason, up to 256 bytes: its holder and history are told. An empty one keeps that of a revoke before.
+    /// The reason, up to 256 bytes, shown to the holder and in the history. If empty, the reason of
+    /// an earlier revoke is kept.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// At once, though its holder may still believe for as long as its ttl: only the token protects the resource then.
+    /// End the grant immediately. The holder may keep acting for up to one ttl, and only fencing
+    /// protects the resource during that time.
     #[serde(default, skip_serializing_if = "is_false")]
     pub now: bool,
-    /// Who is granted the lease when the grant ends: the first of its instances in line, or its first claim. Without one, the heir of
-    /// a revoke before stays.
+    /// The successor: the holder that gets the lease when the grant ends, through its first
+    /// instance in the queue or its first claim. If omitted, the successor of an earlier revoke is
+    /// kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heir: Option<String>,
-    /// How long the heir's grant lasts, in milliseconds; without it, as long as the waiter asked for, or as this one did.
+    /// The successor's ttl in milliseconds. Default: the ttl that the waiter requested, or else
+    /// that of the current grant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heir_ttl_ms: Option<u64>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// Keep whoever holds a lease from expiring, held or not, until the pin is taken away. Idempotent.
+/// Pin a lease, so that its grants do not expire until the pin is removed. A free lease can be
+/// pinned too. Idempotent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pin {
@@ -212,17 +227,17 @@ pub struct Pin {
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Who pins, 1 to 256 bytes: up to 16 may pin one lease.
+    /// The pin's owner, 1 to 256 bytes. A lease can have up to 16 pins.
     pub entity: String,
     /// The reason, up to 256 bytes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// Take a pin away. Idempotent.
+/// Remove a pin. Idempotent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Unpin {
@@ -231,14 +246,14 @@ pub struct Unpin {
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Whose pin.
+    /// The pin's owner.
     pub entity: String,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// See every change of a lease, or of all whose names start so, from a revision on.
+/// Stream the changes of one lease, or of all leases with a name prefix, starting after a revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -246,20 +261,21 @@ pub struct Watch {
     /// The namespace.
     #[serde(default = "namespace_default")]
     pub namespace: String,
-    /// Only the lease of this name. Without it, and without a prefix, every lease of the namespace.
+    /// Watch only this lease. Without `name` and `prefix`, the watch covers the whole namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Only leases whose names start so; not together with `name`.
+    /// Watch only leases with this name prefix. Cannot be combined with `name`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Every event after this revision: that of an earlier reply or event. Without it, those from now on.
+    /// Start after this revision, taken from an earlier response or event. Default: the current
+    /// revision.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     #[param(value_type = Option<String>)]
     pub after: Option<u64>,
 }
 
-/// How grants ended: the newest first.
+/// List ended grants, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -267,15 +283,15 @@ pub struct History {
     /// The namespace.
     #[serde(default = "namespace_default")]
     pub namespace: String,
-    /// Only of the lease of this name.
+    /// Only grants of this lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// At most so many: 1 to 1,000. Default 100.
+    /// The maximum number of results: 1 to 1,000. Default 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
 }
 
-/// Ask whether a token is that of a lease's living grant: for resources that fence.
+/// Check whether a token belongs to a lease's current grant. Resources use this for fencing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -292,7 +308,7 @@ pub struct Check {
     pub token: u64,
 }
 
-/// Be told once a lease is free.
+/// Wait until a lease is free.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -302,17 +318,18 @@ pub struct Wait {
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Answer from no state older than this revision: the one that a refusal carried.
+    /// Ignore states older than this revision. Pass the revision of the refused claim.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     #[param(value_type = Option<String>)]
     pub after: Option<u64>,
-    /// How long to wait, in milliseconds: 1 to 86,400,000. Over a session, for ever where not given; over HTTP 30,000.
+    /// How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
+    /// over HTTP.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout_ms: Option<u64>,
 }
 
-/// See one lease.
+/// Read one lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Get {
@@ -321,51 +338,54 @@ pub struct Get {
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Answer from the state that the member has, without asking a leader: it may be old, and needs no quorum.
+    /// Read the member's local state without contacting the leader. This needs no quorum, but the
+    /// result may be out of date.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stale: bool,
 }
 
-/// See many leases, a page at a time, ordered by namespace and name.
+/// List leases one page at a time, ordered by namespace and name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct List {
-    /// Only in this namespace; without it, in all.
+    /// Only leases in this namespace. Default: all namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-    /// Only names that start so.
+    /// Only leases with this name prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only those that this holder holds.
+    /// Only leases of this holder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<String>,
-    /// At most so many: 1 to 1,000. Default 100.
+    /// The maximum number of results: 1 to 1,000. Default 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
-    /// Go on behind the page whose `next` this is.
+    /// The `next` cursor of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// Answer from the state that the member has, without asking a leader: it may be old, and needs no quorum.
+    /// Read the member's local state without contacting the leader. This needs no quorum, but the
+    /// result may be out of date.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stale: bool,
 }
 
-/// How many leases are held.
+/// Count the leases that are held.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct Count {
-    /// Only in this namespace; without it, in all.
+    /// Only leases in this namespace. Default: all namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-    /// Only names that start so.
+    /// Only leases with this name prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only those that this holder holds.
+    /// Only leases of this holder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<String>,
-    /// Answer from the state that the member has, without asking a leader: it may be old, and needs no quorum.
+    /// Read the member's local state without contacting the leader. This needs no quorum, but the
+    /// result may be out of date.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stale: bool,
 }

@@ -1,4 +1,4 @@
-//! u64 as decimal strings, for JSON readers whose numbers are floats.
+//! Serializes `u64` as a decimal string, because many JSON parsers read numbers as floats.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The frames of a session WebSocket: one JSON object a text frame.
+//! The frames of a session WebSocket. Each text frame contains one JSON object.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -9,21 +9,21 @@ use crate::{
     Release, Released, Revoke, Tokens, Transfer, Unpin, Wait, Watch, Watching, Welcome,
 };
 
-/// From the client: a call and its number.
+/// A frame from the client: a call and its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ClientFrame {
-    /// The client's number for this call; its reply carries it.
+    /// An id that the client chooses. The reply repeats it.
     pub id: u64,
-    /// What is asked for.
+    /// The request.
     pub call: Call,
 }
 
-/// What a session's client may ask for.
+/// A request on a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Say who calls, and in which version. Optional; answered by `welcome`.
+    /// Identifies the client program and its API version. Optional; answered by `welcome`.
     Hello(Hello),
     /// Answered by `granted`.
     Claim(Claim),
@@ -31,7 +31,7 @@ pub enum Call {
     Extend(Extend),
     /// Answered by `released`.
     Release(Release),
-    /// Answered by `granted`, once it is its turn.
+    /// Answered by `granted` when the waiter gets the lease.
     Acquire(Acquire),
     /// Answered by `released`, which names the grant that ended.
     Transfer(Transfer),
@@ -41,10 +41,10 @@ pub enum Call {
     Pin(Pin),
     /// Answered by `done`.
     Unpin(Unpin),
-    /// Answered by `free`, once it is so.
+    /// Answered by `free` when the lease is free.
     Wait(Wait),
-    /// Answered by `watching`; then come pushes of `events` that carry this call's number, until it is cancelled, or
-    /// answered once more, by an error.
+    /// Answered by `watching`, followed by `events` pushes with this call's id. The watch ends when
+    /// the client cancels it, or with a second reply, which is an error.
     Watch(Watch),
     /// Answered by `lease`.
     Get(Get),
@@ -54,7 +54,8 @@ pub enum Call {
     Count(Count),
     /// Answered by `ends`.
     History(History),
-    /// Answered by `checked`; refused `stale_token` or `lost` where it is not the living grant's.
+    /// Answered by `checked`. Refused with `stale_token` or `lost` if the token does not belong to
+    /// the current grant.
     Check(Check),
     /// Answered by `members`.
     Members(ChangeMembers),
@@ -62,14 +63,15 @@ pub enum Call {
     Tokens(ChangeTokens),
     /// Answered by `namespaces`.
     Namespaces(ChangeNamespaces),
-    /// Many steps in one frame, up to 10,000; answered by `bulk`, an outcome each, in order.
+    /// Up to 10,000 steps in one frame. Answered by `bulk`, with one outcome per step, in order.
     Bulk(Vec<Step>),
-    /// Give up a wait, an acquire or a watch; answered by `cancelled`. The call itself is answered no more.
+    /// Cancels a wait, an acquire or a watch. Answered by `cancelled`; the cancelled call gets no
+    /// further reply.
     Cancel(Cancel),
 }
 
 impl Call {
-    /// Whether it may change something: left without an answer, it may have been done.
+    /// Whether the call can change state. If such a call gets no reply, its outcome is unknown.
     pub fn has_effect(&self) -> bool {
         match self {
             Call::Claim(_)
@@ -101,11 +103,11 @@ impl Call {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
-    /// As the call of that name.
+    /// A claim.
     Claim(Claim),
-    /// As the call of that name.
+    /// An extend.
     Extend(Extend),
-    /// As the call of that name.
+    /// A release.
     Release(Release),
 }
 
@@ -113,21 +115,21 @@ pub enum Step {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Hello {
-    /// The API's version that the client speaks.
+    /// The API version that the client uses.
     pub version: u32,
     /// The client's program and version, for the server's log.
     pub agent: String,
 }
 
-/// Which wait, acquire or watch to give up.
+/// Cancel a wait, an acquire or a watch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cancel {
-    /// The call's number.
+    /// The id of the call to cancel.
     pub id: u64,
 }
 
-/// From the server: a reply with its call's number, or a push.
+/// A frame from the server: a reply with its call's id, or a push.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ServerFrame {
     /// Which call this answers.
@@ -136,7 +138,7 @@ pub struct ServerFrame {
     /// The answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reply: Option<Reply>,
-    /// News that answers no call.
+    /// A notification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push: Option<Push>,
 }
@@ -147,72 +149,74 @@ impl ServerFrame {
         ServerFrame { id: Some(id), reply: Some(reply), push: None }
     }
 
-    /// A frame that answers no call.
+    /// The frame for a notification.
     pub fn push(push: Push) -> ServerFrame {
         ServerFrame { id: None, reply: None, push: Some(push) }
     }
 }
 
-/// What a server answers on a session.
+/// A response on a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
-    /// To hello.
+    /// The reply to hello.
     Welcome(Welcome),
-    /// To claim, acquire and extend.
+    /// The reply to claim, acquire and extend.
     Granted(Grant),
-    /// To release, transfer, and revoke with `now`: the grant has ended.
+    /// The reply to release, transfer, and revoke with `now`: the grant has ended.
     Released(Released),
-    /// To revoke: the grant ends at its deadline.
+    /// The reply to revoke: the grant ends at its deadline.
     Ending(Ending),
-    /// To pin and unpin.
+    /// The reply to pin and unpin.
     Done,
-    /// To wait.
+    /// The reply to wait.
     Free(Free),
-    /// To get.
+    /// The reply to get.
     Lease(Box<Lease>),
-    /// To list.
+    /// The reply to list.
     Page(Page),
-    /// To count.
+    /// The reply to count.
     Counted(Counted),
-    /// To watch.
+    /// The reply to watch.
     Watching(Watching),
-    /// To history.
+    /// The reply to history.
     Ends(Ends),
-    /// The cluster's members: of members.
+    /// The reply to members.
     Members(Members),
-    /// To tokens: as they are after it.
+    /// The reply to tokens: the tokens after the change.
     Tokens(Tokens),
-    /// To namespaces: as they are after it.
+    /// The reply to namespaces: the settings after the change.
     Namespaces(Namespaces),
-    /// To check: it is the living grant's.
+    /// The reply to check: the token belongs to the current grant.
     Checked(Checked),
-    /// To bulk: an outcome a step, in order.
+    /// The reply to bulk: one outcome per step, in order.
     #[schema(no_recursion)]
     Bulk(Vec<Reply>),
-    /// To cancel.
+    /// The reply to cancel.
     Cancelled,
-    /// To any call: no.
+    /// The reply to any call: an error.
     Error(Problem),
 }
 
-/// News that answers no call.
+/// A notification from the server that is not a reply to a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Push {
-    /// The server will close this session, or would rather have it elsewhere: go to another member, or come back once it is closed.
+    /// The server is about to close this session, or asks the client to move. Connect to another
+    /// member, or reconnect after the session has closed.
     Going(Going),
-    /// What a watch sees, in order.
+    /// Events of a watch, in order.
     Events(Events),
-    /// A frame could not be read, so that it is not known which call it was: none of it took effect.
+    /// The server could not parse a frame, so it does not know the call's id. The frame had no
+    /// effect.
     Unreadable(Problem),
 }
 
 /// Why and when a session should move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Going {
-    /// Why.
+    /// The reason.
     pub why: String,
-    /// When to come back, in milliseconds, spread by the server.
+    /// How long to wait before reconnecting, in milliseconds. The server adds jitter.
     pub reconnect_after_ms: u64,
 }

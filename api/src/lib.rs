@@ -1,8 +1,9 @@
-//! What crosses the network between Tenure's clients and servers: calls, replies, pushes and problems.
+//! The messages between Tenure's clients and servers: calls, replies, pushes and errors.
 //!
-//! The same words serve both doors. Over HTTP a call is a request to a path under `/v1` whose body (or query) is one
-//! of the structs in `call`, and the answer is one of the structs in `reply`, or `{"error": Problem}` with the
-//! status of its [`Code`]. On a session WebSocket (`/v1/session`) each text frame is one JSON object:
+//! HTTP and the session WebSocket use the same messages. Over HTTP, a call is a request to a path
+//! under `/v1`, with one of the structs in `call` as its body or query. The response is one of the
+//! structs in `reply`, or `{"error": Problem}` with the status of its [`Code`]. On a session
+//! (`/v1/session`), each text frame is one JSON object:
 //!
 //! ```text
 //! to the server    {"id":7,"call":{"claim":{"name":"db/primary","holder":"h1","ttl_ms":15000}}}
@@ -11,12 +12,17 @@
 //!                  {"push":{"going":{"why":"draining",…}}}
 //! ```
 //!
-//! Rules:
-//! * A token, and any u64, is a decimal string: JSON numbers lose digits above 2^53.
+//! Conventions:
+//! * Tokens and other 64-bit values are decimal strings, because JSON numbers lose digits above
+//!   2^53.
 //! * A duration is a whole number of milliseconds, in a field named `…_ms`.
-//! * An unknown field is refused, with its name: a misspelt option must not pass silently.
-//! * Replies come in any order; `id` says which call each one answers.
-//! * There is no logic here: names are checked and times computed in the server.
+//! * An unknown field in a request is rejected by name, so that a misspelt option is noticed.
+//! * Replies arrive in any order. The `id` matches a reply to its call.
+//!
+//! This crate has no logic: the server validates names and computes times.
+//!
+//! The default feature `openapi` derives an OpenAPI schema for each message. The doc comments of
+//! the messages become the descriptions in `docs/openapi.json`.
 
 mod call;
 mod decimal;
@@ -45,17 +51,17 @@ pub use yaml::YamlText;
 /// The version of the API that this crate speaks: the `/v1` of every path.
 pub const VERSION: u32 = 1;
 
-// A macro, for a text is put together from literals alone.
+// A macro, because `concat!` accepts only literals.
 macro_rules! port {
     () => {
         7400
     };
 }
 
-/// The client port where none is named.
+/// The default client port.
 pub const PORT_DEFAULT: u16 = port!();
 
-/// Where a server listens and a client looks, where none is told.
+/// The default address on which a server listens and to which a client connects.
 pub const ADDRESS_DEFAULT: &str = concat!("127.0.0.1:", port!());
 
 /// The namespace of a call that names none.

@@ -1,53 +1,54 @@
-//! Who belongs to the cluster, and how that changes.
+//! Messages that list and change the cluster's members.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{Stale, decimal};
 
-/// See the cluster's members, or change them.
+/// List or change the cluster's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeMembers {
-    /// What to change; without it, the members are only shown.
+    /// The change. If omitted, the members are only listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<MemberChange>,
-    /// Only to look: answer with the members that this one knows, without asking a leader. It may be old, and needs no quorum.
+    /// For listing only: read the member's local state without contacting the leader. This needs no
+    /// quorum, but the result may be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// A change of the members. Each is idempotent.
+/// A membership change. All changes are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum MemberChange {
-    /// Take a new member in, as an observer: it serves clients and has no vote.
+    /// Add a member as an observer, which serves clients but does not vote.
     Add {
-        /// Its id, which no member has or had, from 1.
+        /// The new member's id: at least 1, and never used in this cluster before.
         #[serde(with = "decimal")]
         #[schema(value_type = String)]
         id: u64,
-        /// Where the others reach it: HOST:PORT.
+        /// The member's peer address: HOST:PORT.
         address: String,
     },
-    /// Make observers voters. The number of voters stays odd, and at most 7.
+    /// Promote observers to voters. The number of voters must stay odd, and at most 7.
     Promote {
-        /// Which.
+        /// The observers' ids.
         #[serde(with = "decimal::list")]
         #[schema(value_type = Vec<String>)]
         ids: Vec<u64>,
     },
-    /// Take members out: not the one that leads, and no majority of the voters.
+    /// Remove members. Neither the leader nor a majority of the voters can be removed.
     Remove {
-        /// Which.
+        /// The members' ids.
         #[serde(with = "decimal::list")]
         #[schema(value_type = Vec<String>)]
         ids: Vec<u64>,
     },
-    /// Have an observer take a voter's place, who goes.
+    /// Promote an observer and remove a voter.
     Replace {
         /// The voter.
         #[serde(with = "decimal")]
@@ -58,51 +59,54 @@ pub enum MemberChange {
         #[schema(value_type = String)]
         new: u64,
     },
-    /// Reach a member at another address from now on.
+    /// Change a member's peer address.
     SetAddress {
-        /// Which.
+        /// The member's id.
         #[serde(with = "decimal")]
         #[schema(value_type = String)]
         id: u64,
-        /// Where the others reach it: HOST:PORT.
+        /// The new peer address: HOST:PORT.
         address: String,
     },
-    /// Have a member left alone, as before it is stopped or its machine is worked on: its clients are told to go elsewhere, it is not
-    /// ready, and it leads only where nobody else can. It serves whoever stays. Kept until it is ended.
+    /// Drain a member, for example before maintenance. It asks its clients to move, reports that it
+    /// is not ready, and leads only if no other member can. It still serves clients that stay. The
+    /// drain lasts until it is ended.
     Drain {
-        /// Which.
+        /// The member's id.
         #[serde(with = "decimal")]
         #[schema(value_type = String)]
         id: u64,
-        /// True to end it.
+        /// Set to true to end the drain.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         end: bool,
     },
-    /// Have another voter lead.
+    /// Transfer leadership to another voter.
     TransferLeadership {
-        /// Which; without it, the one that has most of the log.
+        /// The new leader's id. Default: the voter with the most complete log.
         #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
         #[schema(value_type = Option<String>)]
         to: Option<u64>,
     },
 }
 
-/// The cluster's members, as the leader sees them; or, of a stale answer, as the member that answered knows them.
+/// The cluster's members as the leader sees them. A stale read shows the view of the responding
+/// member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Members {
-    /// By id.
+    /// The members, ordered by id.
     pub members: Vec<Member>,
     /// The cluster's id: 32 hexadecimal digits.
     #[serde(default)]
     pub cluster: String,
-    /// Ids of members that were removed, as far as the member that was asked knows. No other may have one of them.
+    /// The ids of removed members, as far as the responding member knows. They cannot be reused.
     #[serde(default, with = "decimal::list")]
     #[schema(value_type = Vec<String>)]
     pub removed: Vec<u64>,
-    /// The SHA-256 of each CA under which the members' certificates are, in hexadecimal digits; none without TLS between them.
+    /// The hexadecimal SHA-256 of each CA for the members' certificates. Empty if the members do
+    /// not use TLS with each other.
     #[serde(default)]
     pub peer_ca: Vec<String>,
-    /// Of a stale answer: whose state it is, and how old that may be. Absent of all others.
+    /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Stale>,
 }
@@ -114,20 +118,21 @@ pub struct Member {
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub id: u64,
-    /// Where the others reach it; empty where it has no others.
+    /// Its peer address. Empty for a standalone server.
     pub address: String,
-    /// Whether it has a vote. One that has none is an observer.
+    /// True for a voter, false for an observer.
     pub voter: bool,
     /// Whether it leads.
     pub leads: bool,
-    /// Whether it is to be left alone.
+    /// Whether it is being drained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub draining: bool,
-    /// How many entries of the leader's log it does not have yet; absent where the leader has not heard of it.
+    /// How many log entries it lags behind the leader. Absent if the leader has not heard from it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub lacks: Option<u64>,
-    /// How long ago the leader heard it last; absent of the leader itself, and where it has not.
+    /// Milliseconds since the leader last heard from it. Absent for the leader itself, and if the
+    /// leader has not heard from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heard_ago_ms: Option<u64>,
 }

@@ -1,29 +1,30 @@
-//! What each namespace allows, and how that changes.
+//! Messages that list and change the settings of namespaces.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::decimal;
 
-/// See what namespaces allow, or change it.
+/// List or change the settings of namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeNamespaces {
-    /// What to change; without it, they are only shown.
+    /// The change. If omitted, the settings are only listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<NamespaceChange>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// What a namespace allows from now on. What is left out stays as it is; present leases are never taken away.
+/// New settings for a namespace. Omitted settings keep their values. A change never ends existing
+/// grants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NamespaceChange {
-    /// Which.
+    /// The namespace.
     pub namespace: String,
-    /// From the defaults, and not from what it allows now.
+    /// Reset omitted settings to their defaults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_defaults: bool,
     /// The shortest ttl, in milliseconds: at least 200.
@@ -35,26 +36,26 @@ pub struct NamespaceChange {
     /// How long after an expiry only the same holder may claim, in milliseconds: at most 3,600,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown_ms: Option<u64>,
-    /// The most leases; free names with pins and cooldowns count.
+    /// The maximum number of leases, including free leases with a pin or a cooldown.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, example = "20000")]
     pub leases_max: Option<u64>,
-    /// The most ends kept in history: at most 10,000.
+    /// How many ended grants the history keeps: at most 10,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history_max: Option<u32>,
 }
 
-/// What namespaces allow, where it is not the default.
+/// The namespaces with settings other than the defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Namespaces {
-    /// By name.
+    /// The namespaces, ordered by name.
     pub namespaces: Vec<NamespaceView>,
 }
 
-/// What one namespace allows.
+/// The settings of one namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NamespaceView {
-    /// Which.
+    /// The namespace.
     pub namespace: String,
     /// The shortest ttl, in milliseconds.
     pub ttl_ms_min: u64,
@@ -62,10 +63,10 @@ pub struct NamespaceView {
     pub ttl_ms_max: u64,
     /// How long after an expiry only the same holder may claim, in milliseconds.
     pub cooldown_ms: u64,
-    /// The most leases.
+    /// The maximum number of leases.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub leases_max: u64,
-    /// The most ends kept in history.
+    /// How many ended grants the history keeps.
     pub history_max: u32,
 }

@@ -1,4 +1,4 @@
-//! Every "no": a code that programs branch on, a sentence that people read, and the details of each.
+//! Errors. Each has a code for programs, a message for people, and details that depend on the code.
 
 use std::fmt;
 
@@ -7,43 +7,45 @@ use utoipa::ToSchema;
 
 use crate::decimal;
 
-/// Why a call did not do what was asked.
+/// An error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Problem {
-    /// What programs branch on.
+    /// The error code. Programs should branch on it, not on the message.
     pub code: Code,
-    /// What is wrong, with the value, and what to do.
+    /// A description of the error and its remedy, for people.
     pub message: String,
-    /// The field that is wrong: of `bad_request` and its kin.
+    /// For `bad_request` and other usage errors: the invalid field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
-    /// Who has the lease: of `held`, and of `not_yours` where known; who may claim it: of `cooldown`.
+    /// For `held`, and for `not_yours` if known: the current holder. For `cooldown`: the holder
+    /// that may claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holder: Option<String>,
-    /// The token of the grant that is in the way: of `held`, and of `not_yours` where known; of the newer one: of `stale_token`.
+    /// For `held`, and for `not_yours` if known: the current grant's token. For `stale_token`: the
+    /// newer token.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub token: Option<u64>,
     /// How long until the grant's deadline, or the cooldown's end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<u64>,
-    /// Whether the holder's name is the caller's own, in another life: of `held`.
+    /// For `held`: whether another instance with the caller's holder name holds the lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by_you: Option<bool>,
-    /// How the grant ended: of `lost`; absent where history has rolled past it.
+    /// For `lost`: how the grant ended. Absent if the history no longer contains it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Box<crate::End>>,
-    /// When to try again, in milliseconds, spread by the server.
+    /// How long to wait before retrying, in milliseconds. The server adds jitter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
-    /// The revision at which this was decided: what to give a wait as `after`.
+    /// The revision at which the call was refused. Pass it to a wait as `after`.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub revision: Option<u64>,
 }
 
 impl Problem {
-    /// A problem with a code and a sentence, and no details.
+    /// Creates a problem without details.
     pub fn new(code: Code, message: impl Into<String>) -> Problem {
         Problem {
             code,
@@ -59,13 +61,13 @@ impl Problem {
         }
     }
 
-    /// The same problem, found in `field`.
+    /// Sets the invalid field.
     pub fn in_field(mut self, field: impl Into<String>) -> Problem {
         self.field = Some(field.into());
         self
     }
 
-    /// The same problem, worth another try after so long.
+    /// Sets the delay before a retry.
     pub fn retry_after_ms(mut self, millis: u64) -> Problem {
         self.retry_after_ms = Some(millis);
         self
@@ -80,22 +82,23 @@ impl fmt::Display for Problem {
 
 impl std::error::Error for Problem {}
 
-/// The four kinds of "no".
+/// The four categories of error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Agreed by the cluster: no. Trying the same again gives the same.
+    /// The cluster refused the call. A retry against the same state gets the same refusal.
     Refused,
-    /// The call itself is wrong.
+    /// The call is invalid.
     Usage,
-    /// This member or the cluster could not; surely not done. Worth another try.
+    /// The member or the cluster could not serve the call. Nothing was done, and a retry may
+    /// succeed.
     Unavailable,
-    /// It may have happened. Never to be rounded to no.
+    /// The call may have taken effect. Never treat this as a refusal.
     Unknown,
 }
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $name:ident = $text:literal, $kind:ident, $status:literal;)*) => {
-        /// What programs branch on.
+        /// A stable error code.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "snake_case")]
         pub enum Code { $($(#[$doc])* $name,)* }
@@ -104,17 +107,17 @@ macro_rules! codes {
             /// Every code.
             pub const ALL: &[Code] = &[$(Code::$name,)*];
 
-            /// The code as it stands in JSON.
+            /// The code as it appears in JSON.
             pub const fn as_str(self) -> &'static str {
                 match self { $(Code::$name => $text,)* }
             }
 
-            /// Which kind of "no" it is.
+            /// The code's category.
             pub const fn kind(self) -> Kind {
                 match self { $(Code::$name => Kind::$kind,)* }
             }
 
-            /// The HTTP status that goes with it.
+            /// The code's HTTP status.
             pub const fn status(self) -> u16 {
                 match self { $(Code::$name => $status,)* }
             }
@@ -123,37 +126,38 @@ macro_rules! codes {
 }
 
 codes! {
-    /// Another holder, or another life of the same one, has the lease.
+    /// Another holder, or another instance of the same holder, has the lease.
     Held = "held", Refused, 409;
-    /// The lease expired lately, and only its last holder may claim it yet.
+    /// The lease expired recently. Until the cooldown ends, only its last holder may claim it.
     Cooldown = "cooldown", Refused, 409;
-    /// Others wait in line for the lease.
+    /// Other clients are waiting in the lease's queue.
     Queued = "queued", Refused, 409;
-    /// The grant ended, and there is a newer one: its own holder's, or of `check` anyone's.
+    /// The grant has ended, and the same holder has a newer one. For `check`, the newer grant may
+    /// belong to any holder.
     StaleToken = "stale_token", Refused, 409;
     /// The grant ended.
     Lost = "lost", Refused, 409;
     /// The grant was revoked and ends at its deadline.
     Ending = "ending", Refused, 409;
-    /// The grant is another holder's, instance's or lease's than the call says.
+    /// The grant belongs to a different holder, instance or lease.
     NotYours = "not_yours", Refused, 409;
-    /// There are as many as there may be.
+    /// A capacity limit has been reached.
     Full = "full", Refused, 409;
     /// The settings have changed since they were read.
     Version = "version", Refused, 409;
-    /// There is something else under that id.
+    /// The id is already in use with different contents.
     Conflict = "conflict", Refused, 409;
-    /// The lease is to be handed on to one who does not wait for it.
+    /// The target of a transfer is not waiting for the lease.
     NotWaiting = "not_waiting", Refused, 409;
-    /// A change of the members would break a rule.
+    /// The membership change is not allowed.
     Members = "members", Refused, 409;
-    /// The wait ended before the lease was free, or the acquire before its turn.
+    /// A wait or an acquire timed out.
     StillHeld = "still_held", Refused, 409;
-    /// The caller is not known: no token, or none that is good here, and no certificate that names somebody.
+    /// The caller sent neither a valid token nor a certificate that names a principal.
     Unauthenticated = "unauthenticated", Refused, 401;
-    /// The caller is known, and may not do that. Nothing is said of what is there.
+    /// The caller lacks permission. The response does not reveal what exists.
     Forbidden = "forbidden", Refused, 403;
-    /// The call's JSON, or a field of it, is not what it should be.
+    /// The request's JSON, or one of its fields, is invalid.
     BadRequest = "bad_request", Usage, 400;
     /// A name, holder, namespace or value is out of bounds.
     BadName = "bad_name", Usage, 400;
@@ -163,19 +167,21 @@ codes! {
     TooLarge = "too_large", Usage, 413;
     /// There is no such path or call.
     NotFound = "not_found", Usage, 404;
-    /// The revision asked for is higher than any yet.
+    /// The requested revision is higher than the current one.
     IndexAhead = "index_ahead", Usage, 400;
-    /// The revision asked for is no longer kept: list the leases again, and watch after the revision of that.
+    /// The requested revision is no longer retained. List the leases again, and watch from the
+    /// list's revision.
     Compacted = "compacted", Refused, 410;
-    /// There is more work than can be done in time. Surely not done.
+    /// The member cannot serve the request in time. Nothing was done.
     Overloaded = "overloaded", Unavailable, 503;
-    /// The command came after its deadline. Surely not done.
+    /// The command arrived after its deadline. Nothing was done.
     Late = "late", Unavailable, 503;
-    /// This member has had no news of a leader.
+    /// This member has not heard from a leader.
     Behind = "behind", Unavailable, 503;
-    /// No leader with a quorum. Surely not done.
+    /// There is no leader with a quorum. Nothing was done.
     NoLeader = "no_leader", Unavailable, 503;
-    /// An operator has the member left alone: it serves, and whoever can should go to another.
+    /// The member is being drained. It still serves requests, but clients should move to another
+    /// member.
     Draining = "draining", Unavailable, 503;
     /// The member is stopping.
     Stopping = "stopping", Unavailable, 503;
@@ -183,7 +189,7 @@ codes! {
     DiskFull = "disk_full", Unavailable, 503;
     /// The member's disk has not synced for 3 s.
     DiskStalled = "disk_stalled", Unavailable, 503;
-    /// It may have happened, or may still.
+    /// The call may have taken effect, or may still do so.
     Unknown = "unknown", Unknown, 504;
 }
 

@@ -1,44 +1,46 @@
-//! What a server answers.
+//! Responses and watch events.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{Problem, decimal};
 
-/// A grant, as its holder is told of it: of claim and of extend.
+/// The response to a successful claim, acquire or extend.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Grant {
     /// The lease's namespace.
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Names this grant, and fences with it: higher than every earlier grant's, kept over extends.
+    /// The fencing token, which identifies this grant. It is higher than that of every earlier
+    /// grant, and extends do not change it.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
     /// How long the grant lasts from its last claim or extend, in milliseconds.
     pub ttl_ms: u64,
-    /// How long the holder may believe, in milliseconds, counted on its own clock from before this call left.
+    /// How long the caller may act as the holder, in milliseconds. Count on the caller's clock,
+    /// from just before the request was sent.
     pub hold_ms: u64,
-    /// When to extend, in milliseconds from this reply: about a third of the ttl, spread by the server.
+    /// When to extend, in milliseconds after this response: about a third of the ttl, with jitter.
     pub extend_after_ms: u64,
-    /// Whether the holder may believe yet, or must extend first.
+    /// If false, the holder must extend the grant before acting on it.
     pub confirmed: bool,
 }
 
-/// A grant has ended: of release.
+/// The response to a release: the grant has ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Released {
-    /// Which grant ended.
+    /// The token of the grant that ended.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
 }
 
-/// A grant may not be extended any more: of revoke.
+/// The response to a revoke: the grant can no longer be extended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ending {
-    /// Which grant.
+    /// The grant's token.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
@@ -46,60 +48,61 @@ pub struct Ending {
     pub remaining_ms: u64,
 }
 
-/// A lease is free: of wait.
+/// The response to a wait: the lease is free.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Free {
-    /// At which revision it was free.
+    /// The revision at which the lease was free.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
 }
 
-/// One lease: of get and list.
+/// One lease, as returned by get and list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Lease {
     /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
-    /// The grant, where it is held.
+    /// The current grant. Absent if the lease is free.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held: Option<Held>,
-    /// Who alone may claim it yet, where it expired lately.
+    /// The cooldown, if one is in effect after an expiry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cooldown: Option<Cooldown>,
-    /// What keeps its holder from expiring.
+    /// The pins that keep its grant from expiring.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pins: Vec<Pinned>,
-    /// How its last grant ended, where history still knows.
+    /// How its last grant ended, if the history still contains it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_end: Option<End>,
-    /// The revision of the state that this was read from.
+    /// The revision of this read.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
-    /// Of a stale answer: whose state it is, and how old that may be. Absent of all others.
+    /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Stale>,
 }
 
-/// Whose state a stale answer was read from, and how old that may be.
+/// The source and age of a stale read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Stale {
-    /// The member that answered, from what it has itself.
+    /// The member that answered from its local state.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "2")]
     pub member: u64,
-    /// How long ago that member last heard the leader, or as the leader a quorum, in milliseconds. What was done since may be missing,
-    /// and what was done just before. Absent where it has heard none since it started: then nothing is known of the age.
+    /// Milliseconds since that member last heard from the leader, or from a quorum if it is the
+    /// leader. Changes since then, or shortly before, may be missing. Absent if it has had no such
+    /// contact since it started; the age is then unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heard_ago_ms: Option<u64>,
 }
 
-/// A living grant, as readers see it.
+/// A current grant, as readers see it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Held {
-    /// Who holds it.
+    /// The holder.
     pub holder: String,
     /// The grant's token.
     #[serde(with = "decimal")]
@@ -111,31 +114,31 @@ pub struct Held {
     pub remaining_ms: u64,
     /// Whether its holder has confirmed it.
     pub confirmed: bool,
-    /// The operator's reason, where it was revoked and ends at its deadline.
+    /// The operator's reason, if the grant was revoked and ends at its deadline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ending: Option<String>,
-    /// Who is granted the lease when it has ended, where a revoke named one.
+    /// The successor, if a revoke named one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ending_heir: Option<String>,
-    /// What the holder tells its readers.
+    /// The value that the holder has set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }
 
-/// A time after an expiry in which only one holder may claim.
+/// A period after an expiry during which only one holder may claim.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Cooldown {
-    /// Who may claim; nobody where absent.
+    /// The holder that may claim. If absent, all claims are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admitted: Option<String>,
-    /// For how long, in milliseconds.
+    /// The remaining time in milliseconds.
     pub remaining_ms: u64,
 }
 
 /// A pin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Pinned {
-    /// Whose.
+    /// The pin's owner.
     pub entity: String,
     /// The operator's reason.
     pub why: String,
@@ -144,20 +147,20 @@ pub struct Pinned {
 /// How a grant ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct End {
-    /// Which grant.
+    /// The grant's token.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// Who held it.
+    /// The holder.
     pub holder: String,
     /// How: `expired`, `unconfirmed`, `released`, `transferred`, `revoked` or `restored`.
     pub why: String,
-    /// The operator's reason, where it was revoked.
+    /// The operator's reason, if the grant was revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// How long ago on the lease clock, which stands still while nothing is held, in milliseconds.
+    /// Milliseconds since the end, on the lease clock. That clock stops while no lease is held.
     pub ago_ms: u64,
-    /// How much of it remained when it was last extended, in milliseconds: how close it ran.
+    /// How close the grant came to expiring: the milliseconds that remained at its last extend.
     pub remained_ms: u64,
 }
 
@@ -166,33 +169,33 @@ pub struct End {
 pub struct Page {
     /// The leases, ordered by namespace and name.
     pub leases: Vec<Lease>,
-    /// What to give as `after` for the next page; absent on the last.
+    /// The cursor to pass as `after` for the next page. Absent on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// The revision of the state that this was read from: what to watch after, where it is the first page.
+    /// The revision of this read. To follow changes, watch after the first page's revision.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
-    /// Of a stale answer: whose state it is, and how old that may be. Absent of all others.
+    /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Stale>,
 }
 
-/// How many leases are held: of count.
+/// The response to a count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Counted {
-    /// How many.
+    /// The number of leases that are held.
     pub held: u64,
-    /// The revision of the state that this was read from.
+    /// The revision of this read.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
-    /// Of a stale answer: whose state it is, and how old that may be. Absent of all others.
+    /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Stale>,
 }
 
-/// A watch has begun: of watch.
+/// The response to a watch: the watch has started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Watching {
     /// Every event after this revision follows.
@@ -201,18 +204,18 @@ pub struct Watching {
     pub revision: u64,
 }
 
-/// How grants ended, the newest first: of history.
+/// The response to a history request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ends {
-    /// The ends.
+    /// The ended grants, newest first.
     pub ends: Vec<EndOf>,
-    /// The revision of the state that this was read from.
+    /// The revision of this read.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
 }
 
-/// One end, with its lease.
+/// An ended grant and its lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EndOf {
     /// The lease's namespace.
@@ -223,27 +226,27 @@ pub struct EndOf {
     pub end: End,
 }
 
-/// The token is that of the lease's living grant: of check.
+/// The response to a check: the token belongs to the lease's current grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Checked {
     /// The token.
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// Who holds it.
+    /// The holder.
     pub holder: String,
     /// How long until its deadline, in milliseconds, as far as the member that answers knows.
     pub remaining_ms: u64,
-    /// The revision of the state that this was read from.
+    /// The revision of this read.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
 }
 
-/// What a watch has seen: of a watch's push.
+/// The events that the server pushes for a watch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Events {
-    /// The watch call's number.
+    /// The id of the watch call.
     pub id: u64,
     /// The events, in the order of their revisions.
     pub events: Vec<Event>,
@@ -252,7 +255,7 @@ pub struct Events {
 /// One change of one lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Event {
-    /// Its number in the cluster: where a watch goes on that is begun anew.
+    /// The event's revision. Pass it as `after` to resume the watch.
     #[serde(with = "decimal")]
     #[schema(value_type = String)]
     pub revision: u64,
@@ -265,15 +268,15 @@ pub struct Event {
     pub what: What,
 }
 
-/// What happened to a lease. Extends are no events.
+/// What happened to a lease. Ordinary extends produce no events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
     /// It was granted.
     Granted(EventGrant),
-    /// Its holder's first extend, of a grant that came by waiting or transfer.
+    /// The holder confirmed a grant from the queue or from a transfer.
     Confirmed(EventToken),
-    /// Its holder changed what readers see.
+    /// The holder changed the value.
     Valued(EventValue),
     /// A grant ended.
     Ended(End),
@@ -281,7 +284,7 @@ pub enum What {
     Ending(EventEnding),
     /// It was pinned.
     Pinned(EventPin),
-    /// A pin was taken away.
+    /// A pin was removed.
     Unpinned(EventPin),
 }
 
@@ -292,16 +295,16 @@ pub struct EventGrant {
     #[serde(with = "decimal")]
     #[schema(value_type = String, example = "41")]
     pub token: u64,
-    /// Who holds it.
+    /// The holder.
     pub holder: String,
-    /// Whether its holder may believe in it yet.
+    /// Whether the grant is confirmed, so that its holder may act on it.
     pub confirmed: bool,
-    /// What readers see.
+    /// The value that the holder has set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }
 
-/// Which grant.
+/// The grant that an event refers to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventToken {
     /// Its token.
@@ -310,7 +313,7 @@ pub struct EventToken {
     pub token: u64,
 }
 
-/// What readers see of a grant from now on.
+/// A grant's new value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventValue {
     /// The grant's token.
@@ -330,29 +333,30 @@ pub struct EventEnding {
     pub token: u64,
     /// The operator's reason.
     pub reason: String,
-    /// Who is granted the lease when it has ended, where a revoke named one.
+    /// The successor, if the revoke named one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heir: Option<String>,
 }
 
-/// A pin that came or went.
+/// A pin that was added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct EventPin {
-    /// Whose.
+    /// The pin's owner.
     pub entity: String,
 }
 
-/// The member that a session reached, and what it allows: of hello.
+/// The response to a hello. It identifies the member and its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Welcome {
     /// The API's version on this session.
     pub version: u32,
     /// The server's program and version.
     pub server: String,
-    /// The cluster's id. A session stays with one cluster: another one has other leases.
+    /// The cluster's id. A session must stay with one cluster, because clusters do not share
+    /// leases.
     pub cluster: String,
-    /// The ids of the clusters that this one continues, as after `tenure recover`. It keeps their
-    /// grants, so a session of one of them may go on here. Absent where there are none.
+    /// The ids of the clusters that this one continues, for example after `tenure recover`. It
+    /// keeps their grants, so their sessions may continue here. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<String>,
     /// The member's id.
@@ -361,9 +365,9 @@ pub struct Welcome {
     pub member: u64,
 }
 
-/// The body of every HTTP answer that is not a success.
+/// The body of every HTTP error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorBody {
-    /// What is wrong, and what to do.
+    /// The error.
     pub error: Problem,
 }

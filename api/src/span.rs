@@ -1,8 +1,8 @@
-//! Lengths of time as messages show them: in the units that a person reads, and in Go's form, as the `tenure` binary prints them.
+//! Formats durations for messages, in Go's notation.
 
 use std::fmt;
 
-/// Displays so many milliseconds: `47ms`, `1.652s`, `1m0s`, `24h0m0s`.
+/// Displays a number of milliseconds: `47ms`, `1.652s`, `1m0s`, `24h0m0s`.
 #[derive(Clone, Copy, Debug)]
 pub struct Span(pub u64);
 
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_shown_as_go_shows_them() {
+    fn durations_use_go_notation() {
         let cases = [
             (0, "0s"),
             (1, "1ms"),

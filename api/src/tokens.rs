@@ -1,68 +1,73 @@
-//! Who may come by a token, and how that changes.
+//! Messages that list, create and revoke bearer tokens.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// See the tokens, or change them.
+/// List or change the bearer tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeTokens {
-    /// What to change; without it, they are only shown.
+    /// The change. If omitted, the tokens are only listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<TokenChange>,
-    /// How long the caller waits for an answer, in milliseconds: 1 to 60,000. Default 5,000.
+    /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
 }
 
-/// A change of the tokens. Each is idempotent.
+/// A change to the tokens. All changes are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum TokenChange {
-    /// Let somebody come by a token. Whoever asks has drawn it, and sends no more than its hash.
+    /// Register a token. The caller generates the secret and sends only its hash.
     Create(CreateToken),
-    /// A token is good no more, from within a second on. It stays in the list.
+    /// Invalidate a token. This takes effect within a second, and the token stays in the list.
     Revoke {
-        /// Which: 16 hexadecimal digits.
+        /// The token's id: 16 hexadecimal digits.
         id: String,
     },
-    /// Take a token out of the list: also good no more.
+    /// Invalidate a token and remove it from the list.
     Forget {
-        /// Which: 16 hexadecimal digits.
+        /// The token's id: 16 hexadecimal digits.
         id: String,
     },
 }
 
-/// Whom a new token is for.
+/// A new token and its permissions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
     /// The token's id, drawn at random: 16 hexadecimal digits.
     pub id: String,
-    /// The SHA-256 of its secret, 32 bytes drawn at random: 64 hexadecimal digits.
+    /// The SHA-256 of the token's secret of 32 random bytes: 64 hexadecimal digits.
     pub hash: String,
-    /// Who comes with it; a unit's is the holder that it may be, an app-admin's the application whose units it may act for.
+    /// The principal that the token authenticates. For a unit, this is the holder name that it may
+    /// use. For an app-admin, it is the application that it administers.
     pub principal: String,
     /// `unit`, `app-admin`, `reader`, `operator`, `auditor` or `backup`.
     pub role: String,
-    /// Where; without it, everywhere, which a unit and an app-admin may not be.
+    /// Restricts the token to one namespace. Required for a unit and an app-admin. Default: all
+    /// namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-    /// A unit's lease, and those under it: `db` is `db` and `db/…`. Without it, its application's: `mysql` of `mysql/0`.
+    /// The leases that a unit may use: `db` covers `db` and `db/…`. Default: the unit's
+    /// application, such as `mysql` for `mysql/0`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
-    /// How long it is good, in milliseconds, rounded up to seconds; without it, until it is revoked.
+    /// How long the token is valid, in milliseconds, rounded up to seconds. Default: until it is
+    /// revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub valid_for_ms: Option<u64>,
-    /// Claims a second that one member takes from it, five seconds' worth at once; without it, any number.
+    /// Rate limit for claims on each member, with a burst of five seconds' worth. Default: no
+    /// limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claims_per_second: Option<u32>,
 }
 
-/// The tokens, by id, and nothing of their secrets.
+/// The tokens, ordered by id, without their secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Tokens {
-    /// Those that are revoked or expired among them.
+    /// All tokens, including revoked and expired ones.
     pub tokens: Vec<TokenView>,
 }
 
@@ -71,23 +76,23 @@ pub struct Tokens {
 pub struct TokenView {
     /// Its id: 16 hexadecimal digits.
     pub id: String,
-    /// Who comes with it.
+    /// The principal that it authenticates.
     pub principal: String,
-    /// What they are.
+    /// The principal's role.
     pub role: String,
-    /// Where; absent where everywhere.
+    /// The namespace that it is restricted to, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-    /// A unit's lease, where it is not its application's.
+    /// A unit's lease, if it differs from the unit's application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<String>,
-    /// How long it is good yet, in milliseconds: 0 where it has expired; absent where it never does.
+    /// Milliseconds until it expires: 0 if it has expired, absent if it never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_ms: Option<u64>,
     /// Whether it was revoked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub revoked: bool,
-    /// Claims a second that one member takes from it.
+    /// Its rate limit for claims on each member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claims_per_second: Option<u32>,
 }

@@ -1,4 +1,4 @@
-//! What `Debug` shows of a call.
+//! `Debug` output must not reveal an instance.
 
 use api::{Acquire, Call, Claim, Extend, Release, Transfer};
 

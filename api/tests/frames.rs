@@ -1,7 +1,7 @@
-//! Frames of a session as either side reads them, of any text: one thing or refused, within a bounded part of memory. What a server
-//! makes of a client's beyond that is tested there.
+//! Parsing of session frames: any text is either rejected or survives a round trip, within bounded
+//! memory. The server's tests cover the validation of parsed frames.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use allocation_counter::measure;
 use api::{ClientFrame, ServerFrame};
@@ -10,8 +10,8 @@ use proptest::sample::{Index, select};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// What a server says, one of each kind of value that there is.
-const SAID: [&str; 6] = [
+/// Server frames that cover every kind of JSON value.
+const SERVER_FRAMES: [&str; 6] = [
     r#"{"id":2,"reply":{"bulk":["done",{"error":{"code":"held","message":"a","token":"4","by_you":true}},"cancelled"]}}"#,
     r#"{"id":3,"reply":{"error":{"code":"overloaded","message":"\u00e4","retry_after_ms":7,"revision":"9"}}}"#,
     r#"{"push":{"going":{"why":"stops","reconnect_after_ms":12}}}"#,
@@ -19,8 +19,8 @@ const SAID: [&str; 6] = [
     r#"{"id":4,"reply":"done"}"#,
     r#"{"tomorrow":{"anything":[1,2,3]}}"#,
 ];
-/// And a client.
-const ASKED: [&str; 3] = [
+/// Client frames.
+const CLIENT_FRAMES: [&str; 3] = [
     r#"{"id":1,"call":{"claim":{"name":"a","holder":"h","instance":"7","seq":"2","ttl_ms":5000,"value":"v"}}}"#,
     r#"{"id":2,"call":{"bulk":[{"release":{"name":"a","token":"1"}},{"extend":{"name":"b","token":"2"}}]}}"#,
     r#"{"id":3,"call":{"cancel":{"id":18446744073709551615}}}"#,
@@ -48,13 +48,14 @@ const WORDS: [&str; 20] = [
     "{\"bulk\":[{\"bulk\":[{\"bulk\":[",
 ];
 
-/// What reading takes of memory at most, for each byte that is read: an answer of a few letters is a whole answer in memory, and a
-/// vector that grows is there twice.
+/// The most memory that parsing may use per input byte. A reply of a few letters becomes a whole
+/// `Reply`, and a growing vector briefly exists twice.
 const MEMORY_PER_BYTE: u64 = 200;
-/// And for errors.
+/// Additional memory allowed for errors.
 const MEMORY: u64 = 4 * 1024;
 
-/// Reads a frame as one side does, and fails where it takes too much memory, or is another when it is written and read again.
+/// Returns whether `text` parses. Panics if parsing uses too much memory, or if a round trip
+/// changes the frame.
 fn read<T: DeserializeOwned + Serialize + PartialEq + std::fmt::Debug>(text: &str) -> bool {
     let mut frame = None;
     let taken = measure(|| frame = serde_json::from_str::<T>(text).ok()).bytes_max;
@@ -83,15 +84,15 @@ fn edits() -> impl Strategy<Value = Vec<(Index, usize, String)>> {
 
 proptest! {
     #[test]
-    fn a_frame_that_was_changed_is_one_thing_or_refused(
-        said in select(&SAID[..]), asked in select(&ASKED[..]), edits in edits(),
+    fn mutated_frame_round_trips_or_is_rejected(
+        server_frame in select(&SERVER_FRAMES[..]), client_frame in select(&CLIENT_FRAMES[..]), edits in edits(),
     ) {
-        read::<ServerFrame>(&edited(said, &edits));
-        read::<ClientFrame>(&edited(asked, &edits));
+        read::<ServerFrame>(&edited(server_frame, &edits));
+        read::<ClientFrame>(&edited(client_frame, &edits));
     }
 
     #[test]
-    fn a_text_of_any_kind_is_one_thing_or_refused(
+    fn arbitrary_text_round_trips_or_is_rejected(
         text in r#"[\[\]{}",:0-9a-z\\ -]{0,200}"#, words in proptest::collection::vec(select(&WORDS[..]), 0..20),
     ) {
         for text in [text, words.concat()] {
@@ -101,7 +102,7 @@ proptest! {
     }
 
     #[test]
-    fn a_number_of_64_bits_is_a_string_of_digits_and_nothing_else(
+    fn u64_must_be_a_string_of_digits(
         token in prop_oneof!["[-+]?[0-9]{0,21}", "[0-9a-fx_.e ]{0,6}"],
     ) {
         let text = format!(r#"{{"id":1,"call":{{"release":{{"name":"a","token":"{token}"}}}}}}"#);
@@ -111,15 +112,19 @@ proptest! {
 }
 
 #[test]
-fn every_frame_is_accepted_as_it_stands() {
-    for said in SAID {
-        assert!(read::<ServerFrame>(said), "{said}: {:?}", serde_json::from_str::<ServerFrame>(said));
+fn sample_frames_parse() {
+    for server_frame in SERVER_FRAMES {
+        assert!(
+            read::<ServerFrame>(server_frame),
+            "{server_frame}: {:?}",
+            serde_json::from_str::<ServerFrame>(server_frame)
+        );
     }
-    assert!(ASKED.iter().all(|asked| read::<ClientFrame>(asked)));
+    assert!(CLIENT_FRAMES.iter().all(|client_frame| read::<ClientFrame>(client_frame)));
 }
 
 #[test]
-fn answers_within_answers_end_at_a_depth_and_no_stack() {
+fn deep_nesting_is_rejected_without_stack_overflow() {
     let nested = |depth: usize| {
         let (start, end) = (r#"{"bulk":["#.repeat(depth), "]}".repeat(depth));
         format!(r#"{{"id":1,"reply":{start}"done"{end}}}"#)
@@ -133,7 +138,7 @@ fn answers_within_answers_end_at_a_depth_and_no_stack() {
 }
 
 #[test]
-fn a_whole_frame_of_the_smallest_answers_takes_a_bounded_part_of_memory() {
+fn large_bulk_reply_uses_bounded_memory() {
     let answers = vec![r#""done""#; 100_000].join(",");
     assert!(read::<ServerFrame>(&format!(r#"{{"id":1,"reply":{{"bulk":[{answers}]}}}}"#)));
 }
