@@ -3,7 +3,6 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::{decimal, namespace_default};
 
@@ -28,7 +27,8 @@ debug_without_instance! {
 }
 
 /// Claim a free lease. If this holder and instance already hold it, extend it.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Claim {
     /// The lease's namespace, 1 to 64 bytes.
@@ -42,11 +42,11 @@ pub struct Claim {
     /// generated once per session. Two programs with the same number share a grant, and both act as
     /// the holder. If omitted, the server generates one for this call.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, example = "a random number")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "a random number"))]
     pub instance: Option<u64>,
     /// Sequence number, used with `instance`. Increase it for each claim that is not a retry.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, example = "1")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "1"))]
     pub seq: Option<u64>,
     /// The grant's ttl in milliseconds: 1,000 to 86,400,000, unless the namespace sets another
     /// range. No namespace allows less than 200. Default 15,000.
@@ -61,7 +61,8 @@ pub struct Claim {
 }
 
 /// Extend a grant, so that its deadline is at least one ttl from now.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Extend {
     /// The lease's namespace.
@@ -71,11 +72,11 @@ pub struct Extend {
     pub name: String,
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The instance that claimed the lease. Only an operator or an app-admin may omit it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub instance: Option<u64>,
     /// The new ttl in milliseconds. Default: the grant's current ttl.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,7 +87,8 @@ pub struct Extend {
 }
 
 /// End a grant, so that the lease can be granted again.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Release {
     /// The lease's namespace.
@@ -96,11 +98,11 @@ pub struct Release {
     pub name: String,
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The instance that claimed the lease. Only an operator or an app-admin may omit it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub instance: Option<u64>,
     /// The request timeout in milliseconds: 1 to 60,000. Default 5,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -115,7 +117,8 @@ pub struct Release {
 ///
 /// A waiter is identified by its holder and instance. If it repeats the request, it keeps its
 /// position, and the newest request gets the response.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Acquire {
     /// The lease's namespace, 1 to 64 bytes.
@@ -129,12 +132,12 @@ pub struct Acquire {
     /// generated once per session. Two programs with the same number share a grant, and both act as
     /// the holder. If omitted, the server generates one for this call.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, example = "a random number")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "a random number"))]
     pub instance: Option<u64>,
     /// Sequence number, used with `instance`. Increase it for each claim or acquire that is not a
     /// retry.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, example = "1")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "1"))]
     pub seq: Option<u64>,
     /// How long the grant lasts, in milliseconds: 200 to 86,400,000, within the namespace's range.
     /// Default 15,000.
@@ -152,7 +155,8 @@ pub struct Acquire {
 
 /// Transfer a lease to another holder in one step. The caller must stop acting as the holder before
 /// it sends this request.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Transfer {
     /// The lease's namespace.
@@ -162,11 +166,11 @@ pub struct Transfer {
     pub name: String,
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The instance that holds it.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub instance: u64,
     /// The new holder. Its first instance in the queue gets the grant.
     pub to: String,
@@ -183,7 +187,8 @@ pub struct Transfer {
 }
 
 /// Revoke a grant, as an operator. The grant can no longer be extended, and ends at its deadline.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Revoke {
     /// The lease's namespace.
@@ -193,7 +198,7 @@ pub struct Revoke {
     pub name: String,
     /// The token of the grant to revoke. A later grant of the same lease is not affected.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The reason, up to 256 bytes, shown to the holder and in the history. If empty, the reason of
     /// an earlier revoke is kept.
@@ -219,7 +224,8 @@ pub struct Revoke {
 
 /// Pin a lease, so that its grants do not expire until the pin is removed. A free lease can be
 /// pinned too. Idempotent.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Pin {
     /// The lease's namespace.
@@ -238,7 +244,8 @@ pub struct Pin {
 }
 
 /// Remove a pin. Idempotent.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Unpin {
     /// The lease's namespace.
@@ -254,9 +261,10 @@ pub struct Unpin {
 }
 
 /// Stream the changes of one lease, or of all leases with a name prefix, starting after a revision.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct Watch {
     /// The namespace.
     #[serde(default = "namespace_default")]
@@ -270,15 +278,16 @@ pub struct Watch {
     /// Start after this revision, taken from an earlier response or event. Default: the current
     /// revision.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
-    #[param(value_type = Option<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[cfg_attr(feature = "openapi", param(value_type = Option<String>))]
     pub after: Option<u64>,
 }
 
 /// List ended grants, newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct History {
     /// The namespace.
     #[serde(default = "namespace_default")]
@@ -292,9 +301,10 @@ pub struct History {
 }
 
 /// Check whether a token belongs to a lease's current grant. Resources use this for fencing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct Check {
     /// The lease's namespace.
     #[serde(default = "namespace_default")]
@@ -303,15 +313,16 @@ pub struct Check {
     pub name: String,
     /// The token that a caller showed to the resource.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
-    #[param(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
+    #[cfg_attr(feature = "openapi", param(value_type = String, example = "41"))]
     pub token: u64,
 }
 
 /// Wait until a lease is free.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct Wait {
     /// The lease's namespace.
     #[serde(default = "namespace_default")]
@@ -320,8 +331,8 @@ pub struct Wait {
     pub name: String,
     /// Ignore states older than this revision. Pass the revision of the refused claim.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
-    #[param(value_type = Option<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
+    #[cfg_attr(feature = "openapi", param(value_type = Option<String>))]
     pub after: Option<u64>,
     /// How long to wait, in milliseconds: 1 to 86,400,000. Default: no limit on a session, 30,000
     /// over HTTP.
@@ -330,7 +341,8 @@ pub struct Wait {
 }
 
 /// Read one lease.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Get {
     /// The lease's namespace.
@@ -345,9 +357,10 @@ pub struct Get {
 }
 
 /// List leases one page at a time, ordered by namespace and name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct List {
     /// Only leases in this namespace. Default: all namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -371,9 +384,10 @@ pub struct List {
 }
 
 /// Count the leases that are held.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema, IntoParams)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(feature = "openapi", into_params(parameter_in = Query))]
 pub struct Count {
     /// Only leases in this namespace. Default: all namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]

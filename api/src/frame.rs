@@ -1,7 +1,6 @@
 //! The frames of a session WebSocket. Each text frame contains one JSON object.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{
     Acquire, ChangeMembers, ChangeNamespaces, ChangeTokens, Check, Checked, Claim, Count, Counted, Ending,
@@ -10,7 +9,8 @@ use crate::{
 };
 
 /// A frame from the client: a call and its id.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ClientFrame {
     /// An id that the client chooses. The reply repeats it.
@@ -20,7 +20,8 @@ pub struct ClientFrame {
 }
 
 /// A request on a session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
     /// Identifies the client program and its API version. Optional; answered by `welcome`.
@@ -100,7 +101,8 @@ impl Call {
 }
 
 /// One step of a bulk call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
     /// A claim.
@@ -112,7 +114,8 @@ pub enum Step {
 }
 
 /// The client's greeting.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Hello {
     /// The API version that the client uses.
@@ -122,7 +125,8 @@ pub struct Hello {
 }
 
 /// Cancel a wait, an acquire or a watch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Cancel {
     /// The id of the call to cancel.
@@ -130,7 +134,8 @@ pub struct Cancel {
 }
 
 /// A frame from the server: a reply with its call's id, or a push.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ServerFrame {
     /// Which call this answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -156,7 +161,8 @@ impl ServerFrame {
 }
 
 /// A response on a session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
     /// The reply to hello.
@@ -190,7 +196,7 @@ pub enum Reply {
     /// The reply to check: the token belongs to the current grant.
     Checked(Checked),
     /// The reply to bulk: one outcome per step, in order.
-    #[schema(no_recursion)]
+    #[cfg_attr(feature = "openapi", schema(no_recursion))]
     Bulk(Vec<Reply>),
     /// The reply to cancel.
     Cancelled,
@@ -199,7 +205,8 @@ pub enum Reply {
 }
 
 /// A notification from the server that is not a reply to a call.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Push {
     /// The server is about to close this session, or asks the client to move. Connect to another
@@ -213,7 +220,8 @@ pub enum Push {
 }
 
 /// Why and when a session should move.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Going {
     /// The reason.
     pub why: String,

@@ -1,12 +1,12 @@
 //! Messages that list and change the cluster's members.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{Stale, decimal};
 
 /// List or change the cluster's members.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChangeMembers {
     /// The change. If omitted, the members are only listed.
@@ -22,14 +22,15 @@ pub struct ChangeMembers {
 }
 
 /// A membership change. All changes are idempotent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum MemberChange {
     /// Add a member as an observer, which serves clients but does not vote.
     Add {
         /// The new member's id: at least 1, and never used in this cluster before.
         #[serde(with = "decimal")]
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         id: u64,
         /// The member's peer address: HOST:PORT.
         address: String,
@@ -38,32 +39,32 @@ pub enum MemberChange {
     Promote {
         /// The observers' ids.
         #[serde(with = "decimal::list")]
-        #[schema(value_type = Vec<String>)]
+        #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
         ids: Vec<u64>,
     },
     /// Remove members. Neither the leader nor a majority of the voters can be removed.
     Remove {
         /// The members' ids.
         #[serde(with = "decimal::list")]
-        #[schema(value_type = Vec<String>)]
+        #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
         ids: Vec<u64>,
     },
     /// Promote an observer and remove a voter.
     Replace {
         /// The voter.
         #[serde(with = "decimal")]
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         old: u64,
         /// The observer.
         #[serde(with = "decimal")]
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         new: u64,
     },
     /// Change a member's peer address.
     SetAddress {
         /// The member's id.
         #[serde(with = "decimal")]
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         id: u64,
         /// The new peer address: HOST:PORT.
         address: String,
@@ -74,7 +75,7 @@ pub enum MemberChange {
     Drain {
         /// The member's id.
         #[serde(with = "decimal")]
-        #[schema(value_type = String)]
+        #[cfg_attr(feature = "openapi", schema(value_type = String))]
         id: u64,
         /// Set to true to end the drain.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -84,14 +85,15 @@ pub enum MemberChange {
     TransferLeadership {
         /// The new leader's id. Default: the voter with the most complete log.
         #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-        #[schema(value_type = Option<String>)]
+        #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
         to: Option<u64>,
     },
 }
 
 /// The cluster's members as the leader sees them. A stale read shows the view of the responding
 /// member.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Members {
     /// The members, ordered by id.
     pub members: Vec<Member>,
@@ -100,7 +102,7 @@ pub struct Members {
     pub cluster: String,
     /// The ids of removed members, as far as the responding member knows. They cannot be reused.
     #[serde(default, with = "decimal::list")]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>))]
     pub removed: Vec<u64>,
     /// The hexadecimal SHA-256 of each CA for the members' certificates. Empty if the members do
     /// not use TLS with each other.
@@ -112,11 +114,12 @@ pub struct Members {
 }
 
 /// One member.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Member {
     /// Its id.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: u64,
     /// Its peer address. Empty for a standalone server.
     pub address: String,
@@ -129,7 +132,7 @@ pub struct Member {
     pub draining: bool,
     /// How many log entries it lags behind the leader. Absent if the leader has not heard from it.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub lacks: Option<u64>,
     /// Milliseconds since the leader last heard from it. Absent for the leader itself, and if the
     /// leader has not heard from it.

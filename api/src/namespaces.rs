@@ -1,12 +1,12 @@
 //! Messages that list and change the settings of namespaces.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::decimal;
 
 /// List or change the settings of namespaces.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChangeNamespaces {
     /// The change. If omitted, the settings are only listed.
@@ -19,7 +19,8 @@ pub struct ChangeNamespaces {
 
 /// New settings for a namespace. Omitted settings keep their values. A change never ends existing
 /// grants.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NamespaceChange {
     /// The namespace.
@@ -38,7 +39,7 @@ pub struct NamespaceChange {
     pub cooldown_ms: Option<u64>,
     /// The maximum number of leases, including free leases with a pin or a cooldown.
     #[serde(default, with = "decimal::option", skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, example = "20000")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "20000"))]
     pub leases_max: Option<u64>,
     /// How many ended grants the history keeps: at most 10,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,14 +47,16 @@ pub struct NamespaceChange {
 }
 
 /// The namespaces with settings other than the defaults.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Namespaces {
     /// The namespaces, ordered by name.
     pub namespaces: Vec<NamespaceView>,
 }
 
 /// The settings of one namespace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NamespaceView {
     /// The namespace.
     pub namespace: String,
@@ -65,7 +68,7 @@ pub struct NamespaceView {
     pub cooldown_ms: u64,
     /// The maximum number of leases.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub leases_max: u64,
     /// How many ended grants the history keeps.
     pub history_max: u32,

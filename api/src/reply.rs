@@ -1,12 +1,12 @@
 //! Responses and watch events.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{Problem, decimal};
 
 /// The response to a successful claim, acquire or extend.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Grant {
     /// The lease's namespace.
     pub namespace: String,
@@ -15,7 +15,7 @@ pub struct Grant {
     /// The fencing token, which identifies this grant. It is higher than that of every earlier
     /// grant, and extends do not change it.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// How long the grant lasts from its last claim or extend, in milliseconds.
     pub ttl_ms: u64,
@@ -29,36 +29,40 @@ pub struct Grant {
 }
 
 /// The response to a release: the grant has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Released {
     /// The token of the grant that ended.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
 }
 
 /// The response to a revoke: the grant can no longer be extended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Ending {
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// When it ends at the latest, in milliseconds from now.
     pub remaining_ms: u64,
 }
 
 /// The response to a wait: the lease is free.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Free {
     /// The revision at which the lease was free.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
 }
 
 /// One lease, as returned by get and list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Lease {
     /// Its namespace.
     pub namespace: String,
@@ -78,7 +82,7 @@ pub struct Lease {
     pub last_end: Option<End>,
     /// The revision of this read.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
     /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,11 +90,12 @@ pub struct Lease {
 }
 
 /// The source and age of a stale read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Stale {
     /// The member that answered from its local state.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "2")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "2"))]
     pub member: u64,
     /// Milliseconds since that member last heard from the leader, or from a quorum if it is the
     /// leader. Changes since then, or shortly before, may be missing. Absent if it has had no such
@@ -100,13 +105,14 @@ pub struct Stale {
 }
 
 /// A current grant, as readers see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Held {
     /// The holder.
     pub holder: String,
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// Its ttl in milliseconds.
     pub ttl_ms: u64,
@@ -126,7 +132,8 @@ pub struct Held {
 }
 
 /// A period after an expiry during which only one holder may claim.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Cooldown {
     /// The holder that may claim. If absent, all claims are refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -136,7 +143,8 @@ pub struct Cooldown {
 }
 
 /// A pin.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Pinned {
     /// The pin's owner.
     pub entity: String,
@@ -145,11 +153,12 @@ pub struct Pinned {
 }
 
 /// How a grant ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct End {
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The holder.
     pub holder: String,
@@ -165,7 +174,8 @@ pub struct End {
 }
 
 /// A page of a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Page {
     /// The leases, ordered by namespace and name.
     pub leases: Vec<Lease>,
@@ -174,7 +184,7 @@ pub struct Page {
     pub next: Option<String>,
     /// The revision of this read. To follow changes, watch after the first page's revision.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
     /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -182,13 +192,14 @@ pub struct Page {
 }
 
 /// The response to a count.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Counted {
     /// The number of leases that are held.
     pub held: u64,
     /// The revision of this read.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
     /// The source and age of the data. Present only for a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -196,27 +207,30 @@ pub struct Counted {
 }
 
 /// The response to a watch: the watch has started.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Watching {
     /// Every event after this revision follows.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
 }
 
 /// The response to a history request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Ends {
     /// The ended grants, newest first.
     pub ends: Vec<EndOf>,
     /// The revision of this read.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
 }
 
 /// An ended grant and its lease.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EndOf {
     /// The lease's namespace.
     pub namespace: String,
@@ -227,11 +241,12 @@ pub struct EndOf {
 }
 
 /// The response to a check: the token belongs to the lease's current grant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Checked {
     /// The token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The holder.
     pub holder: String,
@@ -239,12 +254,13 @@ pub struct Checked {
     pub remaining_ms: u64,
     /// The revision of this read.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
 }
 
 /// The events that the server pushes for a watch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Events {
     /// The id of the watch call.
     pub id: u64,
@@ -253,11 +269,12 @@ pub struct Events {
 }
 
 /// One change of one lease.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Event {
     /// The event's revision. Pass it as `after` to resume the watch.
     #[serde(with = "decimal")]
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub revision: u64,
     /// The lease's namespace.
     pub namespace: String,
@@ -269,7 +286,8 @@ pub struct Event {
 }
 
 /// What happened to a lease. Ordinary extends produce no events.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum What {
     /// It was granted.
@@ -289,11 +307,12 @@ pub enum What {
 }
 
 /// A grant, as watches see it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventGrant {
     /// Its token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The holder.
     pub holder: String,
@@ -305,31 +324,34 @@ pub struct EventGrant {
 }
 
 /// The grant that an event refers to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventToken {
     /// Its token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
 }
 
 /// A grant's new value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventValue {
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The value.
     pub value: String,
 }
 
 /// A grant that was revoked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventEnding {
     /// The grant's token.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "41")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "41"))]
     pub token: u64,
     /// The operator's reason.
     pub reason: String,
@@ -339,14 +361,16 @@ pub struct EventEnding {
 }
 
 /// A pin that was added or removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventPin {
     /// The pin's owner.
     pub entity: String,
 }
 
 /// The response to a hello. It identifies the member and its cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Welcome {
     /// The API's version on this session.
     pub version: u32,
@@ -361,12 +385,13 @@ pub struct Welcome {
     pub predecessors: Vec<String>,
     /// The member's id.
     #[serde(with = "decimal")]
-    #[schema(value_type = String, example = "1")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, example = "1"))]
     pub member: u64,
 }
 
 /// The body of every HTTP error response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ErrorBody {
     /// The error.
     pub error: Problem,

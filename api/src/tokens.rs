@@ -1,10 +1,10 @@
 //! Messages that list, create and revoke bearer tokens.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// List or change the bearer tokens.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChangeTokens {
     /// The change. If omitted, the tokens are only listed.
@@ -16,7 +16,8 @@ pub struct ChangeTokens {
 }
 
 /// A change to the tokens. All changes are idempotent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum TokenChange {
     /// Register a token. The caller generates the secret and sends only its hash.
@@ -34,7 +35,8 @@ pub enum TokenChange {
 }
 
 /// A new token and its permissions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
     /// The token's id, drawn at random: 16 hexadecimal digits.
@@ -65,14 +67,16 @@ pub struct CreateToken {
 }
 
 /// The tokens, ordered by id, without their secrets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Tokens {
     /// All tokens, including revoked and expired ones.
     pub tokens: Vec<TokenView>,
 }
 
 /// One token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct TokenView {
     /// Its id: 16 hexadecimal digits.
     pub id: String,
