@@ -1,5 +1,6 @@
-//! An HTTP service that accepts requests only from the holder of a lease. Every request shows its token,
-//! reads included: from the new holder's first read on, the old holder cannot write any more.
+//! An HTTP service that accepts requests only from the holder of a lease. Every request shows its
+//! token, reads included: from the new holder's first read on, the old holder cannot write any
+//! more.
 //!
 //! ```sh
 //! tenure serve --dev &
@@ -8,9 +9,10 @@
 //! curl -i -X POST -H 'Fencing-Token: 1' 127.0.0.1:8080/     # 200 with that token, 409 with an older one
 //! ```
 //!
-//! A token below the highest one seen is rejected at once. Any other is checked with the cluster: it must
-//! belong to the lease's current grant. Between the check and the act, the grant can still end. If that
-//! matters, compare tokens in the same atomic step as the act, as the example `fence_postgres` does.
+//! A token below the highest one seen is rejected at once. Any other is checked with the cluster:
+//! it must belong to the lease's current grant. Between the check and the act, the grant can still
+//! end. If that matters, compare tokens in the same atomic step as the act, as the example
+//! `fence_postgres` does.
 
 use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,7 +32,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let highest = AtomicU64::new(0);
     loop {
         let (mut stream, _) = listener.accept().await?;
-        // One request a connection, one connection at a time: no request comes between check and act.
+        // One request a connection, one connection at a time: no request comes between check and
+        // act.
         let (status, body) = match token(&mut stream).await {
             Some(token) => admit(&session, &highest, token).await,
             None => ("400 Bad Request", "show your token: Fencing-Token: N\n".to_owned()),

@@ -1,14 +1,15 @@
-//! Changes to PostgreSQL that only a lease's newest holder can make, whatever was paused, delayed or cut
-//! off.
+//! Changes to PostgreSQL that only a lease's newest holder can make, whatever was paused, delayed
+//! or cut off.
 //!
 //! ```sh
 //! tenure serve --dev &
 //! cargo run -p client --example fence_postgres -- 'host=/var/run/postgresql user=me dbname=test' alice
 //! ```
 //!
-//! Each transaction shows its token to the function `tenure.fence` **before its first read**. From then
-//! on, every lower token is rejected. A token that comes only with the write is too late: a holder that
-//! was paused after its read could overwrite what the next holder has written meanwhile.
+//! Each transaction shows its token to the function `tenure.fence` **before its first read**. From
+//! then on, every lower token is rejected. A token that comes only with the write is too late: a
+//! holder that was paused after its read could overwrite what the next holder has written
+//! meanwhile.
 //!
 //! Start it twice, stop the first with SIGSTOP, let the second take over, and wake the first: its
 //! transaction is rejected, and no increment is lost. docs/fencing.md explains the rule.
@@ -60,14 +61,15 @@ pub(crate) async fn open(config: &Config) -> Result<Client, tokio_postgres::Erro
     Ok(database)
 }
 
-/// Adds one to the counter as the holder of `token`, and returns the new count. Rejected with SQLSTATE
-/// TN001 if a higher token was shown.
+/// Adds one to the counter as the holder of `token`, and returns the new count. Rejected with
+/// SQLSTATE TN001 if a higher token was shown.
 pub(crate) async fn increment(database: &mut Client, token: u64) -> Result<i64, Box<dyn Error>> {
     // PostgreSQL's bigint has 63 bits. Tokens need the 64th in the last third of this century.
     let token = i64::try_from(token)?;
     loop {
         match try_increment(database, token).await {
-            // Under REPEATABLE READ or SERIALIZABLE, another transaction came first: nothing was done.
+            // Under REPEATABLE READ or SERIALIZABLE, another transaction came first: nothing was
+            // done.
             Err(error) if error.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE) => {}
             result => return Ok(result?),
         }

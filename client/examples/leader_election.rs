@@ -6,9 +6,9 @@
 //! cargo run -p client --example leader_election -- bob
 //! ```
 //!
-//! Kill the leader, with -9 or with Ctrl-C: the other process leads within the lease's ttl. A leader that
-//! loses its lease steps down before another can lead, because `lost()` returns at the instant at which
-//! belief ends.
+//! Kill the leader, with -9 or with Ctrl-C: the other process leads within the lease's ttl. A
+//! leader that loses its lease steps down before another can lead, because `lost()` returns at the
+//! instant at which belief ends.
 
 use std::error::Error;
 use std::time::Duration;
@@ -38,8 +38,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// The work of a leader. It shows its token to every resource before the first read there, so that a paused
-/// leader cannot overwrite what the next one has written: see the example `fence_postgres`.
+/// The work of a leader. It shows its token to every resource before the first read there, so that
+/// a paused leader cannot overwrite what the next one has written: see the example
+/// `fence_postgres`.
 async fn lead(token: u64) {
     for step in 1..=10 {
         println!("  step {step} under token {token}");

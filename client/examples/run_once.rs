@@ -5,11 +5,12 @@
 //! for machine in a b c; do cargo run -p client --example run_once -- "backup/$(date +%F)" "$machine" & done; wait
 //! ```
 //!
-//! The lease is named after the job and its day. The winner does not release it, but extends it for twelve
-//! hours, so that a machine whose cron is late does not run the job again. If the job fails, the lease is
-//! released, and the next machine tries.
+//! The lease is named after the job and its day. The winner does not release it, but extends it for
+//! twelve hours, so that a machine whose cron is late does not run the job again. If the job fails,
+//! the lease is released, and the next machine tries.
 //!
-//! To run a command on one machine at a time, use `tenure run`: it ends the command if the lease is lost.
+//! To run a command on one machine at a time, use `tenure run`: it ends the command if the lease is
+//! lost.
 
 use std::error::Error;
 use std::process::ExitCode;

@@ -1,11 +1,11 @@
-//! How long to wait before the next try: jittered, exponential, bounded.
+//! Capped exponential backoff with jitter.
 
 use std::time::Duration;
 
 const FIRST: Duration = Duration::from_millis(250);
 const LAST: Duration = Duration::from_secs(10);
 
-/// A source of chance that its maker's seed decides: the same seed, the same session.
+/// A seeded random number generator, so that a session can be replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct Chance(u64);
 
@@ -14,7 +14,7 @@ impl Chance {
         Chance(seed)
     }
 
-    /// A length from zero up to `most`.
+    /// A random duration between zero and `most`.
     pub(crate) fn up_to(&mut self, most: Duration) -> Duration {
         let fraction = (self.next() >> 11) as f64 / (1_u64 << 53) as f64;
         most.mul_f64(fraction)
@@ -30,11 +30,14 @@ impl Chance {
     }
 }
 
-/// The pause before try number `tries` (from 1): 250 ms, doubled each time up to 10 s, at most an eighth of `ttl`
-/// where a grant of that ttl is at stake; of which the second half is left to chance.
+/// The delay before retry number `tries`, counted from 1.
+///
+/// The upper bound starts at 250 ms and doubles up to 10 s. If a grant could expire meanwhile, the
+/// bound is at most an eighth of its `ttl`. The delay is a random time between half the bound and
+/// the bound.
 pub(crate) fn pause(tries: u32, ttl: Option<Duration>, chance: &mut Chance) -> Duration {
     let doubled = FIRST.saturating_mul(1 << tries.saturating_sub(1).min(10));
-    // Half of a grant's life must hold several tries, whatever the back-off has grown to.
+    // Several retries must fit into half a ttl.
     let most = ttl.map_or(LAST, |ttl| LAST.min(ttl / 8)).min(doubled);
     most / 2 + chance.up_to(most / 2)
 }
@@ -44,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_doubles_from_a_quarter_second_to_ten_seconds() {
+    fn backoff_doubles_from_250_ms_to_10_s() {
         let mut chance = Chance::new(1);
         for (tries, most) in [(1, 250), (2, 500), (3, 1_000), (6, 8_000), (7, 10_000), (4_000_000, 10_000)] {
             let most = Duration::from_millis(most);
@@ -56,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_live_grant_caps_it_at_an_eighth_of_its_ttl() {
+    fn backoff_is_capped_by_the_ttl() {
         let mut chance = Chance::new(2);
         for tries in 1..40 {
             assert!(pause(tries, Some(Duration::from_secs(4)), &mut chance) <= Duration::from_millis(500));

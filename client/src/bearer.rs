@@ -1,24 +1,24 @@
-//! What a program is known by where it has no certificate: a token, which is a secret.
+//! Bearer tokens, which authenticate a client. They are unrelated to fencing tokens.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// How a token begins, so that it is told apart from other words.
+/// The prefix of every bearer token.
 pub const BEARER_START: &str = "tenure-token-";
 
-/// A token to come by. It is sent to members and shown nowhere, its `Debug` included.
+/// A bearer token. It is a secret, so `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Bearer(Arc<str>);
 
-/// Why a text is no token. It repeats nothing of the text.
+/// A string is not a bearer token. The error does not quote the string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidToken;
 
 impl Bearer {
-    /// Takes a token, white space around it left out.
+    /// Parses a token, ignoring surrounding whitespace.
     ///
     /// # Errors
-    /// It is none: it begins otherwise, or has what no token has.
+    /// The prefix is missing, or a character is invalid.
     pub fn parse(text: &str) -> Result<Bearer, InvalidToken> {
         let text = text.trim();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
@@ -42,7 +42,10 @@ impl fmt::Debug for Bearer {
 
 impl fmt::Display for InvalidToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "it is no token: one begins with {BEARER_START}, and `tenure token create` makes it")
+        write!(
+            f,
+            "not a valid token: a token begins with {BEARER_START}; create one with `tenure token create`"
+        )
     }
 }
 
@@ -53,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_taken_trimmed_and_never_shown() {
+    fn token_is_trimmed_and_redacted() {
         let token = Bearer::parse(" tenure-token-00-11-22\n");
         assert_eq!(token.as_ref().map(Bearer::header).as_deref(), Ok("Bearer tenure-token-00-11-22"));
         assert_eq!(format!("{token:?}"), "Ok(Bearer(…))");

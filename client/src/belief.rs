@@ -1,13 +1,14 @@
-//! What a holder may believe about one grant, and until when.
+//! *Belief*: the client's conclusion that it may act as the holder of a grant, and until when.
 //!
-//! ```text
-//!     granted, confirmed ──▶ held until sent_at + hold_ms ◀── extended (only ever later)
-//!     granted, unconfirmed ─▶ not held, until an extend is answered
-//!     safe_until passes ─▶ not held, until an extend or a claim is answered with this very grant
-//!     release or transfer sent, or the cluster says that it ended ──▶ over, for good
-//! ```
+//! | event | belief afterwards |
+//! |---|---|
+//! | confirmed grant or extend | held until `sent_at + hold_ms`; never shortened |
+//! | unconfirmed grant | not held until an extend succeeds |
+//! | `safe_until` passes | not held until an extend or claim returns the same grant |
+//! | release or transfer is requested, or the cluster reports the end | ended permanently |
 //!
-//! Invariant: whoever asks at `now >= safe_until` is told no, with or without news.
+//! Invariant: the grant is not held at `now >= safe_until`, whether or not the cluster is
+//! reachable.
 
 use std::time::Duration;
 
@@ -27,7 +28,8 @@ pub(crate) struct Belief {
 }
 
 impl Belief {
-    /// The belief that an answer gives: the attempt that it answers left at `sent_at`, and it came at `now`.
+    /// Starts a belief from a response. The attempt was sent at `sent_at`, and the response arrived
+    /// at `now`.
     pub(crate) fn begin(sent_at: Instant, now: Instant, grant: &api::Grant) -> Belief {
         let mut belief =
             Belief { token: grant.token, ttl: Duration::ZERO, safe_until: None, extend_at: Instant::ZERO };
@@ -35,7 +37,7 @@ impl Belief {
         belief
     }
 
-    /// Takes in the answer to a claim or extend of this grant.
+    /// Records a successful claim or extend of this grant.
     pub(crate) fn extended(&mut self, sent_at: Instant, now: Instant, grant: &api::Grant) {
         debug_assert_eq!(grant.token, self.token, "an extend keeps its token");
         self.ttl = Duration::from_millis(grant.ttl_ms);
@@ -46,7 +48,8 @@ impl Belief {
         };
         self.safe_until = self.safe_until.max(safe_until(sent_at, grant));
         self.extend_at = match grant.confirmed {
-            // From when the attempt left, as belief: were the answer slow, little would be left of that by a third after it.
+            // Count from the send time, as `safe_until` does. After a slow response, counting from
+            // its arrival would leave little time to extend.
             true => self.extend_at.max(sent_at.after(extend_after(grant))).max(now),
             false => now,
         };
@@ -62,17 +65,17 @@ impl Belief {
         self.ttl
     }
 
-    /// Whether the holder may act as such at `now`.
+    /// Whether the caller may act as the holder at `now`.
     pub(crate) fn is_held(&self, now: Instant) -> bool {
         self.safe_until.is_some_and(|end| now < end)
     }
 
-    /// From when on the holder is told no; none while the grant is unconfirmed.
+    /// When the belief ends. `None` while the grant is unconfirmed.
     pub(crate) fn safe_until(&self) -> Option<Instant> {
         self.safe_until
     }
 
-    /// Not before then.
+    /// Delays the next extend until at least `to`.
     pub(crate) fn put_off(&mut self, to: Instant) {
         self.extend_at = self.extend_at.max(to);
     }
@@ -83,18 +86,18 @@ impl Belief {
     }
 }
 
-/// Until when an answered attempt lets its sender believe; none where it must extend first.
+/// Until when a response lets the caller act as the holder. `None` if the grant is unconfirmed.
 pub(crate) fn safe_until(sent_at: Instant, grant: &api::Grant) -> Option<Instant> {
-    // Count from before the request left: the cluster may have granted the moment it arrived, so counting from
-    // the reply would let us believe too long. And no server's slip may make us believe longer than the ttl and
-    // the clocks' rates allow.
+    // Count from the send time, because the cluster may have granted the lease as soon as the
+    // request arrived. Cap `hold_ms`, so that a server bug cannot make the belief last longer than
+    // the ttl and the clock rates allow.
     let hold_ms_max = surely_within(Ttl::from_millis(grant.ttl_ms)).as_millis();
     let hold_ms = grant.hold_ms.min(hold_ms_max);
     grant.confirmed.then(|| sent_at.after(Duration::from_millis(hold_ms)))
 }
 
 fn extend_after(grant: &api::Grant) -> Duration {
-    // A server that says nothing, or says too late to try twice, gets the rule of a third.
+    // Use a third of the ttl if the server gives no time, or one too late for a retry.
     let third = grant.ttl_ms / 3;
     let said = grant.extend_after_ms;
     Duration::from_millis(if said == 0 || said > grant.hold_ms / 3 * 2 { third } else { said })
@@ -112,7 +115,7 @@ mod tests {
     const T: fn(u64) -> Instant = Instant::from_millis;
 
     #[test]
-    fn belief_counts_from_before_the_attempt_left_and_ends_at_the_instant() {
+    fn belief_counts_from_the_send_time() {
         let belief = Belief::begin(T(100), T(900), &grant(10_000, 9_000, 3_000, true));
         assert_eq!(belief.safe_until(), Some(T(9_100)));
         assert!(belief.is_held(Instant::from_nanos(9_099_999_999)));
@@ -121,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn hold_is_cut_to_what_the_ttl_and_the_clock_rates_allow() {
+    fn hold_is_capped_by_ttl_and_clock_rates() {
         let belief = Belief::begin(T(0), T(0), &grant(10_000, 10_000, 3_000, true));
         assert_eq!(belief.safe_until(), Some(T(9_801)));
     }
@@ -136,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_comes_out_of_order_never_shortens_belief() {
+    fn reordered_response_never_shortens_belief() {
         let mut belief = Belief::begin(T(0), T(1), &grant(10_000, 9_000, 3_000, true));
         belief.extended(T(5_000), T(5_001), &grant(10_000, 9_000, 3_000, true));
         belief.extended(T(2_000), T(5_002), &grant(10_000, 9_000, 3_000, true));
@@ -144,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_third_of_the_ttl_where_the_server_gives_no_useful_time() {
+    fn extend_time_defaults_to_a_third_of_the_ttl() {
         for said in [0, 9_000] {
             assert_eq!(Belief::begin(T(0), T(0), &grant(9_000, 8_000, said, true)).extend_at(), T(3_000));
         }

@@ -1,4 +1,4 @@
-//! What a session is opened with and asked for, in a program's own words: durations, not milliseconds.
+//! Arguments and results of a session's calls. Unlike the messages in [`api`], they use `Duration`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,29 +8,31 @@ use crate::handle::millis;
 use crate::machine::Foreign;
 use crate::{Bearer, Clock, Endpoint, Grant, Tls};
 
-/// How to open a session.
+/// The settings of a session.
 #[derive(Clone)]
 pub struct Options {
-    /// Where the members are, tried in this order. A program that opens many sessions rotates the list, so that they spread.
+    /// The members' addresses, tried in this order. A program with many sessions should rotate the
+    /// list to spread the load.
     pub endpoints: Vec<Endpoint>,
-    /// How long a session that could not stay at the first endpoint is at another before it tries to go back: so long to twice as
-    /// long, at random. Default 30 s.
+    /// How long a session stays at another endpoint before it tries the first one again. The actual
+    /// time is random, between this value and twice this value. Default 30 s.
     pub home_after: Duration,
-    /// What to know members by that are reached by TLS, and to be known by; loaded once a program.
+    /// The CA and client certificate for `https://` endpoints. Load them once per process.
     pub tls: Option<Tls>,
-    /// The token to come by, where the program is not known by a certificate.
+    /// The bearer token, if the program does not authenticate with a certificate.
     pub token: Option<Bearer>,
-    /// The program and its version, for the servers' logs; none says nothing.
+    /// The program's name and version, for the servers' logs.
     pub agent: Option<String>,
-    /// How long a call waits for its answer, where it does not say. Default 5 s; the server allows at most 60 s.
+    /// The timeout for calls that have none of their own. Default 5 s; the server allows at most 60
+    /// s.
     pub deadline: Duration,
-    /// How long one endpoint may take to connect. Default 2 s.
+    /// The timeout for connecting to one endpoint. Default 2 s.
     pub connect_timeout: Duration,
-    /// Told when the session has lost its last connection, and when it has one again; none is told nothing. It is called on the
-    /// session's task: it must be quick.
+    /// Called when the session connects, and when it loses its last connection. It runs on the
+    /// session's task, so it must not block.
     pub on_link: Option<OnLink>,
-    /// Holder time; by default a [`crate::HolderClock`] of the session's own. Give all sessions of a process the same one to
-    /// compare their instants.
+    /// The source of holder time. By default, each session starts its own [`crate::HolderClock`].
+    /// Sessions must share a clock if you compare their instants.
     pub clock: Option<Arc<dyn Clock>>,
 }
 
@@ -57,17 +59,17 @@ impl std::fmt::Debug for Options {
     }
 }
 
-/// Who is told of a session's connections.
+/// A callback for connection events.
 pub type OnLink = Arc<dyn Fn(LinkNews<'_>) + Send + Sync>;
 
-/// Which cluster a session belongs to, and who is told of endpoints of other clusters.
+/// Binds a session to one cluster.
 #[derive(Clone, Default)]
 pub struct Belonging {
-    /// The id of the one cluster that the session may reach, as [`Session::cluster`](crate::Session::cluster)
-    /// gives it; none is the first that answers.
+    /// The cluster's id, as [`Session::cluster`](crate::Session::cluster) returns it. With `None`,
+    /// the session binds to the first cluster that responds.
     pub cluster: Option<String>,
-    /// Told of each endpoint that belongs to another cluster and is not used for that; none is told nothing. It
-    /// is called on the session's task: it must be quick.
+    /// Called for each endpoint that is skipped because it belongs to another cluster. It runs on
+    /// the session's task, so it must not block.
     pub on_foreign: Option<OnForeign>,
 }
 
@@ -77,38 +79,40 @@ impl std::fmt::Debug for Belonging {
     }
 }
 
-/// Who is told of endpoints of other clusters.
+/// A callback for endpoints of other clusters.
 pub type OnForeign = Arc<dyn Fn(&Foreign) + Send + Sync>;
 
-/// What became of a session's connections.
+/// A change in a session's connectivity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkNews<'a> {
-    /// A member is reached.
+    /// The session has connected to a member.
     Reached {
-        /// Which.
+        /// The member's endpoint.
         endpoint: &'a str,
     },
-    /// The last connection is lost, or one could not be made while there is none: the session tries again.
+    /// The session has lost its last connection, or has failed to connect while it had none. It
+    /// will retry.
     Lost {
-        /// To which member.
+        /// The member's endpoint.
         endpoint: &'a str,
-        /// Why, in a few words.
+        /// The reason, for people.
         cause: &'a str,
     },
 }
 
-/// Which lease to take, for whom and for how long. What is allowed is checked by the server.
+/// The arguments of a claim. The server validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     /// The lease's namespace.
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Who would hold it.
+    /// The holder's name.
     pub holder: String,
-    /// How long from the claim, and from each extend; in whole milliseconds.
+    /// How long the grant lasts after the claim and after each extend. Rounded down to
+    /// milliseconds.
     pub ttl: Duration,
-    /// What readers of the lease shall see.
+    /// A value that readers of the lease see.
     pub value: Option<String>,
 }
 
@@ -136,26 +140,27 @@ impl Claim {
     }
 }
 
-/// Which lease to take, for whom and for how long, and how long to wait in line for it. What is allowed is checked by the
-/// server.
+/// The arguments of an acquire, which is a claim that waits in the lease's queue. The server
+/// validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acquire {
     /// The lease's namespace.
     pub namespace: String,
     /// The lease's name.
     pub name: String,
-    /// Who would hold it.
+    /// The holder's name.
     pub holder: String,
-    /// How long from when it is confirmed, and from each extend; in whole milliseconds.
+    /// How long the grant lasts after its confirmation and after each extend. Rounded down to
+    /// milliseconds.
     pub ttl: Duration,
-    /// What readers of the lease shall see.
+    /// A value that readers of the lease see.
     pub value: Option<String>,
-    /// How long to wait in line, up to a day; none for ever.
+    /// How long to wait in the queue, up to a day. `None` waits indefinitely.
     pub timeout: Option<Duration>,
 }
 
 impl Acquire {
-    /// In the default namespace, for 15 s, without a value; in line for ever.
+    /// An acquire in the default namespace, with a ttl of 15 s, no value and no timeout.
     pub fn new(name: impl Into<String>, holder: impl Into<String>) -> Acquire {
         let Claim { namespace, name, holder, ttl, value } = Claim::new(name, holder);
         Acquire { namespace, name, holder, ttl, value, timeout: None }
@@ -174,19 +179,20 @@ impl Acquire {
     }
 }
 
-/// To whom to hand a grant on.
+/// The arguments of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
-    /// Which holder: the first of its instances in line.
+    /// The new holder. Its first instance in the queue gets the grant.
     pub to: String,
-    /// Hand it on though nobody of that name waits: the first claim of that holder takes it, within 2 s.
+    /// Transfer even if the new holder is not waiting. It must then claim the lease within 2 s.
     pub force: bool,
-    /// How long the new grant lasts; none for as long as the waiter asked for, or as this one did.
+    /// The new grant's ttl. Default: the ttl that the waiter requested, or else that of the current
+    /// grant.
     pub ttl: Option<Duration>,
 }
 
 impl Transfer {
-    /// To this holder, if it waits in line.
+    /// A transfer to `holder`, which must be waiting in the queue.
     pub fn to(holder: impl Into<String>) -> Transfer {
         Transfer { to: holder.into(), force: false, ttl: None }
     }
@@ -256,20 +262,20 @@ impl Step {
     }
 }
 
-/// What a revoke came to.
+/// The result of a revoke.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Revoked {
-    /// At once: the grant has ended, though its holder may still believe for a while.
+    /// The grant has ended immediately. Its holder may not have noticed yet.
     Ended(api::Released),
-    /// It may not be extended, and ends at its deadline.
+    /// The grant can no longer be extended, and ends at its deadline.
     Ending(api::Ending),
 }
 
-/// What one step of a bulk call came to, where it was done.
+/// The result of a successful step of a bulk call.
 #[derive(Clone, Debug)]
 pub enum Stepped {
-    /// Of claim and extend.
+    /// The step was a claim or an extend.
     Granted(Grant),
-    /// Of release.
+    /// The step was a release.
     Released,
 }

@@ -1,5 +1,7 @@
-//! The belief in one grant as other threads ask for it, without the session: one number that only moves forward, and
-//! ends at zero; and beside it the reason, for whoever waits for that.
+//! The validity of one grant, shared between the session's task and the callers' threads.
+//!
+//! The end of the belief is one atomic number, so a caller can read it without a round trip to the
+//! task. The number only increases, until the belief ends permanently and it becomes zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,9 +19,9 @@ pub(crate) struct Cell {
 
 #[derive(Debug, Default)]
 struct News {
-    /// It will not be extended, and is over at its time.
+    /// Why the grant can no longer be extended. This becomes the reason when the belief expires.
     doom: Option<LostWhy>,
-    /// It is over.
+    /// Why the belief has ended permanently.
     over: Option<LostWhy>,
 }
 
@@ -35,40 +37,40 @@ impl Cell {
         })
     }
 
-    /// A belief that has ended before it began.
+    /// The validity of a grant that has already ended.
     pub(crate) fn ended() -> Arc<Cell> {
         let cell = Cell::new();
         cell.end(LostWhy::Expired);
         cell
     }
 
-    /// Moves the end of belief later; does nothing once belief is over.
+    /// Extends the belief, unless it has ended permanently.
     pub(crate) fn hold(&self, safe_until: Option<Instant>) {
         let Some(until) = safe_until else { return };
         let before = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |old| {
             (old != OVER).then(|| old.max(until.as_nanos()))
         });
         if before == Ok(UNCONFIRMED) {
-            // From now on there is a time to wait for.
+            // Waiting tasks now have a deadline to sleep until.
             self.told.notify_waiters();
         }
     }
 
-    /// Notes why it will be over at its time.
+    /// Records why the grant can no longer be extended.
     pub(crate) fn doom(&self, why: LostWhy) {
         self.news().doom = Some(why);
         self.told.notify_waiters();
     }
 
-    /// Ends belief for good. The first reason stands.
+    /// Ends the belief permanently. Only the first reason is kept.
     pub(crate) fn end(&self, why: LostWhy) {
         self.news().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
         self.told.notify_waiters();
     }
 
-    /// Ends belief for good where `now` is not before its end. An extend that is answered at this very instant is either
-    /// seen here, or does nothing.
+    /// Ends the belief permanently if it has expired at `now`. A concurrent extend either comes
+    /// first and prevents this, or has no effect.
     pub(crate) fn expire(&self, now: Instant) {
         let mut news = self.news();
         let ended = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |until| {
@@ -81,17 +83,17 @@ impl Cell {
         }
     }
 
-    /// Why it is over, if it is.
+    /// Why the belief has ended permanently, if it has.
     pub(crate) fn over(&self) -> Option<LostWhy> {
         self.news().over.clone()
     }
 
-    /// Why it will be over at its time, if that is known.
+    /// Why the grant can no longer be extended, if that is so.
     pub(crate) fn doomed(&self) -> Option<LostWhy> {
         self.news().doom.clone()
     }
 
-    /// Told once there is news.
+    /// Notified when the grant is confirmed, can no longer be extended, or ends.
     pub(crate) fn told(&self) -> &Notify {
         &self.told
     }
@@ -100,7 +102,7 @@ impl Cell {
         self.until.load(Ordering::Acquire) == OVER
     }
 
-    /// None while it is unconfirmed, and once it is over.
+    /// `None` while the grant is unconfirmed, and after the belief has ended permanently.
     pub(crate) fn safe_until(&self) -> Option<Instant> {
         match self.until.load(Ordering::Acquire) {
             OVER | UNCONFIRMED => None,
@@ -120,7 +122,7 @@ mod tests {
     const T: fn(u64) -> Option<Instant> = |ms| Some(Instant::from_millis(ms));
 
     #[test]
-    fn a_cell_moves_forward_and_ends_for_good() {
+    fn validity_only_grows_until_it_ends() {
         let cell = Cell::new();
         assert!(!cell.is_over() && cell.safe_until().is_none());
         cell.hold(T(10));
@@ -134,10 +136,10 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_expires_at_its_instant_for_the_reason_that_was_known() {
+    fn expiry_reports_the_extend_refusal() {
         let cell = Cell::new();
         cell.expire(Instant::from_millis(100));
-        assert!(!cell.is_over(), "it has not begun");
+        assert!(!cell.is_over(), "an unconfirmed grant does not expire");
         cell.hold(T(10));
         cell.expire(Instant::from_nanos(9_999_999));
         assert!(!cell.is_over());

@@ -1,14 +1,15 @@
-//! Where a member listens, as users write it: `127.0.0.1:7400`, `https://lease.example:7400`, `ws://[::1]:7400`.
+//! Parses the address of a member: `127.0.0.1:7400`, `https://lease.example:7400`,
+//! `ws://[::1]:7400`.
 
 use std::fmt;
 use std::str::FromStr;
 
 use api::rules::Quoted;
 
-/// The port of an endpoint that names none.
+/// The default port of an endpoint.
 pub use api::PORT_DEFAULT;
 
-/// One member's client port.
+/// The address of one member's client port.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
     scheme: Scheme,
@@ -17,7 +18,7 @@ pub struct Endpoint {
     port: u16,
 }
 
-/// Whether what is said there is secured.
+/// Whether the endpoint uses TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Scheme {
     /// `http`, `ws`, or none.
@@ -27,10 +28,10 @@ enum Scheme {
 }
 
 impl Endpoint {
-    /// Reads a list with commas between.
+    /// Parses a comma-separated list.
     ///
     /// # Errors
-    /// [`InvalidEndpoint`] for the first that is malformed; an empty list is malformed too.
+    /// The list is empty, or an entry is malformed. The error names the first such entry.
     pub fn parse_list(text: &str) -> Result<Vec<Endpoint>, InvalidEndpoint> {
         text.split(',').map(|one| one.trim().parse()).collect()
     }
@@ -45,18 +46,18 @@ impl Endpoint {
         self.port
     }
 
-    /// Whether it is reached by TLS.
+    /// Whether the endpoint uses TLS.
     pub fn is_tls(&self) -> bool {
         self.scheme == Scheme::Tls
     }
 
-    /// The session's address there.
+    /// The URL of the session WebSocket.
     pub(crate) fn session_url(&self) -> String {
         let scheme = if self.is_tls() { "wss" } else { "ws" };
         format!("{scheme}://{}/v1/session", self.authority())
     }
 
-    /// Host and port, as a request names them.
+    /// Host and port, as in the `Host` header.
     pub(crate) fn authority(&self) -> String {
         match self.host.contains(':') {
             true => format!("[{}]:{}", self.host, self.port),
@@ -85,10 +86,10 @@ impl FromStr for Endpoint {
     }
 }
 
-/// An endpoint that cannot be one, why, and how one looks.
+/// A malformed endpoint. The message gives the reason and an example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidEndpoint {
-    /// As a message shows it.
+    /// The input, quoted for the message.
     text: String,
     why: String,
 }
@@ -98,7 +99,8 @@ impl fmt::Display for InvalidEndpoint {
         let InvalidEndpoint { text, why } = self;
         write!(
             f,
-            "endpoint {text}: {why}; write HOST:PORT, as in 127.0.0.1:7400, or https://lease.example:7400 where it is reached by TLS"
+            "endpoint {text}: {why}; write HOST:PORT, as in 127.0.0.1:7400, or \
+             https://lease.example:7400 for TLS"
         )
     }
 }
@@ -117,11 +119,11 @@ fn scheme_of(text: &str) -> Result<(Scheme, &str), String> {
 fn split_port(text: &str) -> Result<(&str, u16), String> {
     if let Some(rest) = text.strip_prefix('[') {
         let (host, after) = rest.split_once(']').ok_or("the bracket is not closed")?;
-        host.parse::<std::net::Ipv6Addr>().map_err(|_| "between the brackets is no IPv6 address")?;
+        host.parse::<std::net::Ipv6Addr>().map_err(|_| "the brackets contain no IPv6 address")?;
         return match after.strip_prefix(':') {
             Some(port) => Ok((host, parse_port(port)?)),
             None if after.is_empty() => Ok((host, PORT_DEFAULT)),
-            None => Err("after the bracket comes something other than a port".to_owned()),
+            None => Err("the bracket is followed by something other than a port".to_owned()),
         };
     }
     match text.split_once(':') {
@@ -174,13 +176,13 @@ mod tests {
         for (text, shown) in table {
             let endpoint: Endpoint = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
             assert_eq!(endpoint.to_string(), shown);
-            assert_eq!(shown.parse(), Ok(endpoint), "it is read as it is shown");
+            assert_eq!(shown.parse(), Ok(endpoint), "Display must round-trip");
         }
         assert_eq!(Endpoint::parse_list("a:1, b:2").map(|list| list.len()), Ok(2));
     }
 
     #[test]
-    fn malformed_ones_are_refused_with_the_value_the_reason_and_an_example() {
+    fn errors_name_value_reason_and_example() {
         let table = [
             ("", "host is missing"),
             (":7400", "host is missing"),

@@ -1,6 +1,6 @@
-//! One answer over HTTP that is too large for a session's frame: a stream of bytes, from the first member that gives it.
+//! Downloads over HTTP, for responses that are too large for a session frame, such as backups.
 //!
-//! It decides nothing about leases and holds none: whoever asks reads bytes, and judges them.
+//! The caller receives a stream of bytes and must validate it.
 
 use std::error::Error as _;
 use std::fmt;
@@ -19,40 +19,40 @@ use crate::outcome::{Failure, Try, Unavailable};
 use crate::tls::{self, Tls};
 use crate::{Bearer, Endpoint};
 
-/// The pause between two rounds of tries.
+/// The delay between two rounds through the endpoints.
 const PAUSE: Duration = Duration::from_millis(300);
-/// The longest refusal that is read.
+/// The size limit for the body of an error response.
 const PROBLEM_BYTES_MAX: usize = 64 * 1024;
 
-/// A member's answer, as it comes.
+/// A response body that is being downloaded.
 #[derive(Debug)]
 pub struct Fetched {
     body: Incoming,
     endpoint: Endpoint,
 }
 
-/// Why an answer broke off: what has come of it is not whole.
+/// A download was interrupted, so the received data is incomplete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokenOff {
-    /// Who gave it.
+    /// The member's endpoint.
     pub endpoint: String,
-    /// Why, in a few words.
+    /// The reason, for people.
     pub cause: String,
 }
 
 impl fmt::Display for BrokenOff {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} broke off its answer ({}); try again", self.endpoint, self.cause)
+        write!(f, "the download from {} was interrupted ({}); try again", self.endpoint, self.cause)
     }
 }
 
 impl std::error::Error for BrokenOff {}
 
-/// Asks for `path`, known by a certificate or by a token, until a member gives it: each endpoint in its turn, again and again for as long as `patience`. To be called within a
-/// tokio runtime.
+/// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `patience` has
+/// passed. Requires a tokio runtime.
 ///
 /// # Errors
-/// A member's refusal; or what the last round of tries came to, where none refused and none gave it.
+/// A member's refusal, or the failures of the last round through the endpoints.
 pub async fn fetch(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
@@ -97,7 +97,7 @@ async fn ask(
         let stream = tls::secure(tcp, endpoint, tls).await?;
         let shaken = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = shaken.map_err(|error| cause(&error, tls))?;
-        // It ends with the answer's last byte, or with whoever reads it.
+        // The task ends when the body has been read or dropped.
         tokio::spawn(connection);
         let mut request = Request::get(path).header("host", endpoint.authority());
         if let Some(token) = token {
@@ -118,12 +118,16 @@ async fn ask(
     match parts.status.is_success() {
         true => Ok(fetched),
         false => Err(fetched.refusal(within).await.unwrap_or_else(|| {
-            unreachable(format!("HTTP {} without a word: is it a Tenure member's client port?", parts.status))
+            unreachable(format!(
+                "HTTP {} without a Tenure error body: is it a Tenure member's client port?",
+                parts.status
+            ))
         })),
     }
 }
 
-/// What a member has against our certificate it says only after we took the handshake for done.
+/// In TLS 1.3, the rejection of a client certificate arrives after the client has finished its
+/// handshake, so it appears as an HTTP error.
 fn cause(error: &hyper::Error, tls: Option<&Tls>) -> String {
     match error.source().and_then(|source| source.downcast_ref::<io::Error>()) {
         Some(error) => tls::cause(error, tls),
@@ -132,15 +136,15 @@ fn cause(error: &hyper::Error, tls: Option<&Tls>) -> String {
 }
 
 impl Fetched {
-    /// Who answers.
+    /// The endpoint that serves the download.
     pub fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
-    /// The next bytes, which must come within `patience`; none behind the last.
+    /// The next chunk, or `None` at the end.
     ///
     /// # Errors
-    /// The answer broke off. What has come is not whole.
+    /// The connection failed, or no data arrived within `patience`. The download is incomplete.
     pub async fn piece(&mut self, patience: Duration) -> Result<Option<Bytes>, BrokenOff> {
         loop {
             let mut body = Pin::new(&mut self.body);
@@ -151,7 +155,7 @@ impl Fetched {
                 Ok(Some(Err(error))) => return Err(self.broken(cause(&error, None))),
                 Err(_) => {
                     let silent = api::Span(patience.as_millis() as u64);
-                    return Err(self.broken(format!("nothing came for {silent}")));
+                    return Err(self.broken(format!("no data for {silent}")));
                 }
             };
             if let Ok(bytes) = frame.into_data() {
@@ -164,7 +168,7 @@ impl Fetched {
         BrokenOff { endpoint: self.endpoint.to_string(), cause }
     }
 
-    /// What an answer says that is no success, where it is a member's.
+    /// Parses the body of an error response. `None` if it is not a Tenure error.
     async fn refusal(mut self, within: Duration) -> Option<Failure> {
         let mut body = Vec::new();
         while let Some(piece) = self.piece(within).await.ok()? {

@@ -1,4 +1,4 @@
-//! One tenure of one lease, in its holder's hands.
+//! A *grant*: one holder's possession of a lease, identified by its fencing token.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::cell::Cell;
 use crate::{Clock, Instant};
 
-/// A grant that this session won. Clones are the same grant: one belief, which ends for all of them at once.
+/// A grant that this session has won. Clones share their state, so they all end together.
 ///
-/// Dropping a grant does not release it: it then ends at its ttl, and until belief in it has ended the session
-/// refuses another claim on its lease.
+/// Dropping a grant does not release it; it expires after its ttl. The session refuses another
+/// claim of the lease while the grant is held.
 #[derive(Clone)]
 pub struct Grant {
     namespace: Arc<str>,
@@ -44,8 +44,8 @@ impl Grant {
         &self.name
     }
 
-    /// The fencing token. Show it to every resource that the lease protects before the first read, and
-    /// with each write.
+    /// The fencing token. Show it to every resource that the lease protects before the first read,
+    /// and with each write.
     pub fn token(&self) -> u64 {
         self.token
     }
@@ -55,30 +55,33 @@ impl Grant {
         self.ttl
     }
 
-    /// When to extend, counted from the reply that this grant came with.
+    /// When to extend, counted from the response that returned this grant.
     pub fn extend_after(&self) -> Duration {
         self.extend_after
     }
 
-    /// Whether its holder may act as such at this instant. A process can be paused right after the answer: what
-    /// must never be done twice checks the token too.
+    /// Whether the program may act as the holder now. The process can be paused right after this
+    /// check, so also use the fencing token for anything that two holders must never both do.
     pub fn is_held(&self) -> bool {
         self.safe_until().is_some_and(|end| self.clock.now() < end)
     }
 
-    /// Until when the holder may believe, on the session's clock; none where it may not.
+    /// Until when the program may act as the holder, on the session's clock. `None` if the grant is
+    /// unconfirmed or [over](Grant::is_over).
     pub fn safe_until(&self) -> Option<Instant> {
         self.cell.safe_until()
     }
 
-    /// How much longer the holder may believe: zero where it may not.
+    /// How much longer the program may act as the holder. Zero if the grant is not held.
     pub fn remaining(&self) -> Duration {
         self.safe_until().map_or(Duration::ZERO, |end| self.clock.now().until(end))
     }
 
-    /// Whether belief has ended for good: a release was sent, the cluster said that the grant ended, or the session has a later
-    /// grant of the lease. A grant that merely ran out while nothing was heard is not over: the cluster may not have counted
-    /// that time, and an extend, or another claim, that is answered with it is belief again.
+    /// Whether the grant has ended permanently: a release was sent, the cluster reported its end,
+    /// or the session has a later grant of the lease.
+    ///
+    /// A grant that only ran out on the local clock is not over, because the cluster does not count
+    /// its own downtime. If an extend or claim returns the same grant, it is held again.
     pub fn is_over(&self) -> bool {
         self.cell.is_over()
     }

@@ -1,14 +1,14 @@
-//! A lease that keeps itself, and says when it is lost.
+//! A guard holds a lease, extends it automatically, and reports its loss.
 //!
 //! ```text
-//!     acquire or claim ──▶ Guard ──extends, unasked──▶ held ──release, drop──────────▶ lost: released
-//!                                                       ├─the cluster says so───────▶ lost: ended, how
-//!                                                       ├─revoked, its time over────▶ lost: revoked, why
-//!                                                       └─nothing heard in time─────▶ lost: expired
+//!     acquire or claim ──▶ Guard ─┬─ released or dropped ──────────────▶ Released
+//!                                 ├─ the cluster reports the end ──────▶ Ended
+//!                                 ├─ revoked, and `safe_until` passes ─▶ Revoked
+//!                                 └─ no extend succeeds in time ───────▶ Expired
 //! ```
 //!
-//! The program does its work while the guard is held, and stops when [`Guard::lost`] resolves: at `safe_until` on the
-//! session's clock at the latest, with or without news.
+//! The program must stop its work when [`Guard::lost`] resolves. That happens at `safe_until` at
+//! the latest, even if the cluster is unreachable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,34 +17,37 @@ use crate::handle::{Shared, WAIT_SLACK};
 use crate::mailbox::Letter;
 use crate::{Acquire, Grant, Instant, Lost, LostWhy, Outcome, Session};
 
-/// A lease that is held for as long as this lives: the session extends it by itself.
+/// A grant that the session extends automatically. A guard keeps its session open.
 ///
-/// Dropping it ends belief at once and releases the lease in the background: the session sends the release and repeats
-/// it until it is answered, for as long as the session and its runtime live. Where the program ends right after, the grant
-/// may live on to its ttl: use [`Guard::release`] to wait for the answer. It keeps the session open.
+/// Dropping the guard releases the lease in the background. The session retries the release for as
+/// long as it and its runtime exist. If the program exits right away, the grant may last until its
+/// ttl ends; use [`Guard::release`] to wait for the response.
 #[must_use = "a guard that is dropped releases its lease"]
 pub struct Guard {
     session: Session,
     grant: Grant,
-    /// It was given back.
+    /// Set by `into_grant`: dropping the guard must not release the lease.
     left: bool,
 }
 
 impl Session {
-    /// Takes a lease as [`Session::claim`] does, or waits in line for it: first come, first served. The place in line
-    /// outlives a lost connection. What was granted is confirmed before it is given, so that it is held; a grant that
-    /// comes after the caller stopped waiting is released.
+    /// Claims a lease, or waits for it in a first-in, first-out queue. The position in the queue
+    /// survives a reconnect.
+    ///
+    /// The returned grant is already confirmed. If the caller drops the future, the session
+    /// releases any grant that arrives later.
     pub async fn acquire(&self, acquire: Acquire) -> Outcome<Grant> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
         self.grant(api::Call::Acquire(acquire.into_call()), within, None).await.into()
     }
 
-    /// Takes or waits for a lease, and keeps it.
+    /// Acquires a lease, and extends it automatically until the guard is dropped.
     pub async fn hold(&self, acquire: Acquire) -> Outcome<Guard> {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
     }
 
-    /// Keeps a grant of this session. One guard a grant: the first that is released or dropped ends it for all.
+    /// Creates a guard for a grant of this session. Use one guard per grant, because releasing or
+    /// dropping any of them ends the grant.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
         Guard { session: self.clone(), grant, left: false }
@@ -52,52 +55,54 @@ impl Session {
 }
 
 impl Guard {
-    /// The fencing token. Show it to every resource that the lease protects before the first read, and
-    /// with each write.
+    /// The fencing token. Show it to every resource that the lease protects before the first read,
+    /// and with each write.
     pub fn token(&self) -> u64 {
         self.grant.token()
     }
 
-    /// The grant that is kept.
+    /// The guarded grant.
     pub fn grant(&self) -> &Grant {
         &self.grant
     }
 
-    /// Whether its holder may act as such at this instant; see [`Grant::is_held`].
+    /// Whether the program may act as the holder now. See [`Grant::is_held`].
     pub fn is_held(&self) -> bool {
         self.grant.is_held()
     }
 
-    /// Until when the holder may believe without further news, on the session's clock; none where it may not.
+    /// Until when the program may act as the holder if no further extend succeeds. See
+    /// [`Grant::safe_until`].
     pub fn safe_until(&self) -> Option<Instant> {
         self.grant.safe_until()
     }
 
-    /// How much longer the holder may believe without further news: zero where it may not.
+    /// The time until `safe_until`. Zero if the grant is not held.
     pub fn remaining(&self) -> Duration {
         self.grant.remaining()
     }
 
-    /// Why the lease will be lost at `safe_until`, where that is known already: it is held until then, but not extended
-    /// any more. An operator's revoke is such a reason.
+    /// Why the cluster refuses to extend the grant, for example after a revoke. The grant is still
+    /// held until `safe_until`. `None` if no extend was refused.
     pub fn ending(&self) -> Option<LostWhy> {
         self.grant.cell.doomed()
     }
 
-    /// Resolves once the lease is lost, with the reason: at once where it is already. It may be called many times and
-    /// dropped at any point, and does not borrow the guard.
+    /// Resolves with the reason when the lease is lost, or immediately if it already is. The future
+    /// is cancel safe and does not borrow the guard. Any number of them may wait at once.
     pub fn lost(&self) -> impl Future<Output = Lost> + Send + use<> {
         lost(self.session.shared.clone(), self.grant.clone())
     }
 
-    /// Gives the grant back, which is then released no more when it is dropped. The session goes on extending it for as
-    /// long as it is open; then the grant ends at its ttl.
+    /// Returns the grant without releasing it. The session keeps extending it until the session
+    /// closes; the grant then expires.
     pub fn into_grant(mut self) -> Grant {
         self.left = true;
         self.grant.clone()
     }
 
-    /// Ends the grant and waits for the answer. Belief in it ends at this call, for good, whatever is answered.
+    /// Releases the lease and waits for the response. The program stops being the holder
+    /// immediately, whatever the result.
     pub async fn release(self) -> Outcome<()> {
         self.session.release(&self.grant).await
     }
@@ -122,11 +127,11 @@ impl std::fmt::Debug for Guard {
     }
 }
 
-// A future that is dropped holds nothing that another one waits for.
+// Cancel safe: the future holds nothing that other futures wait for.
 async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
     let token = grant.token();
     loop {
-        // Before the look, or news that comes between the two would wake nobody.
+        // Register before checking, so that a change in between is not missed.
         let told = grant.cell.told().notified();
         if let Some(why) = grant.cell.over() {
             return Lost { token, why };
@@ -139,12 +144,14 @@ async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
         if until <= now {
             grant.cell.expire(now);
             if grant.cell.is_over() {
-                // The session may have seen an extend at this very instant: nobody believes in it.
+                // An extend may have succeeded at this very moment. Release the grant, because the
+                // caller no longer uses it.
                 let_go(&session, &grant);
             }
             continue;
         }
-        // The runtime's clock may run slower or stop in a suspend: whoever wakes up looks again.
+        // The runtime's clock may run slower, or stop during a suspend, so the loop checks holder
+        // time again after each wake-up.
         tokio::select! {
             biased;
             () = told => {}
@@ -165,7 +172,7 @@ mod tests {
     use crate::cell::Cell;
     use crate::mailbox::Mailbox;
 
-    /// Holder time that stands still unless the runtime's paused time moves.
+    /// Holder time that follows the runtime's paused clock.
     struct Paused(tokio::time::Instant);
 
     impl Clock for Paused {
@@ -176,7 +183,7 @@ mod tests {
 
     const TOKEN: u64 = 7;
 
-    // A guard without a session's task: the test says what the task would.
+    // A guard without a session task. The test plays the task.
     fn guarded() -> (Arc<Mailbox>, Arc<Cell>, Guard) {
         let mailbox = Arc::new(Mailbox::default());
         let clock: Arc<dyn Clock> = Arc::new(Paused(tokio::time::Instant::now()));
@@ -202,7 +209,7 @@ mod tests {
         (mailbox, cell, guard)
     }
 
-    /// The letters since the last look: which tokens are to be kept, and which released.
+    /// Drains the mailbox. Returns the tokens to extend automatically and the tokens to release.
     fn letters(mailbox: &Mailbox) -> (Vec<u64>, Vec<u64>) {
         let (mut kept, mut disowned) = (Vec::new(), Vec::new());
         for letter in mailbox.take() {
@@ -216,7 +223,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_news_it_is_lost_at_the_instant_at_which_belief_ends() {
+    async fn lost_resolves_at_safe_until() {
         let (mailbox, _cell, guard) = held(9_000);
         assert_eq!(letters(&mailbox), (vec![TOKEN], vec![]));
         assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
@@ -225,12 +232,12 @@ mod tests {
         assert!(guard.session.now() >= Instant::from_millis(9_000));
         assert!(guard.session.now() < Instant::from_millis(9_010));
         assert!(!guard.is_held() && guard.safe_until().is_none());
-        // An extend that is answered after all finds nobody who believes: the session is told to release.
+        // The session must release the grant, in case a late extend succeeds.
         assert_eq!(letters(&mailbox), (vec![], vec![TOKEN]));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_extend_moves_the_instant() {
+    async fn extend_postpones_the_loss() {
         let (_mailbox, cell, guard) = held(9_000);
         let lost = tokio::spawn(guard.lost());
         for second in 1..=10 {
@@ -243,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn news_ends_it_at_once_for_everyone_who_waits_and_who_asks_later() {
+    async fn loss_reaches_current_and_later_waiters() {
         let (mailbox, cell, guard) = held(9_000);
         let waiting: Vec<_> = (0..3).map(|_| tokio::spawn(guard.lost())).collect();
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -260,7 +267,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_future_that_is_dropped_takes_nothing_along() {
+    async fn lost_is_cancel_safe() {
         let (_mailbox, cell, guard) = held(9_000);
         for _ in 0..3 {
             let early = tokio::time::timeout(Duration::from_secs(1), guard.lost()).await;
@@ -274,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_revoked_one_is_held_to_its_time_and_lost_with_the_operators_reason() {
+    async fn revoked_guard_is_held_until_safe_until() {
         let (_mailbox, cell, guard) = held(9_000);
         assert_eq!(guard.ending(), None);
         cell.doom(LostWhy::Revoked { reason: None });
@@ -288,7 +295,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_unconfirmed_one_is_lost_at_the_time_that_its_confirmation_gives() {
+    async fn unconfirmed_guard_expires_only_after_confirmation() {
         let (_mailbox, cell, guard) = guarded();
         assert!(!guard.is_held());
         let lost = tokio::spawn(guard.lost());
@@ -300,7 +307,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_grant_that_is_given_back_is_not_released() {
+    async fn into_grant_does_not_release() {
         let (mailbox, _cell, guard) = held(9_000);
         letters(&mailbox);
         let grant = guard.into_grant();
@@ -310,7 +317,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_that_is_dropped_is_over_at_once_and_released_in_the_background() {
+    async fn drop_ends_belief_and_releases() {
         let (mailbox, _cell, guard) = held(9_000);
         let (grant, lost) = (guard.grant().clone(), guard.lost());
         letters(&mailbox);

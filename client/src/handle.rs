@@ -1,4 +1,4 @@
-//! The session in its caller's hands: async calls in, outcomes out.
+//! The caller's handle to a session. Each call goes through the mailbox to the session's task.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,8 +15,12 @@ use crate::{
     Stepped, Unavailable, Unknown,
 };
 
-/// Many leases and many calls in flight on one connection. Clones are the same session; when the last is dropped, its
-/// connection closes and its grants end at their ttl.
+/// A connection to a cluster that carries many leases and concurrent calls, and reconnects
+/// automatically.
+///
+/// Clones share the session. When the last clone is dropped, the connection closes and the grants
+/// expire. Every call can fail with any of the three kinds of [`Failure`], except that a read is
+/// never unknown.
 #[derive(Clone)]
 pub struct Session {
     pub(crate) shared: Arc<Shared>,
@@ -36,37 +40,38 @@ impl Drop for Shared {
 }
 
 impl Session {
-    /// Opens a session at the first endpoint that answers, tried in order.
+    /// Opens a session and waits until it has connected. Tries the endpoints in order.
     ///
     /// # Errors
-    /// [`Unavailable::Unreachable`] names every endpoint with its own cause, once all have failed or the options'
-    /// deadline has passed.
+    /// [`Unavailable::Unreachable`] if all endpoints have failed or the deadline has passed. If
+    /// they all rejected the credentials, the error is a refusal with the code `unauthenticated`.
     pub async fn connect(options: Options) -> Result<Session, Failure> {
         Session::connect_in(options, Belonging::default()).await
     }
 
-    /// The same, of a session that says which cluster it belongs to, or is told of others.
+    /// Like [`Session::connect`], with an explicit cluster binding.
     ///
     /// # Errors
-    /// As [`Session::connect`].
+    /// See [`Session::connect`].
     pub async fn connect_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
         let session = Session::open_in(options, belonging)?;
         session.ask(Ask::Ready, Some(session.deadline)).await?;
         Ok(session)
     }
 
-    /// Starts a session without waiting until it has reached a member: calls wait for that, up to their deadline.
+    /// Opens a session without waiting for a connection. Each call waits for one, up to its
+    /// deadline. Requires a tokio runtime.
     ///
     /// # Errors
-    /// There is no endpoint, or no clock to hold leases by.
+    /// The list of endpoints is empty, or the system clocks cannot be read.
     pub fn open(options: Options) -> Result<Session, Failure> {
         Session::open_in(options, Belonging::default())
     }
 
-    /// The same, of a session that says which cluster it belongs to, or is told of others.
+    /// Like [`Session::open`], with an explicit cluster binding.
     ///
     /// # Errors
-    /// As [`Session::open`].
+    /// See [`Session::open`].
     pub fn open_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
@@ -83,29 +88,30 @@ impl Session {
         Ok(Session { shared: Arc::new(Shared { mailbox, clock, instance }), deadline })
     }
 
-    /// The same session, whose calls wait for their answer for so long.
+    /// Returns a handle to the same session with a different timeout for its calls.
     pub fn with_deadline(&self, deadline: Duration) -> Session {
         Session { shared: self.shared.clone(), deadline }
     }
 
-    /// Which life of its holders this session is: a random number, never zero.
+    /// The random, nonzero number that distinguishes this session from others with the same holder
+    /// name. Keep it secret: it proves that a call comes from the holder.
     pub fn instance(&self) -> u64 {
         self.shared.instance
     }
 
-    /// The id of the cluster that the session belongs to: the first that it reached, or one that continues that. None until a
-    /// member has said it, which it does with its first answer.
+    /// The id of the session's cluster: the first cluster that it reached, or a recovered cluster
+    /// that continues it. `None` until a member's first response.
     pub fn cluster(&self) -> Option<Arc<str>> {
         self.shared.mailbox.cluster()
     }
 
-    /// What the session's clock reads: the one that [`Grant::safe_until`] is in.
+    /// The current time on the session's clock, for comparison with [`Grant::safe_until`].
     pub fn now(&self) -> Instant {
         self.shared.clock.now()
     }
 
-    /// Takes a free lease. Where an attempt is not answered, it is repeated through another endpoint, within the
-    /// deadline; a grant that comes after the caller stopped waiting is released.
+    /// Claims a free lease. An unanswered attempt is retried on another endpoint until the
+    /// deadline. If the caller stops waiting, the session releases any grant that arrives later.
     pub async fn claim(&self, claim: Claim) -> Outcome<Grant> {
         self.grant(api::Call::Claim(claim.into_call()), Some(self.deadline), None).await.into()
     }
@@ -116,24 +122,26 @@ impl Session {
         self.grant(call, Some(self.deadline), Some(grant.cell.clone())).await.into()
     }
 
-    /// Ends the grant. Belief in it ends at this call, for good, whatever is answered.
+    /// Releases the lease. The program stops being the holder immediately, whatever the result.
     pub async fn release(&self, grant: &Grant) -> Outcome<()> {
         grant.cell.end(LostWhy::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
     }
 
-    /// Has the session extend the grant by itself, at its present ttl, for as long as the session lives or until it is
-    /// released, lost or no longer held: a grant that came back by an extend after that is kept only where this is called again.
+    /// Extends the grant automatically with its current ttl, until the session closes or the grant
+    /// is no longer held. If a manual extend later restores the grant, call this again.
     pub fn keep(&self, grant: &Grant) {
         let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
         self.shared.mailbox.post(Letter::Keep { namespace, name, token: grant.token() });
     }
 
-    /// Does many steps in one frame, up to 10,000 and 1 MiB: an outcome each, in order. A lease may stand in it once.
+    /// Sends up to 10,000 steps in one frame of at most 1 MiB. Returns one result per step, in
+    /// order. Each lease may appear only once.
     ///
     /// # Errors
-    /// What kept the whole frame from being done. Steps that may have been done are then all unknown.
+    /// The whole frame failed. If any step may have taken effect, the error is
+    /// [`Failure::Unknown`].
     pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Outcome<Stepped>>, Failure> {
         let cells: Vec<_> = steps.iter().map(Step::cell).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
@@ -146,11 +154,11 @@ impl Session {
             .collect())
     }
 
-    /// Makes any call but a watch. A claim or acquire without an instance gets this session's, and its grant is then believed as any other;
-    /// an extend or release without one is an operator's or an app-admin's. An acquire waits no longer than `deadline`.
+    /// Sends any [`api::Call`] except a watch.
     ///
-    /// # Errors
-    /// Refused, unavailable or unknown, as the outcomes of the other calls.
+    /// A claim or acquire without an instance gets this session's instance, and the session tracks
+    /// its grant. An extend or release without an instance requires an operator or app-admin.
+    /// `deadline` also limits how long an acquire waits.
     pub async fn call(&self, call: api::Call, deadline: Duration) -> Result<api::Reply, Failure> {
         if matches!(call, api::Call::Watch(_)) {
             let message = "a watch has more than one answer: use Session::watch";
@@ -164,7 +172,7 @@ impl Session {
         })
     }
 
-    /// Says goodbye to the member and ends the session, grants unreleased: calls in flight end as unavailable or
+    /// Closes the session without releasing its grants. Calls in flight fail as unavailable or
     /// unknown.
     pub async fn close(self) {
         let (done, closed) = oneshot::channel();
@@ -219,7 +227,8 @@ impl Session {
         waiting.is_read = true;
         match result {
             Ok(result) => result,
-            // The session's task died with the call in its hands, as when its runtime was shut down: it may have left.
+            // The task ended without responding, for example because its runtime shut down. The
+            // call may have been sent.
             Err(_) if posted && has_effect => Err(Failure::Unknown(Unknown { unanswered: 1, last: None })),
             Err(_) => Err(Failure::Unavailable(Unavailable::Closed)),
         }
@@ -232,10 +241,12 @@ impl fmt::Debug for Session {
     }
 }
 
-/// The server ends what waits; this much later a client takes it for silent.
+/// The server enforces the timeout of a wait or acquire. The client waits this much longer for the
+/// response.
 pub(crate) const WAIT_SLACK: Duration = Duration::from_secs(2);
 
-// A caller may drop its call, in a select or a timeout: the session must then not keep what the call wins.
+// Cleans up if the caller drops its future, for example in `select!`: the session must then release
+// any grant that the call wins.
 struct Waiting<'a> {
     mailbox: &'a Mailbox,
     op: OpId,
@@ -258,7 +269,7 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// Has the session release what an answer that nobody will read has granted.
+/// Asks the session to release the grants in a result that no caller will read.
 pub(crate) fn disown(mailbox: &Mailbox, result: Result<Done, Failure>) {
     match result {
         Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
@@ -269,7 +280,7 @@ pub(crate) fn disown(mailbox: &Mailbox, result: Result<Done, Failure>) {
     }
 }
 
-// Zero means a forced grant's instance to the cluster.
+// The cluster reserves instance 0 for the grant of a forced transfer.
 fn instance() -> u64 {
     loop {
         let instance = rand::random();
@@ -287,22 +298,23 @@ fn no_clock(error: &std::io::Error) -> Failure {
     Failure::Unavailable(Unavailable::NoClock { cause: error.to_string() })
 }
 
-// The machine checks that each reply fits its call, so this is never seen; it is no reason to panic in a caller.
+// The state machine checks that each reply matches its call, so this should not occur. It is an
+// error instead of a panic in the caller's task.
 pub(crate) fn unexpected() -> Failure {
     Failure::Unknown(Unknown { unanswered: 1, last: None })
 }
 
-// Bulk by raw call: each step's failure goes back into the words of the wire.
+// Converts the result of a bulk step back to its wire format, for `Session::call`.
 fn part_reply(part: Result<Done, Failure>) -> api::Reply {
     let unknown = |text: String| api::Reply::Error(api::Problem::new(api::Code::Unknown, text));
     match part {
         Ok(Done::Granted { grant, .. }) => api::Reply::Granted(grant),
         Ok(Done::Reply(reply)) => reply,
-        Ok(Done::Ready | Done::Bulk(_)) => unknown("an answer that fits no step".to_owned()),
+        Ok(Done::Ready | Done::Bulk(_)) => unknown("the response does not match the step".to_owned()),
         Err(Failure::Refused(problem) | Failure::Unavailable(Unavailable::Answered(problem))) => {
             api::Reply::Error(problem)
         }
-        // To the cluster this session holds the lease until its release is done.
+        // In the cluster, this session holds the lease until its release completes.
         Err(Failure::Unavailable(cause @ Unavailable::LetGo { token })) => api::Reply::Error(api::Problem {
             token: Some(token),
             by_you: Some(true),
@@ -324,7 +336,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_whose_lease_is_under_a_token_let_go_is_told_that_it_is_held() {
+    fn pending_release_is_reported_as_held() {
         let reply = part_reply(Err(Failure::Unavailable(Unavailable::LetGo { token: 7 })));
         let api::Reply::Error(problem) = reply else { panic!("{reply:?}") };
         assert_eq!((problem.code, problem.token, problem.by_you), (api::Code::Held, Some(7), Some(true)));
@@ -332,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_clock_is_this_machines_and_no_members() {
+    fn missing_clock_has_its_own_error() {
         let failure = no_clock(&std::io::Error::from_raw_os_error(22));
         assert!(matches!(&failure, Failure::Unavailable(Unavailable::NoClock { .. })), "{failure:?}");
         assert!(failure.to_string().contains("CLOCK_BOOTTIME"), "{failure}");

@@ -1,15 +1,15 @@
-//! That a lease is lost, and its true reason.
+//! The loss of a lease, and its reason.
 
 use std::fmt;
 
 use crate::machine::End;
 
-/// A lease that its holder does not hold any more, nor will again under this token.
+/// The permanent loss of a grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lost {
-    /// The token of the grant that is over.
+    /// The grant's token.
     pub token: u64,
-    /// Why.
+    /// The reason.
     pub why: LostWhy,
 }
 
@@ -22,28 +22,28 @@ impl fmt::Display for Lost {
 /// Why a lease is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LostWhy {
-    /// This session released it, or handed it on.
+    /// This session released or transferred the lease.
     Released,
-    /// The cluster said that the grant has ended, or may not be extended: [`LostWhy::end`] says how it ended, where
-    /// history knows.
+    /// The cluster reported that the grant has ended or cannot be extended. [`LostWhy::end`] has
+    /// the details if the history still contains them.
     Ended(api::Problem),
-    /// An operator took it away, and the time that was left of it is over.
+    /// An operator revoked the grant, and its remaining time has passed.
     Revoked {
-        /// The operator's reason; none where it could not be learnt in time.
+        /// The operator's reason, if the session could read it in time.
         reason: Option<String>,
     },
-    /// A later grant of the same lease took its place in this session: this one had ended before.
+    /// This session won a later grant of the same lease, so this grant must have ended.
     Replaced {
         /// The later grant's token.
         by: u64,
     },
-    /// Nothing was heard from the cluster in time, so that belief ended by our own clock. The grant may have ended in any
-    /// way, or stand for a little longer.
+    /// No extend succeeded in time, so the grant ran out on the local clock. In the cluster, it may
+    /// have ended for any reason, or may last a little longer.
     Expired,
 }
 
 impl LostWhy {
-    /// How the grant ended, where the cluster said so: expired, revoked, transferred, restored.
+    /// How the grant ended, if the cluster reported it.
     pub fn end(&self) -> Option<&api::End> {
         match self {
             LostWhy::Ended(problem) => problem.end.as_deref(),
@@ -51,7 +51,7 @@ impl LostWhy {
         }
     }
 
-    /// The reason that an operator gave for taking it away.
+    /// The operator's reason for a revoke.
     pub fn reason(&self) -> Option<&str> {
         match self {
             LostWhy::Revoked { reason } => reason.as_deref(),
@@ -67,7 +67,8 @@ impl fmt::Display for LostWhy {
             (LostWhy::Ended(_), Some(api::End { why, reason: Some(reason), .. })) => {
                 write!(f, "{why}: {reason}")
             }
-            // This session's own would be [`LostWhy::Released`]: it was an operator's or an app-admin's, or another program's under this instance.
+            // A release by this session is `LostWhy::Released`. This one came from an operator, an
+            // app-admin, or another program with the same instance.
             (LostWhy::Ended(_), Some(api::End { why, .. })) if why == "released" || why == "transferred" => {
                 write!(f, "{why}, not by this session")
             }
@@ -98,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_by_anothers_hand_is_told_apart_from_the_sessions_own() {
+    fn release_by_another_client_is_distinguished() {
         let ended = |why: &str, reason: Option<&str>| {
             let end = api::End {
                 token: 7,

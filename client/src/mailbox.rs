@@ -1,5 +1,8 @@
-//! The way from callers to the session's task: a queue and a waker, with no memory of its own while it is empty, for a
-//! process may have thousands of sessions.
+//! The state that callers share with the session's task: a message queue, and the validity of each
+//! grant.
+//!
+//! The queue uses no heap memory while it is empty, because a process may have thousands of
+//! sessions.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,11 +17,11 @@ use crate::machine::{Ask, Done, OpId};
 use crate::watcher::Feed;
 use crate::{Failure, Instant, LostWhy};
 
-/// What a caller wants of the session.
+/// A message from a caller to the session's task.
 pub(crate) enum Letter {
-    /// Do this, and answer.
+    /// Perform a request and return its result.
     Ask { op: OpId, ask: Ask, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Failure>> },
-    /// Watch this: answer once it has begun, then feed.
+    /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,
         watch: api::Watch,
@@ -26,13 +29,13 @@ pub(crate) enum Letter {
         answer: oneshot::Sender<Result<Done, Failure>>,
         feed: Arc<Feed>,
     },
-    /// Nobody waits for this any more.
+    /// The caller has stopped waiting for this call.
     Abandon { op: OpId },
-    /// Extend this grant from now on.
+    /// Extend this grant automatically.
     Keep { namespace: String, name: String, token: u64 },
-    /// A caller went away with the answer unread: nobody wants this grant.
+    /// Release this grant, because no caller uses it.
     Disown { namespace: String, name: String, token: u64 },
-    /// Say goodbye and end.
+    /// Close the session.
     Close { done: oneshot::Sender<()> },
 }
 
@@ -46,21 +49,22 @@ pub(crate) struct Mailbox {
     cluster: Mutex<Option<Arc<str>>>,
 }
 
-/// The beliefs that callers ask for without the session, by token.
+/// The validity of each grant, by token.
 #[derive(Default)]
 struct Cells {
     living: BTreeMap<u64, Arc<Cell>>,
-    /// Those that lapsed and may come back, for as long as a caller has the grant in its hands.
+    /// Grants that expired locally but may be restored. An entry is needed while a caller has the
+    /// `Grant`.
     lapsed: BTreeMap<u64, Weak<Cell>>,
-    /// How many lapsed ones there were after the last look for those that nobody has any more.
+    /// The size of `lapsed` after it was last pruned.
     lapsed_kept: usize,
-    /// The last that ended: whoever reads its answer only now is to learn why.
+    /// Recently ended grants. A caller that reads its response late still learns the reason.
     ended: VecDeque<(u64, Arc<Cell>)>,
 }
 
-/// So many lapsed beliefs are not worth a look.
+/// Up to this size, `lapsed` is not pruned.
 const LAPSED_FEW: usize = 16;
-/// So many answers may wait to be read while their grants end, without losing the reason.
+/// The capacity of `ended`.
 const ENDED_MAX: usize = 16;
 
 #[derive(Default)]
@@ -75,7 +79,7 @@ impl Mailbox {
         OpId(self.ops.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// Leaves a letter; to a session that has ended it is dropped, and its answer with it. Whether it was left.
+    /// Queues a message. If the session has closed, drops the message and returns false.
     pub(crate) fn post(&self, letter: Letter) -> bool {
         let mut queue = self.lock();
         if queue.closed {
@@ -87,13 +91,14 @@ impl Mailbox {
         true
     }
 
-    /// No more letters: the last handle is gone, or the task has ended.
+    /// Rejects further messages, because the last handle is gone or the task has ended.
     pub(crate) fn close(&self) {
         self.lock().closed = true;
         self.waker.wake();
     }
 
-    /// Drops what nobody will read. Grants are believed to their time, but what is unconfirmed nobody will confirm.
+    /// Drops the queued messages when the task ends. Confirmed grants stay valid until
+    /// `safe_until`; unconfirmed grants end now.
     pub(crate) fn clear(&self) {
         let letters = std::mem::take(&mut self.lock().letters);
         drop(letters);
@@ -115,7 +120,7 @@ impl Mailbox {
         self.cluster.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Takes all letters; memory that a burst needed is given back with them.
+    /// Takes all messages together with their buffer, so that the memory of a burst is freed.
     pub(crate) fn take(&self) -> VecDeque<Letter> {
         std::mem::take(&mut self.lock().letters)
     }
@@ -124,14 +129,15 @@ impl Mailbox {
         self.waker.register(waker);
     }
 
-    /// The belief in a grant, where it has not ended long ago.
+    /// The validity of a current or recently ended grant.
     pub(crate) fn cell(&self, token: u64) -> Option<Arc<Cell>> {
         let cells = self.cells();
         let ended = || cells.ended.iter().rev().find(|(ended, _)| *ended == token).map(|(_, cell)| cell);
         cells.living.get(&token).or_else(ended).cloned()
     }
 
-    /// Moves the end of belief later. One that had lapsed is the same belief again, in the hands of whoever has its grant.
+    /// Extends a grant's validity. A lapsed grant becomes valid again for all its existing `Grant`
+    /// handles.
     pub(crate) fn hold(&self, token: u64, until: Option<Instant>) {
         let cells = &mut *self.cells();
         let lapsed = cells.lapsed.remove(&token).and_then(|cell| cell.upgrade());
@@ -144,7 +150,7 @@ impl Mailbox {
         }
     }
 
-    /// The session expects no more of this grant, but it may still stand in the cluster. Its belief has run out by itself.
+    /// Records that a grant has expired locally. It may still exist in the cluster.
     pub(crate) fn lapse(&self, token: u64) {
         let cells = &mut *self.cells();
         let Some(cell) = cells.living.remove(&token) else { return };
@@ -156,13 +162,13 @@ impl Mailbox {
         }
     }
 
-    /// Ends belief for good, also in a grant that had lapsed.
+    /// Ends a current or lapsed grant permanently.
     pub(crate) fn end(&self, token: u64, why: LostWhy) {
         let cells = &mut *self.cells();
         let lapsed = cells.lapsed.remove(&token).and_then(|cell| cell.upgrade());
         let Some(cell) = cells.living.remove(&token).or(lapsed) else { return };
         cell.end(why);
-        // Where its caller has it already, there is nobody left to tell.
+        // Keep the reason only if the caller has not received the grant yet.
         if Arc::strong_count(&cell) == 1 {
             cells.ended.push_back((token, cell));
             if cells.ended.len() > ENDED_MAX {
@@ -187,14 +193,14 @@ mod tests {
     const T: fn(u64) -> Instant = Instant::from_millis;
 
     #[test]
-    fn a_lapsed_belief_comes_back_as_the_same_and_an_ended_one_does_not() {
+    fn lapsed_grant_can_be_restored_until_it_ends() {
         let mailbox = Mailbox::default();
         mailbox.hold(7, Some(T(10)));
         let cell = mailbox.cell(7).unwrap();
         mailbox.lapse(7);
         assert!(mailbox.cell(7).is_none() && !cell.is_over());
         mailbox.hold(7, Some(T(30)));
-        assert_eq!(cell.safe_until(), Some(T(30)), "the caller's own");
+        assert_eq!(cell.safe_until(), Some(T(30)), "the existing handle must be restored");
         mailbox.lapse(7);
         mailbox.end(7, LostWhy::Released);
         assert!(cell.is_over(), "lost or released after it had lapsed");
@@ -203,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn lapsed_beliefs_that_nobody_has_are_forgotten() {
+    fn unreferenced_lapsed_grants_are_pruned() {
         let mailbox = Mailbox::default();
         let mut hands = Vec::new();
         for token in 0..10_000 {

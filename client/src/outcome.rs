@@ -1,34 +1,29 @@
-//! What a call came to: done, or one of three kinds of "no".
-//!
-//! * *Refused*: it is decided, and the answer is no.
-//! * *Unavailable*: surely not done; trying again is safe and may help.
-//! * *Unknown*: it may have happened, or may yet. It is never rounded to no: whoever gets it repeats the call,
-//!   releases, or looks.
+//! The three ways in which a call can fail: refused, unavailable and unknown.
 
 use std::fmt;
 use std::time::Duration;
 
 use api::Problem;
 
-/// What a call came to.
+/// The result of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "a call may have been refused, or its outcome may be unknown"]
 pub enum Outcome<T> {
-    /// Granted, released, read: what was asked for.
+    /// The call succeeded.
     Done(T),
-    /// No; or the call itself is wrong, where the problem's kind is usage.
+    /// See [`Failure::Refused`].
     Refused(Problem),
-    /// Surely not done.
+    /// See [`Failure::Unavailable`].
     Unavailable(Unavailable),
-    /// It may have happened, or may yet.
+    /// See [`Failure::Unknown`].
     Unknown(Unknown),
 }
 
 impl<T> Outcome<T> {
-    /// The outcome as a result, for `?`.
+    /// Converts the outcome to a `Result`, for use with `?`.
     ///
     /// # Errors
-    /// Whatever is not [`Outcome::Done`].
+    /// Every outcome except [`Outcome::Done`].
     pub fn into_result(self) -> Result<T, Failure> {
         match self {
             Outcome::Done(value) => Ok(value),
@@ -38,7 +33,7 @@ impl<T> Outcome<T> {
         }
     }
 
-    /// The same outcome of another value.
+    /// Applies `change` to the value of a successful call.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Outcome<U> {
         self.into_result().map(change).into()
     }
@@ -55,14 +50,15 @@ impl<T> From<Result<T, Failure>> for Outcome<T> {
     }
 }
 
-/// Every outcome but done.
+/// Why a call failed, and whether it may have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// No; or the call itself is wrong, where the problem's kind is usage.
+    /// The call was refused or is invalid. Nothing was done. The problem's code gives the reason.
     Refused(Problem),
-    /// Surely not done.
+    /// The call could not be served. Nothing was done, so a retry is safe.
     Unavailable(Unavailable),
-    /// It may have happened, or may yet.
+    /// The call may have taken effect, or may still do so. Never treat this as a refusal: retry,
+    /// release, or read the lease.
     Unknown(Unknown),
 }
 
@@ -78,35 +74,36 @@ impl fmt::Display for Failure {
 
 impl std::error::Error for Failure {}
 
-/// Why a call was surely not done, though nobody refused it.
+/// Why a call could not be served.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unavailable {
-    /// A member answered that it, or the cluster, could not.
+    /// A member responded with a temporary error, such as `no_leader`.
     Answered(Problem),
-    /// No member could be reached: each that was tried, with its own cause.
+    /// No member could be reached. Lists each endpoint that was tried.
     Unreachable(Vec<Try>),
-    /// The call only reads, and no answer came in time.
+    /// A read timed out.
     Unanswered {
-        /// Who was asked last.
+        /// The last endpoint that was tried.
         endpoint: String,
-        /// For how long the call waited in all.
+        /// The total time that the call waited.
         waited: Duration,
     },
-    /// The lease is still under a token that this session has let go and whose release is not yet answered.
+    /// This session is still releasing its previous grant of the lease.
     LetGo {
-        /// That token.
+        /// The previous grant's token.
         token: u64,
     },
-    /// The session was closed before the call left.
+    /// The session has closed.
     Closed,
-    /// This machine has no clock to hold leases by, so that no session was opened.
+    /// The session could not be opened, because the system clocks cannot be read.
     NoClock {
-        /// What reading it said.
+        /// The operating system's error.
         cause: String,
     },
-    /// So many events waited unread that the watch was ended: watch again after the last revision that was read.
+    /// A watch ended because too many events were unread. Watch again after the last revision that
+    /// was read.
     Unread {
-        /// How many may wait.
+        /// The maximum number of unread events.
         limit: usize,
     },
 }
@@ -128,17 +125,18 @@ impl fmt::Display for Unavailable {
                 api::Span(waited.as_millis() as u64)
             ),
             Unavailable::LetGo { token } => {
-                write!(f, "token {token} was released, and the release is not answered yet; try again")
+                write!(f, "the release of token {token} is still pending; try again")
             }
             Unavailable::Unread { limit } => write!(
                 f,
-                "{limit} events waited unread, so that the watch was ended; read faster, and watch again after the last revision that was read"
+                "the watch ended because {limit} events were unread; read faster, and watch again \
+                 after the last revision that was read"
             ),
             Unavailable::Closed => f.write_str("the session is closed; open another"),
             Unavailable::NoClock { cause } => write!(
                 f,
-                "this machine has no clock to hold leases by: CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW are wanted, and reading \
-                 them said: {cause}; run it where they may be read"
+                "cannot read CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW: {cause}; holding a lease \
+                 requires a system that provides both"
             ),
         }
     }
@@ -147,9 +145,9 @@ impl fmt::Display for Unavailable {
 /// One endpoint that could not be reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Try {
-    /// Which.
+    /// The endpoint.
     pub endpoint: String,
-    /// Why, in a few words.
+    /// The reason, for people.
     pub cause: String,
 }
 
@@ -165,22 +163,23 @@ impl fmt::Display for Tries<'_> {
     }
 }
 
-/// What is known of a call that may have happened.
+/// Details of an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unknown {
-    /// How many of its attempts left, or may have, and were never answered: at least one.
+    /// The number of attempts that may have been sent and got no response. At least 1.
     pub unanswered: u32,
-    /// What the last answer said, where one came: a refusal of a repeat, which does not tell about the attempts before.
+    /// The last error response, if any. It applies to a retry, and proves nothing about earlier
+    /// attempts.
     pub last: Option<Problem>,
 }
 
 impl fmt::Display for Unknown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "unknown: {} of the call's attempts left and ", self.unanswered)?;
+        write!(f, "unknown: {} of the call's attempts ", self.unanswered)?;
         f.write_str(if self.unanswered == 1 { "was not answered" } else { "were not answered" })?;
         if let Some(problem) = &self.last {
-            write!(f, " (a later answer said {problem})")?;
+            write!(f, " (the last response was {problem})")?;
         }
-        f.write_str("; it may have happened or may yet: repeat it, or look with get")
+        f.write_str("; the call may have taken effect, or may still do so: repeat it, or check with get")
     }
 }

@@ -1,4 +1,4 @@
-//! The session's one task: carries between callers, the machine and its sockets, and decides nothing.
+//! The session's task. It passes messages between callers, the state machine and the sockets.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
@@ -20,7 +20,7 @@ use crate::{
     Unavailable,
 };
 
-/// How long a session that ends may take to say goodbye.
+/// The timeout for closing the WebSockets when the session ends.
 const GOODBYE: Duration = Duration::from_millis(500);
 
 pub(crate) struct Task {
@@ -60,7 +60,7 @@ impl Task {
             home_after: options.home_after,
             instance,
             seed,
-            // A member says which cluster it belongs to when it is greeted.
+            // Always send a hello, because the reply identifies the cluster.
             agent: Some(options.agent.unwrap_or_default()),
         });
         belonging.cluster.iter().for_each(|cluster| machine.belong_to(cluster));
@@ -140,8 +140,9 @@ impl Task {
             self.inputs.push_back(Input::Wake);
             return;
         }
-        // The runtime's clock may run slower or stop in a suspend: each wake-up is checked against holder time, and set
-        // again where it came too early.
+        // The runtime's clock differs from holder time: it may run slower, or stop during a
+        // suspend. Each wake-up is checked against holder time, and the timer is set again if it
+        // was early.
         let wake = tokio::time::Instant::now() + now.until(at);
         let timer = match &mut self.timer {
             Some((set, timer)) => {
@@ -171,7 +172,8 @@ impl Task {
             _ => {}
         }
         let is_welcome = matches!(&input, Input::Answer { frame, .. } if is_welcome(frame));
-        // One reading for all frames of this step: none of them can have left before it.
+        // One reading is a safe send time for all frames of this step, because they are sent after
+        // it.
         self.machine.step(self.clock.now(), input, &mut effects);
         for effect in effects {
             self.carry_out(effect, cx);
@@ -191,7 +193,7 @@ impl Task {
         }
     }
 
-    /// A member has said which cluster it belongs to.
+    /// Publishes the session's cluster id, and reports endpoints of other clusters.
     fn take_cluster(&mut self) {
         if let Some(cluster) = self.machine.cluster() {
             self.mailbox.set_cluster(cluster);
@@ -218,7 +220,7 @@ impl Task {
             }
             Effect::Close { link } => {
                 if let Some(wire) = self.wire(link) {
-                    // One try: a peer that does not take our goodbye is not waited for.
+                    // Best effort: do not wait for the peer to accept the close frame.
                     let _ = wire.poll_close(cx);
                 }
                 let cause = self.machine.why_closed(link).unwrap_or("not needed any more").to_owned();
@@ -275,10 +277,10 @@ impl Task {
                 api::Problem::new(api::Code::TooLarge, message)
             }
             Err(error) => {
-                api::Problem::new(api::Code::BadRequest, format!("the call cannot be written: {error}"))
+                api::Problem::new(api::Code::BadRequest, format!("cannot serialize the call: {error}"))
             }
         };
-        // It surely did not leave: say so as the server would.
+        // The frame was not sent. Report the error as the server would.
         let frame = api::ServerFrame::reply(frame.id, api::Reply::Error(problem));
         self.inputs.push_back(Input::Answer { link, frame });
     }

@@ -1,6 +1,7 @@
-//! One WebSocket to one member: connects, sends, receives. What it means is not known here.
+//! A WebSocket connection to one member. It sends and receives frames without interpreting them.
 //!
-//! A process may have thousands of these, so a link has no task, no timer and no large buffer of its own.
+//! A process may have thousands of connections, so they have no task, timer or large buffer of
+//! their own.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -22,17 +23,17 @@ use crate::machine::LinkId;
 use crate::tls::{self, Stream, Tls};
 use crate::{Bearer, Endpoint};
 
-/// What a session reads into at once. The library's own 128 KiB are really resident, for each connection.
+/// The library's default of 128 KiB would be resident memory for each connection.
 const READ_BUFFER: usize = 2 * 1024;
-/// Frames that leave together share a system call up to here; the buffer grows only as far as a burst needs.
+/// Frames are batched into one system call up to this size. The buffer grows on demand.
 const WRITE_BUFFER: usize = 4 * 1024;
 
 type Socket = WebSocketStream<Stream>;
-/// What members are known by, and this program.
+/// The TLS configuration and the bearer token.
 pub(crate) type Who = (Option<Tls>, Option<Bearer>);
 type Connecting = Pin<Box<dyn Future<Output = Result<Socket, String>> + Send>>;
 
-/// One connection, from its first packet to its last.
+/// One connection, including its handshake.
 pub(crate) struct Wire {
     pub(crate) id: LinkId,
     pub(crate) endpoint: Endpoint,
@@ -45,7 +46,7 @@ enum State {
     Gone,
 }
 
-/// What came of a link.
+/// An event on a connection.
 #[derive(Debug)]
 pub(crate) enum Event {
     Opened,
@@ -61,7 +62,7 @@ impl Wire {
         Wire { id, endpoint, state }
     }
 
-    /// Sends a text frame, now or when the socket takes it.
+    /// Queues a text frame.
     pub(crate) fn send(&mut self, text: String) {
         self.push(Message::text(text));
     }
@@ -76,7 +77,7 @@ impl Wire {
         }
     }
 
-    /// What comes next. After `Lost` nothing does.
+    /// Polls for the next event. `Lost` is the last one.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
         match &mut self.state {
             State::Connecting(connecting) => match ready!(connecting.as_mut().poll(cx)) {
@@ -93,7 +94,7 @@ impl Wire {
                 }
                 match ready!(Pin::new(&mut **socket).poll_next(cx)) {
                     Some(Ok(message)) => {
-                        // A ping has put its pong into the socket's buffer.
+                        // The library has queued a pong, which needs a flush.
                         *flushing |= message.is_ping();
                         self.received(message)
                     }
@@ -105,13 +106,13 @@ impl Wire {
         }
     }
 
-    /// Sends what waits; for frames that were handed over after the last `poll`.
+    /// Writes the frames that were queued since the last `poll`.
     pub(crate) fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), String>> {
         let State::Open { socket, outbox, flushing } = &mut self.state else { return Poll::Ready(Ok(())) };
         write(socket, outbox, flushing, cx).map_err(|error| cause(&error, None))
     }
 
-    /// Sends what waits and says goodbye.
+    /// Writes the queued frames, then closes the WebSocket.
     pub(crate) fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let State::Open { socket, outbox, flushing } = &mut self.state else { return Poll::Ready(()) };
         if ready!(write(socket, outbox, flushing, cx)).is_err() {
@@ -130,7 +131,7 @@ impl Wire {
                 self.lost(format!("closed by the server: {}", frame.reason))
             }
             Message::Close(_) => self.lost("closed by the server".to_owned()),
-            Message::Binary(_) => self.lost("a binary frame, where only text is spoken".to_owned()),
+            Message::Binary(_) => self.lost("an unexpected binary frame".to_owned()),
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => Poll::Ready(Event::Heard),
         }
     }
@@ -170,12 +171,12 @@ async fn connect(endpoint: Endpoint, (tls, token): Who, within: Duration) -> Res
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port()))
             .await
             .map_err(|error| tls::cause(&error, None))?;
-        // A call is one small packet, and waits for its answer: it must not wait for a full segment too.
+        // Calls are small, so Nagle's algorithm would delay them.
         tcp.set_nodelay(true).map_err(|error| tls::cause(&error, None))?;
-        // Whoever listens on the way would be who we are.
+        // An eavesdropper could use the token.
         if token.is_some() && !endpoint.is_tls() && !tcp.peer_addr().is_ok_and(|to| to.ip().is_loopback()) {
             return Err(
-                "a token goes to another machine by https alone: give https:// in the address".to_owned()
+                "sending a token to another machine requires TLS: use https:// in the address".to_owned()
             );
         }
         let stream = tls::secure(tcp, &endpoint, tls.as_ref()).await?;
@@ -192,7 +193,8 @@ async fn connect(endpoint: Endpoint, (tls, token): Who, within: Duration) -> Res
             request.headers_mut().insert("authorization", value);
         }
         let handshake = tokio_tungstenite::client_async_with_config(request, stream, Some(config));
-        // What a member has against our certificate it says only after we took the handshake for done.
+        // In TLS 1.3, the rejection of a client certificate arrives only now, after the client has
+        // finished its TLS handshake.
         handshake.await.map(|(socket, _)| socket).map_err(|error| cause(&error, tls.as_ref()))
     };
     match tokio::time::timeout(within, handshake).await {
@@ -212,7 +214,7 @@ fn cause(error: &Error, tls: Option<&Tls>) -> String {
                 Err(_) => format!("HTTP {status} instead of a session: is it a Tenure member's client port?"),
             }
         }
-        // A member that was killed says no goodbye. That is no other protocol.
+        // A killed member sends no close frame. Do not report that as a wrong protocol.
         Error::Protocol(ProtocolError::HandshakeIncomplete | ProtocolError::ResetWithoutClosingHandshake) => {
             "closed by the server".to_owned()
         }
@@ -228,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn closed_connection_is_no_other_protocol() {
+    fn closed_connection_is_not_a_protocol_mismatch() {
         let told = |error| cause(&Error::Protocol(error), None);
         for closed in [ProtocolError::HandshakeIncomplete, ProtocolError::ResetWithoutClosingHandshake] {
             assert_eq!(told(closed), "closed by the server");

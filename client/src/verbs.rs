@@ -1,4 +1,4 @@
-//! What a session's caller may ask for beside holding leases: handing them on, an operator's acts, and reads.
+//! A session's other operations: transfers, administration and reads.
 
 use std::time::Duration;
 
@@ -7,15 +7,16 @@ use crate::machine::Ask;
 use crate::{Failure, Grant, LostWhy, Outcome, Revoked, Session, Transfer};
 
 impl Session {
-    /// Hands the grant on to another holder in one step. Belief in it ends at this call, for good, whatever is answered;
-    /// where it is refused, as when nobody of that name waits in line, the session releases the lease.
+    /// Transfers the lease to another holder in one step. The program stops being the holder
+    /// immediately, whatever the result. If the transfer is refused, for example because the target
+    /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Outcome<()> {
         grant.cell.end(LostWhy::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
     }
 
-    /// As an operator, takes a grant away from whoever holds it.
+    /// Revokes a grant, as an operator.
     pub async fn revoke(&self, revoke: api::Revoke) -> Outcome<Revoked> {
         let reply = self.answer(api::Call::Revoke(revoke)).await;
         let revoked = reply.and_then(|reply| match reply {
@@ -26,24 +27,24 @@ impl Session {
         revoked.into()
     }
 
-    /// As an operator, keeps whoever holds a lease from expiring.
+    /// Pins a lease, so that its grant does not expire.
     pub async fn pin(&self, pin: api::Pin) -> Outcome<()> {
         self.answer(api::Call::Pin(pin)).await.map(|_| ()).into()
     }
 
-    /// Takes a pin away.
+    /// Removes a pin.
     pub async fn unpin(&self, unpin: api::Unpin) -> Outcome<()> {
         self.answer(api::Call::Unpin(unpin)).await.map(|_| ()).into()
     }
 
-    /// Sees one lease.
+    /// Reads one lease.
     pub async fn get(&self, namespace: &str, name: &str) -> Outcome<api::Lease> {
         let call =
             api::Call::Get(api::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false });
         self.answer(call).await.and_then(lease).into()
     }
 
-    /// Sees a page of leases.
+    /// Reads a page of leases.
     pub async fn list(&self, list: api::List) -> Outcome<api::Page> {
         self.answer(api::Call::List(list)).await.and_then(page).into()
     }
@@ -53,20 +54,20 @@ impl Session {
         self.answer(api::Call::Count(count)).await.and_then(counted).into()
     }
 
-    /// Sees how grants ended, the newest first.
+    /// Lists ended grants, newest first.
     pub async fn history(&self, history: api::History) -> Outcome<api::Ends> {
         self.answer(api::Call::History(history)).await.and_then(ends).into()
     }
 
-    /// Asks whether a token is that of a lease's living grant, for a resource that fences: refused `stale_token` or `lost`
-    /// where it is not.
+    /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
+    /// refused with `stale_token` or `lost`.
     pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Outcome<api::Checked> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         self.answer(api::Call::Check(api::Check { namespace, name, token })).await.and_then(checked).into()
     }
 
-    /// Waits until the lease is free, for at most `timeout` where one is given. `after` is the revision that a refusal
-    /// carried: no older state may answer.
+    /// Waits until the lease is free, or until `timeout`. Pass the revision of a refused claim as
+    /// `after`, so that the member does not answer from an older state.
     pub async fn wait(
         &self,
         namespace: &str,

@@ -1,4 +1,4 @@
-//! A watch in its caller's hands: what changes, each event once and in order.
+//! The caller's handle to a watch.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,15 +10,18 @@ use crate::machine::{Done, OpId};
 use crate::mailbox::Letter;
 use crate::{Failure, Outcome, Session, Unavailable};
 
-/// So many events may wait unread.
+/// The maximum number of unread events.
 const UNREAD_MAX: usize = 10_000;
 
-/// What a watch sees. Dropping it ends the watch; it keeps the session open.
+/// A stream of lease events, each delivered once and in order. It keeps the session open, and
+/// dropping it ends the watch.
 ///
-/// It outlives lost connections: through the next one the session asks for what came after the last event it saw. Where
-/// the cluster does not keep that any more, the watch ends as `compacted`: list the leases again, and watch after that page's revision.
-/// Events that the program does not read wait in memory; once 10,000 do, the watch ends with
-/// [`Unavailable::Unread`], after these.
+/// After a reconnect, the watch resumes after the last event. If the cluster no longer retains that
+/// revision, the watch ends with `compacted`. List the leases again, and watch after the list's
+/// revision.
+///
+/// Up to 10,000 unread events are buffered. If more arrive, the watch ends with
+/// [`Unavailable::Unread`] after the buffered ones.
 #[derive(Debug)]
 pub struct Watcher {
     session: Session,
@@ -28,13 +31,13 @@ pub struct Watcher {
 }
 
 impl Session {
-    /// Sees every change of a lease, or of all whose names start so, from a revision on: done once the watch has begun.
+    /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
     pub async fn watch(&self, watch: api::Watch) -> Outcome<Watcher> {
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();
         let (op, feed) = (self.shared.mailbox.next_op(), Arc::new(Feed::default()));
-        // Made before the answer comes: a caller that goes away meanwhile drops it, and so ends the watch.
+        // Create the watcher first, so that dropping this future cancels the watch.
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
         self.shared.mailbox.post(Letter::Watch { op, watch, ends, answer, feed });
         let closed = Err(Failure::Unavailable(Unavailable::Closed));
@@ -52,7 +55,8 @@ impl Session {
 }
 
 impl Watcher {
-    /// The next event; why the watch is over, once; then none. A call that is dropped has taken nothing.
+    /// Returns the next event. When the watch ends, returns the error once and `None` afterwards.
+    /// Cancel safe.
     pub async fn next(&mut self) -> Option<Result<api::Event, Failure>> {
         let next = self.feed.next().await;
         if let Some(Ok(event)) = &next {
@@ -61,7 +65,8 @@ impl Watcher {
         next
     }
 
-    /// Up to which revision everything was read: where another watch would go on.
+    /// The revision up to which all events have been read. Pass it as `after` to resume in another
+    /// watch.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -73,7 +78,7 @@ impl Drop for Watcher {
     }
 }
 
-/// The way from the session's task to one watcher.
+/// A bounded queue of events from the session's task to one watcher.
 #[derive(Debug, Default)]
 pub(crate) struct Feed {
     unread: Mutex<Unread>,
@@ -83,13 +88,13 @@ pub(crate) struct Feed {
 #[derive(Debug, Default)]
 struct Unread {
     events: VecDeque<api::Event>,
-    /// Why it is over, until that is read.
+    /// Why the watch ended. `None` once the watcher has read it.
     end: Option<Failure>,
     over: bool,
 }
 
 impl Feed {
-    /// Adds what fits; false where that is not all, and the watch is over.
+    /// Appends as many events as fit. On overflow, ends the watch and returns false.
     pub(crate) fn push(&self, events: Vec<api::Event>) -> bool {
         let mut unread = self.unread();
         let room = UNREAD_MAX.saturating_sub(unread.events.len());
@@ -103,7 +108,7 @@ impl Feed {
         fits
     }
 
-    /// The watch is over. The first reason stands.
+    /// Ends the watch. Only the first reason is kept.
     pub(crate) fn end(&self, failure: Failure) {
         let mut unread = self.unread();
         if !unread.over {
@@ -145,10 +150,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_fits_is_read_before_the_end_is_told_once() {
+    async fn overflow_is_reported_once_after_buffered_events() {
         let feed = Feed::default();
         assert!(feed.push(events(1..10_000)));
-        assert!(!feed.push(events(10_000..10_003)), "three, where there is room for one");
+        assert!(!feed.push(events(10_000..10_003)), "only one of the three events fits");
         feed.end(Failure::Unavailable(Unavailable::Closed));
         for revision in 1..=10_000 {
             assert!(matches!(feed.next().await, Some(Ok(event)) if event.revision == revision));

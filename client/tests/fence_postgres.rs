@@ -1,5 +1,5 @@
-//! The example's recipe on a real PostgreSQL: only the newest holder changes anything, and no change is
-//! lost.
+//! The example's recipe on a real PostgreSQL: only the newest holder changes anything, and no
+//! change is lost.
 
 #![allow(
     clippy::unwrap_used,
@@ -26,7 +26,7 @@ struct Postgres {
     folder: tempfile::TempDir,
 }
 
-/// Debian keeps the server's programs out of the path, in a folder a version.
+/// Debian installs the server's programs outside `PATH`, in one folder per version.
 fn programs() -> PathBuf {
     let versions = std::fs::read_dir("/usr/lib/postgresql").expect("PostgreSQL is installed: ./test does it");
     let newest = versions.map(|version| version.unwrap().path()).max().expect("a version of PostgreSQL");
@@ -55,7 +55,7 @@ impl Postgres {
         let made = initdb.output().unwrap();
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         let mut postgres = as_its_user(programs().join("postgres"));
-        // No port at all: the socket's name has one, in a folder that nobody else uses.
+        // Listen only on a Unix socket in a private folder, so that no port can conflict.
         postgres.arg("-D").arg(&data).arg("-k").arg(folder.path()).args(["-h", "", "-F"]);
         let server = postgres.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         Postgres { server, folder }

@@ -1,13 +1,14 @@
-//! Which cluster a session belongs to: the first that welcomed it, or one that continues that cluster.
+//! Binds a session to one cluster: the first that responds, or a recovered cluster that continues
+//! it.
 //!
 //! ```text
-//!     first link ──welcome──▶ belongs to A
-//!     next link ──hello──▶ welcome: A, or continues A ──▶ in use
-//!                                   another cluster  ──▶ closed, and reported once
+//!     first connection ──welcome──▶ bound to A
+//!     next connection ──hello──▶ welcome: A, or continues A ──▶ in use
+//!                                         another cluster  ──▶ closed, and reported once
 //! ```
 //!
-//! Two clusters know nothing of each other: each would grant the same lease to somebody else. So nothing
-//! but a hello leaves through a new link before its member has said which cluster it is of.
+//! Two clusters would grant the same lease to different holders. A bound session therefore sends
+//! only a hello on a new connection until the member has identified its cluster.
 
 use std::fmt;
 
@@ -16,18 +17,18 @@ use api::{Reply, Welcome};
 use super::{LinkId, Machine};
 use crate::Instant;
 
-/// The session's cluster, and what was learnt about others.
+/// The session's cluster, and the endpoints that belong to other clusters.
 #[derive(Debug, Default)]
 pub(super) struct Clusters {
-    /// None until a member has said which it is.
+    /// `None` until the session is bound.
     cluster: Option<Box<str>>,
-    /// Endpoints of other clusters that nobody has been told of yet.
+    /// Foreign endpoints that `take_foreign` has not returned yet.
     news: Vec<Foreign>,
-    /// Those that were told of.
+    /// All foreign endpoints found so far.
     told: Vec<Foreign>,
 }
 
-/// An endpoint that turned out to belong to another cluster than its session.
+/// An endpoint that belongs to a different cluster than the session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Foreign {
     /// The endpoint, as it was given.
@@ -43,8 +44,8 @@ impl fmt::Display for Foreign {
         let Foreign { endpoint, cluster, own } = self;
         write!(
             f,
-            "{endpoint} belongs to cluster {cluster}, and this session to cluster {own}: it is not used; \
-             list the endpoints of one cluster alone"
+            "{endpoint} belongs to cluster {cluster}, and this session to cluster {own}: it is not \
+             used; list the endpoints of one cluster only"
         )
     }
 }
@@ -54,7 +55,8 @@ impl Clusters {
         self.cluster.is_some()
     }
 
-    /// Takes in which cluster a member is of. None where the session may use it.
+    /// Checks a member's cluster, and updates the binding. Returns `None` if the session may use
+    /// the member.
     fn judge(&mut self, endpoint: &str, welcome: Welcome) -> Option<Foreign> {
         let Welcome { cluster, predecessors, .. } = welcome;
         let is_foreign = |own: &&str| *own != cluster && !predecessors.iter().any(|it| it == own);
@@ -63,7 +65,8 @@ impl Clusters {
             return None;
         };
         let foreign = Foreign { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
-        // It is tried again and again, for it may be replaced.
+        // The session keeps trying the endpoint, because its server may be replaced. Report it only
+        // once.
         if !self.told.contains(&foreign) {
             self.told.push(foreign.clone());
             self.news.push(foreign.clone());
@@ -73,29 +76,29 @@ impl Clusters {
 }
 
 impl Machine {
-    /// The id of the cluster that the session belongs to, once a member has said it.
+    /// The id of the session's cluster, once it is known.
     pub fn cluster(&self) -> Option<&str> {
         self.clusters.cluster.as_deref()
     }
 
-    /// Binds a session that has not begun to connect to the cluster of this id.
+    /// Binds the session to a cluster. Call this before the session connects.
     pub fn belong_to(&mut self, cluster: &str) {
         self.clusters.cluster = Some(cluster.into());
     }
 
-    /// An endpoint that was found to belong to another cluster. Each is given once.
+    /// Returns each endpoint of another cluster once.
     pub fn take_foreign(&mut self) -> Option<Foreign> {
         self.clusters.news.pop()
     }
 
-    /// A member has answered the hello on this link.
+    /// Handles the reply to a hello.
     pub(super) fn welcomed(&mut self, now: Instant, link: LinkId, endpoint: usize, reply: Reply) {
         match reply {
             Reply::Welcome(welcome) => match self.clusters.judge(&self.config.endpoints[endpoint], welcome) {
                 None => self.accept(now, link),
                 Some(foreign) => self.break_link(now, link, &foreign.to_string()),
             },
-            // A link in use is left to its calls: they are told what is wrong.
+            // A connection in use stays open, so that its calls receive the error themselves.
             Reply::Error(problem) if self.links.is_candidate(link) => {
                 self.break_link(now, link, &problem.to_string());
             }

@@ -1,27 +1,27 @@
-//! All that can happen to a session, and all that it can do.
+//! The configuration, inputs and effects of the state machine.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::{Failure, Instant};
 
-/// What the machine is made with. Nothing in it changes.
+/// The state machine's fixed configuration.
 #[derive(Clone)]
 pub struct Config {
-    /// The endpoints' names, for messages; effects name them by place. At least one.
+    /// The endpoints' names, for messages. Effects refer to them by index. Must not be empty.
     pub endpoints: Vec<String>,
-    /// How long a session is at another endpoint than the first before it tries to go back: so long to twice as long.
+    /// See [`crate::Options::home_after`].
     pub home_after: Duration,
-    /// Which life of its holders this session is: random, not zero.
+    /// The session's instance: random and nonzero.
     pub instance: u64,
-    /// What its chance is made of.
+    /// The seed for jitter.
     pub seed: u64,
-    /// What to say in hello; none sends no hello.
+    /// The agent to send in the hello. With `None`, no hello is sent.
     pub agent: Option<String>,
 }
 
 impl fmt::Debug for Config {
-    /// Without the instance, which proves that a call is this session's, and the seed.
+    /// Omits the seed and the instance, which is a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Config { endpoints, home_after, agent, .. } = self;
         f.debug_struct("Config")
@@ -32,59 +32,59 @@ impl fmt::Debug for Config {
     }
 }
 
-/// A call's number; its maker counts from 1.
+/// Identifies a call. The caller assigns ids, starting at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OpId(pub u64);
 
-/// A connection's number: an endpoint that is connected to twice has two.
+/// Identifies a connection. A reconnect gets a new id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
-/// What a caller asks for.
+/// A caller's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ask {
-    /// To be told once a member is reached, or none can be.
+    /// Wait until the session has connected, or all endpoints have failed.
     Ready,
     /// A call, answered by a reply.
     Call(api::Call),
 }
 
-/// What a caller gets where its call was done.
+/// The result of a successful request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done {
-    /// A member is reached.
+    /// The session has connected.
     Ready,
-    /// Of claim and extend.
+    /// The result of a claim, acquire or extend.
     Granted {
-        /// What the member answered.
+        /// The member's response.
         grant: api::Grant,
-        /// Until when its caller may believe; none where it may not, or not yet.
+        /// Until when the caller may act as the holder. `None` if it may not.
         safe_until: Option<Instant>,
     },
-    /// Of any other call.
+    /// The result of any other call.
     Reply(api::Reply),
-    /// Of bulk: an outcome a step, in order.
+    /// The results of a bulk call, one per step, in order.
     Bulk(Vec<Result<Done, Failure>>),
 }
 
-/// What happened.
+/// An event that the state machine handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A caller wants something.
+    /// A caller makes a request.
     Ask {
-        /// The call's number.
+        /// The call's id.
         op: OpId,
-        /// What is wanted.
+        /// The request.
         ask: Ask,
-        /// When the caller stops waiting; none for ever.
+        /// The caller's deadline, if any.
         ends: Option<Instant>,
     },
-    /// Nobody waits for this call any more: what it wins is to be released.
+    /// The caller has stopped waiting. Any grant that the call wins must be released.
     Abandon {
-        /// The call's number.
+        /// The call's id.
         op: OpId,
     },
-    /// Nobody took this grant: it is to be released.
+    /// No caller uses this grant, so it must be released.
     Disown {
         /// The lease's namespace.
         namespace: String,
@@ -93,7 +93,7 @@ pub enum Input {
         /// The grant's token.
         token: u64,
     },
-    /// This grant is to be extended from now on, unasked.
+    /// The caller wants this grant to be extended automatically.
     Keep {
         /// The lease's namespace.
         namespace: String,
@@ -102,123 +102,124 @@ pub enum Input {
         /// The grant's token.
         token: u64,
     },
-    /// A link that the machine had opened is ready.
+    /// A connection requested by [`Effect::Open`] is ready.
     Opened {
-        /// Which.
+        /// The connection.
         link: LinkId,
     },
-    /// A link could not be opened, or is gone.
+    /// A connection could not be opened, or has closed.
     Lost {
-        /// Which.
+        /// The connection.
         link: LinkId,
-        /// Why, in a few words.
+        /// The reason, for people.
         cause: String,
     },
-    /// Something came that was no frame, such as a pong: the other side lives.
+    /// A ping or pong has arrived, so the connection is alive.
     Heard {
-        /// On which link.
+        /// The connection.
         link: LinkId,
     },
-    /// A frame came.
+    /// A frame has arrived.
     Answer {
-        /// On which link.
+        /// The connection.
         link: LinkId,
         /// The frame.
         frame: api::ServerFrame,
     },
-    /// The time that [`Effect::Wake`] named has come.
+    /// The time requested by [`Effect::Wake`] has come.
     Wake,
-    /// The session ends: every call is to get its outcome now.
+    /// The session is closing. All calls must end now.
     Close,
 }
 
-/// What is to be done.
+/// An action that the state machine's driver must perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Connect; answered by `Opened` or `Lost`.
     Open {
-        /// The new link's number.
+        /// The new connection's id.
         link: LinkId,
-        /// The endpoint's place in the list.
+        /// The endpoint's index.
         endpoint: usize,
     },
-    /// Send a frame. It counts as having left from here on.
+    /// Send a frame. From now on, the state machine assumes that the member may receive it.
     Send {
-        /// On which link.
+        /// The connection.
         link: LinkId,
         /// The frame.
         frame: api::ClientFrame,
     },
     /// Send a ping.
     Ping {
-        /// On which link.
+        /// The connection.
         link: LinkId,
     },
-    /// Close the link; it is heard of no more.
+    /// Close the connection, and report no more inputs for it.
     Close {
-        /// Which.
+        /// The connection.
         link: LinkId,
     },
     /// A call has its outcome.
     Done {
-        /// The call's number.
+        /// The call's id.
         op: OpId,
         /// Its outcome.
         result: Result<Done, Failure>,
     },
-    /// A watch saw this. Its outcome, `Watching`, came before.
+    /// Deliver events to a watch. Its outcome `Watching` has already been reported.
     Events {
-        /// The watch's number.
+        /// The watch's id.
         op: OpId,
-        /// What it saw since the last time, in order.
+        /// The new events, in order.
         events: Vec<api::Event>,
     },
-    /// A watch that had begun is over.
+    /// A running watch has ended.
     WatchOver {
-        /// The watch's number.
+        /// The watch's id.
         op: OpId,
-        /// Why.
+        /// The reason.
         failure: Failure,
     },
-    /// The caller may believe in this grant until then; where none, not before an extend.
+    /// The belief in a grant has started or was extended.
     Held {
         /// The grant's token.
         token: u64,
-        /// Until when.
+        /// Until when the caller may act as the holder. `None` until the grant is confirmed.
         until: Option<Instant>,
     },
-    /// Belief in this grant will not be renewed: it ends at its time. Said again where more is known of why.
+    /// The cluster refuses to extend this grant, so the belief ends at `safe_until`. Repeated if a
+    /// more detailed reason becomes known.
     Doomed {
         /// The grant's token.
         token: u64,
-        /// Why it will have ended.
+        /// The reason.
         why: End,
     },
-    /// Belief in this grant has ended: for good, but where it has merely expired.
+    /// The belief in this grant has ended. This is permanent unless the reason is [`End::Expired`].
     Over {
         /// The grant's token.
         token: u64,
-        /// Why.
+        /// The reason.
         why: End,
     },
-    /// Come back with [`Input::Wake`] then; it replaces what was said before.
+    /// Send [`Input::Wake`] at this time. Replaces any earlier request.
     Wake(Instant),
 }
 
 /// Why belief ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum End {
-    /// A release or transfer was asked for.
+    /// The caller requested a release or transfer.
     LetGo,
-    /// The cluster said that the grant has ended, or that it may not be extended; the problem says why.
+    /// The cluster reported that the grant has ended or cannot be extended.
     Lost(api::Problem),
-    /// A later grant of the same lease took its place, under this token.
+    /// The session won a later grant of the same lease, with this token.
     Replaced(u64),
-    /// An operator took it away: it was not to be extended, and its time is over. With the operator's reason, where that
-    /// could be learnt.
+    /// An operator revoked the grant, and its remaining time has passed. Contains the operator's
+    /// reason, if known.
     Revoked(Option<String>),
-    /// Nothing was heard in time. The grant may still stand in the cluster: where an extend or a claim is answered with it,
-    /// belief in it begins anew.
+    /// No extend succeeded in time. The grant may still exist in the cluster. If an extend or claim
+    /// returns it, the belief starts again.
     Expired,
 }
 

@@ -1,4 +1,4 @@
-//! What a reply proves about a call, given that other attempts of it may be unanswered.
+//! Decides what a reply proves about a call when other attempts of the call may be unanswered.
 
 use api::rules::{Ttl, surely_within};
 use api::{Call, Code, Kind, Problem, Reply};
@@ -9,28 +9,30 @@ use crate::Instant;
 /// What a reply says about its call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Done, by this attempt or one before it.
+    /// This attempt or an earlier one succeeded.
     Done(Reply),
-    /// Decided, and surely no attempt had or will have an effect.
+    /// The call was refused. No attempt had or will have an effect.
     Refused(Problem),
-    /// This attempt surely did nothing: worth another.
+    /// This attempt had no effect, and a retry may succeed.
     Again(Problem),
-    /// Not even the server knows about this attempt.
+    /// The server does not know whether this attempt had an effect.
     Doubt(Problem),
-    /// This attempt was refused, but one before it may have been done.
+    /// This attempt was refused, but an earlier one may have succeeded.
     Unprovable(Problem),
-    /// A reply that does not fit the call.
+    /// The reply does not match the call.
     Nonsense,
 }
 
-/// Judges `reply` to `call` at `now`. `others_since` is when the first other attempt left that was not answered, if any.
+/// Classifies `reply`. `others_since` is the send time of the oldest other unanswered attempt, if
+/// any.
 pub(super) fn judge(call: Part<'_>, reply: Reply, others_since: Option<Instant>, now: Instant) -> Verdict {
     let problem = match reply {
         Reply::Error(problem) => problem,
         reply if fits(call, &reply) => return Verdict::Done(reply),
         _ => return Verdict::Nonsense,
     };
-    // An attempt of the same acquire took this one's place in line, as where that went on through another link.
+    // Another attempt of the same acquire replaced this one in the queue, for example after a
+    // reconnect.
     if matches!((call, problem.code), (Part::Acquire(_), Code::Queued)) {
         return Verdict::Again(problem);
     }
@@ -83,10 +85,10 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
     }
 }
 
-// A refusal to a repeat speaks of the state after the attempts before it: "held" may mean by the grant that the first
-// attempt won, "lost" may mean by the release that the first attempt was. So it proves nothing, but in these cases.
+// The refusal of a retry may be caused by an earlier attempt: `held` by the grant that it won, or
+// `lost` by its release. Such a refusal proves something only in the cases below.
 fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant) -> Verdict {
-    // The same text was wrong the first time too.
+    // A malformed request was malformed in every attempt.
     if matches!(problem.code, Code::BadRequest | Code::BadName | Code::TooLarge | Code::NotFound) {
         return Verdict::Refused(problem);
     }
@@ -101,7 +103,8 @@ fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant
     }
 }
 
-// A grant ends once. The end that we asked for is ours; any other means that no attempt of ours did it.
+// A grant ends only once. If it ended in the requested way, the call succeeded. Otherwise no
+// attempt had an effect.
 fn ended_once(token: u64, asked: &str, problem: Problem) -> Verdict {
     match end_of(token, &problem) {
         Some(end) if end.why == asked => Verdict::Done(Reply::Released(api::Released { token })),
@@ -114,8 +117,9 @@ fn end_of(token: u64, problem: &Problem) -> Option<&api::End> {
     problem.end.as_deref().filter(|end| end.token == token)
 }
 
-// The lease clock may lag ours by any stall, but never runs ahead by more than both rates' error: what was that long ago
-// there was at least this long ago here.
+// Whether the grant certainly ended before `since`. The lease clock can stall, but it never runs
+// faster than ours by more than the allowed rate error. So `ago_ms` gives a lower bound in holder
+// time.
 fn ended_before(ago_ms: u64, since: Instant, now: Instant) -> bool {
     let ago_at_least = surely_within(Ttl::from_millis(ago_ms)).as_millis();
     u128::from(ago_at_least) > since.until(now).as_millis() + 1

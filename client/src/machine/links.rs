@@ -1,16 +1,20 @@
-//! Which endpoint to talk to: one current link; while it is being replaced, a candidate; and the one before, until its
-//! last answers are in.
+//! Chooses the endpoint, and manages the session's connections (*links*).
+//!
+//! A session sends on its *current* connection. While it switches, it also has a *candidate*, and
+//! afterwards a *draining* connection that still delivers responses.
 //!
 //! ```text
-//!     seek ──▶ candidate ──opened, welcomed──▶ current ──replaced──▶ draining ──answered, or 10 s──▶ closed
-//!      ▲          │ lost                          │ lost
-//!      └──pause───┴───────────────────────────────┘
+//!  connect ──▶ candidate ──welcomed──▶ current ──replaced──▶ draining ──answered, or 10 s──▶ closed
+//!     ▲           │ lost                  │ lost
+//!     └──backoff──┴───────────────────────┘
 //! ```
 //!
-//! The first link of a session is in use from when it is open: whichever cluster it leads to is the session's (`belonging`).
+//! The first connection is used as soon as it opens, because it determines the session's cluster
+//! (see `cluster_binding`).
 //!
-//! The first endpoint is home: a session that another one took in goes back there after a while, so that a member that was away does
-//! not stay empty while the others carry its sessions too. Where home sends it away again, it stays away for twice as long.
+//! The first endpoint is the session's *home*. After a failover, the session eventually returns
+//! there, so that a restarted member gets its share of the load again. Each time home asks the
+//! session to leave, the session stays away twice as long.
 
 use std::time::Duration;
 
@@ -18,15 +22,15 @@ use super::ops::Stage;
 use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Instant, Try, backoff};
 
-/// A link this long without a word is pinged.
+/// A connection is pinged after this much silence.
 const IDLE: Duration = Duration::from_secs(20);
-/// A ping this long without an answer means that the link is dead.
+/// A connection is closed if a ping has no response for this long.
 const PONG: Duration = Duration::from_secs(10);
-/// How long a replaced link may still bring answers.
+/// How long a replaced connection stays open for outstanding responses.
 const DRAIN: Duration = Duration::from_secs(10);
-/// The time away from a home that sends a session away again and again doubles so often.
+/// How many times the delay before returning home can double.
 const AWAY_DOUBLINGS: u32 = 4;
-/// Sessions that lose one member together come back spread over this.
+/// The jitter before a reconnect, for sessions that lose a member at the same time.
 const SPREAD: Duration = Duration::from_millis(250);
 /// How long a member may take to say which cluster it belongs to.
 const WELCOME: Duration = Duration::from_secs(2);
@@ -36,19 +40,19 @@ pub(super) struct Links {
     current: Option<Link>,
     candidate: Option<Link>,
     draining: Option<Link>,
-    /// Where to connect next.
+    /// The index of the next endpoint to try.
     cursor: usize,
-    /// The candidate is a try to go home.
+    /// Whether the candidate is an attempt to return home.
     homing: bool,
-    /// Since when the current link has been to home, unless home has sent it away.
+    /// When the session connected to home. `None` if it is elsewhere, or was asked to leave.
     home_since: Option<Instant>,
-    /// How often home has sent the session away in a row.
+    /// How many consecutive times home has asked the session to leave.
     sent_away: u32,
-    /// Connects that failed in a row.
+    /// The number of consecutive failures to connect.
     failures: u32,
-    /// Why each endpoint failed last, since one was reached.
+    /// Each endpoint's latest failure since the last successful connection.
     causes: Vec<Option<String>>,
-    /// Links that were closed from here in the present step, with the reason.
+    /// The connections that the state machine closed in this step, with the reasons.
     closed: Vec<(LinkId, String)>,
     link_last: u64,
 }
@@ -59,7 +63,7 @@ struct Link {
     endpoint: usize,
     heard_at: Instant,
     pinged_at: Option<Instant>,
-    /// The number of its hello, until that is answered.
+    /// The frame id of the unanswered hello.
     hello: Option<u64>,
 }
 
@@ -84,7 +88,7 @@ impl Links {
         self.current.as_ref().map(|link| link.id)
     }
 
-    /// The endpoint that was talked to last, by its place.
+    /// The index of the current endpoint, or of the next one to try.
     pub(super) fn endpoint(&self) -> usize {
         self.current.as_ref().map_or(self.cursor, |link| link.endpoint)
     }
@@ -119,7 +123,7 @@ impl Links {
         self.candidate.as_ref().is_some_and(|link| link.id == id)
     }
 
-    /// Where `frame` answers the link's hello: its endpoint's place.
+    /// If `frame` is the connection's hello, marks it as answered and returns the endpoint's index.
     pub(super) fn take_hello(&mut self, id: LinkId, frame: u64) -> Option<usize> {
         let all = [&mut self.candidate, &mut self.current, &mut self.draining];
         let link = all.into_iter().flatten().find(|link| link.id == id)?;
@@ -132,7 +136,7 @@ impl Links {
 }
 
 impl Machine {
-    /// Sees to it that another link is opened, at once or after the pause that failures call for.
+    /// Schedules a new connection. Backs off after each round in which all endpoints have failed.
     pub(super) fn seek(&mut self, now: Instant) {
         if self.links.candidate.is_some() || self.timers.is_set(&Timer::Seek) {
             return;
@@ -154,9 +158,9 @@ impl Machine {
         }
     }
 
-    /// When a session that is away tries to go home: spread, for many may have been driven out together.
+    /// When to try home again. The time has jitter, because many sessions may have left together.
     fn home_at(&mut self, now: Instant) -> Instant {
-        // A home that sends it away each time, as one that drains does, is left alone for longer and longer.
+        // Back off from a member that keeps asking sessions to leave, as a draining member does.
         let after =
             self.config.home_after * (1 << self.links.sent_away.saturating_sub(1).min(AWAY_DOUBLINGS));
         now.after(after).after(self.chance.up_to(after))
@@ -172,7 +176,7 @@ impl Machine {
         self.seek_due(now);
     }
 
-    /// The link that calls leave through, if there is one.
+    /// The connection on which calls are sent, if any.
     pub fn link(&self) -> Option<LinkId> {
         self.links.current()
     }
@@ -195,14 +199,14 @@ impl Machine {
         self.timers.set(Timer::Link(id), Some(now.after(within)));
     }
 
-    /// The link is open and leads to the session's cluster: calls leave through it from now on.
+    /// Makes the candidate the current connection.
     pub(super) fn accept(&mut self, now: Instant, id: LinkId) {
         let Some(mut link) = self.links.candidate.take_if(|link| link.id == id) else { return };
         link.heard_at = now;
         let at_home = link.endpoint == 0;
         self.links.homing = false;
         if self.links.home_since.is_some_and(|since| since.after(self.config.home_after) <= now) {
-            // It could stay: home was lost, and did not send it away.
+            // Home kept the session for a full period, so reset the backoff.
             self.links.sent_away = 0;
         }
         self.links.home_since = at_home.then_some(now);
@@ -228,7 +232,7 @@ impl Machine {
         self.timers.set(Timer::Link(id), None);
         if let Some(link) = self.links.candidate.take_if(|link| link.id == id) {
             self.links.causes[link.endpoint] = Some(cause.to_owned());
-            // Where there is another link, home is only not there yet.
+            // A failed return home does not count as a failure while another connection works.
             if std::mem::take(&mut self.links.homing) && self.links.current.is_some() {
                 let home_at = self.home_at(now);
                 self.timers.set(Timer::Home, Some(home_at));
@@ -239,7 +243,7 @@ impl Machine {
         } else if let Some(link) = self.links.current.take_if(|link| link.id == id) {
             self.links.causes[link.endpoint] = Some(cause.to_owned());
             self.strand(now, id);
-            // Not at once: thousands of sessions may have lost the same member at this very moment.
+            // Add jitter, because thousands of sessions may have lost the same member.
             if !self.timers.is_set(&Timer::Seek) && self.links.candidate.is_none() {
                 let most = self.ttl_at_stake().map_or(SPREAD, |ttl| SPREAD.min(ttl / 8));
                 let after = self.chance.up_to(most);
@@ -251,7 +255,8 @@ impl Machine {
         }
     }
 
-    // With a current link that works, calls that wanted another one make do with it: better a slow member than none.
+    // Calls that wanted to avoid the current connection now use it anyway. A slow member is better
+    // than none.
     fn candidate_lost(&mut self, now: Instant) {
         if self.links.current.is_some() {
             self.ops.values_mut().for_each(|op| op.avoid = None);
@@ -270,7 +275,7 @@ impl Machine {
             return;
         }
         if self.links.is_candidate(id) {
-            return self.break_link(now, id, "it did not say in time which cluster it belongs to");
+            return self.break_link(now, id, "the member did not identify its cluster in time");
         }
         let Some(link) = self.links.link(id) else { return };
         let due = match link.pinged_at {
@@ -289,8 +294,8 @@ impl Machine {
         self.timers.set(Timer::Link(id), Some(due));
     }
 
-    /// An attempt on the only endpoint is overdue. Sending it again through the same door would help nobody, but where
-    /// the link itself is dead a new one will. True where the link was given up.
+    /// Pings the only endpoint when an attempt is overdue. Resending on a working connection would
+    /// not help, but replacing a dead one does. Returns true if the connection is gone.
     pub(super) fn probe(&mut self, now: Instant, id: LinkId, sent_at: Instant, patience: Duration) -> bool {
         let Some(link) = self.links.link(id) else { return true };
         if link.heard_at > sent_at {
@@ -312,7 +317,7 @@ impl Machine {
     }
 
     pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &api::Going) {
-        // Whoever knows no other member is served on, or comes back once this one has closed the link.
+        // With only one endpoint, the session stays until the member closes the connection.
         let nowhere = self.endpoints() == 1;
         if nowhere || self.links.current() != Some(id) || self.links.candidate.is_some() {
             return;
@@ -338,7 +343,7 @@ impl Machine {
         }
     }
 
-    /// Closes a link of our own accord.
+    /// Closes a connection and treats it as lost.
     pub(super) fn break_link(&mut self, now: Instant, id: LinkId, cause: &str) {
         self.out.push(Effect::Close { link: id });
         self.links.closed.push((id, cause.to_owned()));
@@ -349,7 +354,7 @@ impl Machine {
         self.config.endpoints.len()
     }
 
-    /// Every endpoint that failed since one was reached, with its cause.
+    /// The endpoints that have failed since the last successful connection.
     pub(super) fn tries(&self) -> Vec<Try> {
         let named = self.config.endpoints.iter().zip(&self.links.causes);
         named
@@ -358,14 +363,14 @@ impl Machine {
     }
 
     fn drop_silent(&mut self, now: Instant, id: LinkId) {
-        self.break_link(now, id, "no sign of life, not even to a ping");
+        self.break_link(now, id, "no response to a ping");
     }
 
     fn drop_link(&mut self, now: Instant, id: LinkId) {
-        self.break_link(now, id, "replaced by another link");
+        self.break_link(now, id, "replaced by another connection");
     }
 
-    // What was in flight on a link that is gone will not be answered any more.
+    // Marks the calls in flight on a lost connection for resending.
     fn strand(&mut self, now: Instant, id: LinkId) {
         let stranded = |(_, on): &(OpId, LinkId)| *on == id;
         let frames: Vec<u64> =
@@ -376,13 +381,13 @@ impl Machine {
             op.cancelled(now, frame);
             if matches!(op.stage, Stage::Flying { frame: present, .. } if present == frame) {
                 op.stage = Stage::Unsent;
-                // It may have waited for long enough.
+                // The timeout of a wait or acquire may have passed already.
                 self.arm_op(id);
             }
         }
     }
 
-    /// Says hello, and gives its number.
+    /// Sends the hello and returns its frame id.
     fn greet(&mut self, link: LinkId) -> Option<u64> {
         let agent = self.config.agent.clone()?;
         let call = api::Call::Hello(api::Hello { version: api::VERSION, agent });

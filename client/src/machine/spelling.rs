@@ -1,10 +1,13 @@
-//! One spelling for each name. Members compose names (Unicode's NFC), so two spellings are one lease: a session that took them for
-//! two could hold two guards of it, and a release of one would end the other's.
+//! Normalizes names to [Unicode NFC](https://www.unicode.org/reports/tr15/), as members do.
+//!
+//! Otherwise a session could hold two guards for two spellings of one lease, and releasing one
+//! would end the other.
 
 use api::{Call, Step};
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
-/// Composes the names in a call about this session's own leases. Of other calls, members do.
+/// Normalizes the names in calls that affect the session's grants. Members normalize all other
+/// calls.
 pub(super) fn compose(call: &mut Call) {
     match call {
         Call::Claim(claim) => compose_claim(claim),

@@ -1,4 +1,4 @@
-//! The machine's rules one by one, with explicit times; and all of them at once against a model cluster.
+//! Tests of each rule with explicit times, and a randomized test against a model cluster.
 
 mod acquires;
 mod belief;

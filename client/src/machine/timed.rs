@@ -1,4 +1,4 @@
-//! How much of its time a call takes along, and from when on it can surely take no effect.
+//! The deadline that an attempt carries, and the time after which it can no longer take effect.
 
 use std::time::Duration;
 
@@ -8,32 +8,32 @@ use api::rules::CLAMP;
 use crate::Instant;
 use crate::handle::millis;
 
-/// How long after its sender's deadline an attempt may still take effect: the clamp that the member adds, and a second for
-/// how far the lease clock may lag behind the holder's.
+/// How long after its deadline an attempt may still take effect: the `CLAMP` that the member adds,
+/// plus one second for the lag of the lease clock behind holder time.
 const NOT_AFTER_MARGIN: Duration = Duration::from_millis(CLAMP.as_millis() + 1_000);
-/// The deadline of the claims that a member makes for an acquire, and of what confirms one.
+/// The deadline of a confirmation, and of each claim that a member makes for an acquire.
 pub(super) const ACQUIRE_DEADLINE: Duration = Duration::from_nanos(api::rules::DEADLINE_DEFAULT.as_nanos());
 
-/// From when on an attempt that left at `now` can surely take no effect any more.
+/// The time after which an attempt that is sent at `now` can no longer take effect.
 ///
-/// Its own clock is all that a client has: the member counts not_after on the lease clock, from when the attempt arrives,
-/// which a stuck network or a stalled cluster can move. The margin covers a healthy one; beyond it the grant's own ttl
-/// ends what nobody found.
+/// This is an estimate. The member counts on the lease clock from the attempt's arrival, so a stuck
+/// network or a stalled cluster can exceed the margin. The session may then miss an unwanted grant,
+/// which expires after its ttl.
 pub(super) fn not_after(now: Instant, deadline: Duration) -> Instant {
     now.after(deadline).after(NOT_AFTER_MARGIN)
 }
 
-/// From when on an acquire that was cancelled at `now`, by us or with its link, can surely take no effect any more.
+/// The same bound for an acquire that is cancelled, or loses its connection, at `now`.
 ///
-/// An acquire has no deadline of its own: as long as it stands, its member may claim for it. Each such claim carries the
-/// member's reading of the lease clock, 500 ms and 5 s, so that the last one, made just before the cancel arrives, counts
-/// as a call with a deadline of 5 s that leaves now. What the line grants needs no look: it is unconfirmed, and is gone
-/// after 2 s at most when nobody confirms it.
+/// While an acquire waits, its member may claim on its behalf, each time with a deadline of 5 s
+/// plus the clamp of 500 ms. The last such claim is equivalent to a call that is sent now. A grant
+/// from the queue needs no cleanup, because it ends within 2 s unless it is confirmed.
 pub(super) fn not_after_cancel(now: Instant) -> Instant {
     not_after(now, ACQUIRE_DEADLINE)
 }
 
-/// The call as it leaves at `now`: with what remains of its time, so that no attempt outlives its sender's patience.
+/// Returns a copy of the call with its remaining time as the deadline, so that no attempt outlives
+/// the caller's timeout. Also returns that deadline.
 pub(super) fn timed(call: &Call, now: Instant, began: Instant, ends: Option<Instant>) -> (Call, Duration) {
     let most = Duration::from_nanos(api::rules::DEADLINE_MAX.as_nanos());
     let least = Duration::from_millis(1);

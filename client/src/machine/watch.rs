@@ -1,12 +1,13 @@
-//! What more there is to a watch than to another call: it is answered many times, over any number of links.
+//! Watches: calls that deliver a stream of events across reconnects.
 //!
 //! ```text
-//!     sent ──watching──▶ watching ──events──▶ told to its caller, each once and in order
+//!     sent ──watching──▶ running ──events──▶ delivered once each, in order
 //!      ▲                  │    │
-//!      └──its link is lost┘    └──a refusal, as `compacted`──▶ over
+//!      └──connection lost─┘    └──refusal, such as `compacted`──▶ ended
 //! ```
 //!
-//! The call itself remembers the last revision that was seen: through the next link it asks for what came after that.
+//! The call's `after` field tracks the last delivered revision, so resending the call resumes the
+//! watch.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use super::ops::Stage;
 use super::{Ask, Done, Effect, LinkId, Machine, OpId};
 
 impl Machine {
-    /// The member has begun to watch: every event after `revision` follows, pushed under this frame's number.
+    /// Records that the member has started the watch. Its events will carry the id `frame`.
     pub(super) fn watching(&mut self, id: OpId, link: LinkId, frame: u64, watching: api::Watching) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Ask::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
@@ -24,7 +25,7 @@ impl Machine {
         if let Stage::Flying { give_up_at, .. } = &mut op.stage {
             *give_up_at = None;
         }
-        // It goes on until its caller has enough, and is not late any more.
+        // A running watch has no deadline.
         (op.ends, op.tries, op.avoid) = (None, 0, None);
         let first = !std::mem::replace(&mut op.watching, true);
         self.frames.insert(frame, (id, link));
@@ -34,7 +35,7 @@ impl Machine {
         self.arm_op(id);
     }
 
-    /// A watch saw something. What its caller was told already, through another link, is left out.
+    /// Delivers events, skipping those that an earlier connection has already delivered.
     pub(super) fn events(&mut self, link: LinkId, events: api::Events) {
         let Some((id, _)) = self.frames.get(&events.id).filter(|(_, on)| *on == link).copied() else {
             return;

@@ -1,4 +1,4 @@
-//! The files: what is in them, and whether they have changed.
+//! Reads certificates and keys, and detects changes to their files.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -9,8 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{TlsError, TlsFiles};
 
-/// By what it is seen that one of the files has changed: each one's inode, time of its last change, and size; none of one that is not
-/// there.
+/// The inode, modification time and size of each file. `None` for a missing file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Stamps(Vec<Option<(u64, i64, i64, u64)>>);
 
@@ -43,7 +42,7 @@ pub(super) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsErro
     let bytes = read(path)?;
     if let Some(mode) = input::file::loose_mode(path) {
         let remedy = format!("chmod 600 {}", path.display());
-        return Err(wrong(path, format!("others may read or change it, by its mode {mode:04o}: {remedy}")));
+        return Err(wrong(path, format!("other users can read or change it (mode {mode:04o}): {remedy}")));
     }
     pem::private_key(&bytes).map_err(|fault| wrong(path, fault.to_string()))
 }

@@ -1,16 +1,14 @@
-//! What this program knows members by, and what it is known by: one for all sessions of the process.
+//! The client's TLS configuration: the cluster's CA, and an optional client certificate.
 //!
-//! ```text
-//! CA ──────────────▶ is the member's certificate issued by it, valid, and for the host that was asked?
-//! certificate, key ─▶ presented, where the member asks for one
-//! ```
+//! Only TLS 1.3 is supported. Only the given CA is trusted, not the system's roots, because each
+//! cluster has its own CA.
 //!
-//! Before each connection the files are looked at, and read again where they have changed: a program that runs for long comes by its
-//! renewed certificate. Where they cannot be used, as between the writing of a certificate and that of its key, what was read before
-//! goes on to be used, and the next connection looks again. One looks at a time, on a thread of its own, which no runtime waits for:
-//! whoever connects meanwhile comes by what was read before, and a file system that hangs costs one connection a minute its try.
+//! Changed files are reloaded before each connection, so a long-running program picks up renewed
+//! certificates. If the new files are unusable, for example because the key has not been written
+//! yet, the old configuration stays in use. The next connection tries again.
 //!
-//! TLS 1.3 and nothing older. Only the CA that is given is believed, and none that the machine has: a cluster has its own.
+//! One reload runs at a time, on a detached thread. Other connections use the old configuration
+//! meanwhile. A hung file system therefore fails at most one connection attempt per minute.
 
 mod files;
 mod stream;
@@ -31,51 +29,52 @@ use files::{Stamps, certificates, private_key};
 pub(crate) use stream::{Stream, secure};
 pub(crate) use words::cause;
 
-/// A look that has not come back for so long is given up: what it hangs on may be another file system by now.
+/// A reload is abandoned after this time. A new one may succeed if the file system has been
+/// replaced.
 const LOOK_LOST: Duration = Duration::from_secs(60);
 
-/// Where a program's certificates are, as PEM.
+/// The paths of the PEM files for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
     /// The CA that issued the members' certificates.
     pub ca: PathBuf,
-    /// What the program is known by, where members ask for it.
+    /// The client certificate, if members require one.
     pub own: Option<OwnFiles>,
 }
 
 /// A program's certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnFiles {
-    /// The certificate, with its chain behind it.
+    /// The certificate, followed by its chain.
     pub cert: PathBuf,
     /// Its key, which others must not be able to read.
     pub key: PathBuf,
 }
 
-/// What a program knows members by, and what it is known by. Clones share it, and what is read again of its files.
+/// A TLS configuration that reloads its files when they change. Clones share it.
 #[derive(Clone)]
 pub struct Tls {
     files: Arc<TlsFiles>,
     read: Arc<Mutex<Read>>,
-    /// Since when somebody looks at the files.
+    /// When the running reload started, if there is one.
     looked_at: Arc<Mutex<Option<Instant>>>,
 }
 
-/// What the files held when they were read last.
+/// The configuration from the last successful load.
 struct Read {
     config: Arc<ClientConfig>,
     stamps: Stamps,
-    /// Why what is there now cannot be used, as the log says.
+    /// The last reload error that was logged.
     complaint: Option<TlsError>,
 }
 
-/// One look at the files. Dropped, also where it never came about, the next may begin.
+/// The right to reload the files. Dropping it allows the next reload, even if this one never ran.
 struct Look {
     tls: Tls,
     since: Instant,
 }
 
-/// Why certificates cannot be used: which file, what is wrong, what to do.
+/// A certificate or key file is unusable. The message names the file and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsError {
     path: PathBuf,
@@ -83,16 +82,17 @@ pub struct TlsError {
 }
 
 impl Tls {
-    /// Reads the files. They are read again when a connection is made and they have changed.
+    /// Loads the files. They are reloaded before a connection if they have changed.
     ///
     /// # Errors
-    /// What is wrong with one of them.
+    /// A file is unreadable or invalid, or the key's permissions are too open.
     pub fn load(files: TlsFiles) -> Result<Tls, TlsError> {
         let read = Read::of(&files)?;
         Ok(Tls { files: Arc::new(files), read: Arc::new(Mutex::new(read)), looked_at: Arc::default() })
     }
 
-    /// What the files hold now; where that cannot be used, or somebody looks at them already, what they held when they were read last.
+    /// Reloads changed files and returns the configuration. Returns the previous one if the files
+    /// are unusable or another reload is running.
     pub(crate) async fn config(&self) -> Arc<ClientConfig> {
         if let Some(look) = self.begin_look() {
             let (done, looked) = oneshot::channel::<()>();
@@ -100,7 +100,7 @@ impl Tls {
                 look.make();
                 drop(done);
             });
-            // Where there is no thread for it, what was read before is used; and where there is, its end is all that it says.
+            // Wait for the thread to end. If it could not start, use the previous configuration.
             drop((thread, looked.await));
         }
         Arc::clone(&self.read().config)
@@ -125,7 +125,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Look {
-    /// It may take as long as a disk does, and locks nobody out meanwhile.
+    /// Holds no lock during file I/O, which may hang.
     fn make(self) {
         let Tls { files, .. } = &self.tls;
         let stamps = Stamps::of(files);
@@ -135,13 +135,14 @@ impl Look {
         let again = Read::of(files);
         let mut read = self.tls.read();
         match again {
-            // It was given up, and what a later one has read is newer.
+            // This reload was abandoned, and a later one may have read newer files.
             _ if *lock(&self.tls.looked_at) != Some(self.since) => {}
             Ok(again) => *read = again,
-            // Told once, and tried again each time: what is wrong may be mended without a change of what is in them.
+            // Log an error once, but keep retrying. A fix such as `chmod` does not change the
+            // stamps.
             Err(error) if read.complaint.as_ref() == Some(&error) => {}
             Err(error) => {
-                tracing::warn!(%error, "changed certificates cannot be used: those that were read before are");
+                tracing::warn!(%error, "the changed certificates cannot be used; keeping the previous ones");
                 read.complaint = Some(error);
             }
         }
@@ -157,12 +158,14 @@ impl Drop for Look {
 
 impl Read {
     fn of(files: &TlsFiles) -> Result<Read, TlsError> {
-        // Looked at before they are read: what changes meanwhile is seen the next time.
+        // Take the stamps first, so that the next reload detects a change during this read.
         let stamps = Stamps::of(files);
         let wrong = |path: &Path, why: String| TlsError { path: path.to_owned(), why };
         let mut roots = RootCertStore::empty();
         for certificate in certificates(&files.ca)? {
-            roots.add(certificate).map_err(|error| wrong(&files.ca, format!("it is no CA: {error}")))?;
+            roots
+                .add(certificate)
+                .map_err(|error| wrong(&files.ca, format!("not a valid CA certificate: {error}")))?;
         }
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
@@ -177,7 +180,7 @@ impl Read {
                     rustls::Error::InconsistentKeys(_) => wrong(
                         key,
                         format!(
-                            "it is not the key of {}: give the pair that was made together",
+                            "it is not the key of {}: use a matching certificate and key",
                             cert.display()
                         ),
                     ),
@@ -185,7 +188,7 @@ impl Read {
                 })?
             }
         };
-        // A session is a WebSocket, and that is made of HTTP/1.1.
+        // The WebSocket upgrade needs HTTP/1.1.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Read { config: Arc::new(config), stamps, complaint: None })
     }
@@ -199,7 +202,7 @@ impl fmt::Debug for Tls {
 
 impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Some give the secret itself for its file's name.
+        // Users sometimes pass the secret itself instead of a path.
         f.write_str(&input::secret::hidden(&format!("{}: {}", self.path.display(), self.why)))
     }
 }

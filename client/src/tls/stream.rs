@@ -1,4 +1,4 @@
-//! A connection as it is, or inside TLS.
+//! A TCP stream with or without TLS.
 
 use std::io;
 use std::pin::Pin;
@@ -20,19 +20,19 @@ pub(crate) enum Stream {
     Secured(Box<TlsStream<TcpStream>>),
 }
 
-/// Makes a connection what its endpoint says.
+/// Performs the TLS handshake if the endpoint uses TLS.
 ///
 /// # Errors
-/// Why it cannot be secured, in words.
+/// A description of the failure.
 pub(crate) async fn secure(tcp: TcpStream, endpoint: &Endpoint, tls: Option<&Tls>) -> Result<Stream, String> {
     if !endpoint.is_tls() {
         return Ok(Stream::Plain(tcp));
     }
     let tls = tls.ok_or(
-        "it is reached by TLS, and no CA is given to know it by: give the cluster's own, --ca or TENURE_CA",
+        "the endpoint uses TLS, but no CA is configured: give the cluster's CA with --ca or TENURE_CA",
     )?;
     let name = ServerName::try_from(endpoint.host().to_owned()).map_err(|_| {
-        format!("no certificate can be for the host {}: use another of its names", endpoint.host())
+        format!("the host {} is not a valid TLS server name: use another of its names", endpoint.host())
     })?;
     match TlsConnector::from(tls.config().await).connect(name, tcp).await {
         Ok(stream) => Ok(Stream::Secured(Box::new(stream))),

@@ -1,4 +1,4 @@
-//! What may be wrong with a program's files, and what is said of a connection that failed.
+//! Loading and reloading of certificates, and the messages for TLS failures.
 
 use std::fs;
 use std::io;
@@ -11,7 +11,7 @@ use rustls::{AlertDescription, CertificateError, InvalidMessage};
 
 use super::*;
 
-/// A CA that vouches for itself, and its key, in a folder of their own.
+/// Writes a self-signed certificate and its key to `folder`.
 fn made(folder: &Path, name: &str) -> OwnFiles {
     let files =
         OwnFiles { cert: folder.join(format!("{name}.crt")), key: folder.join(format!("{name}.key")) };
@@ -28,7 +28,7 @@ fn set_mode(path: &Path, mode: u32) {
 }
 
 #[test]
-fn a_file_that_is_wrong_is_named_with_what_is_wrong() {
+fn load_error_names_file_and_reason() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own, other) =
         (made(folder.path(), "ca").cert, made(folder.path(), "own"), made(folder.path(), "other"));
@@ -47,56 +47,56 @@ fn a_file_that_is_wrong_is_named_with_what_is_wrong() {
     set_mode(&own.cert, 0o600);
     refused(&ca, &OwnFiles { key: own.cert.clone(), ..own.clone() }, &own.cert, "no private key");
     set_mode(&own.key, 0o644);
-    refused(&ca, &own, &own.key, "by its mode 0644: chmod 600");
+    refused(&ca, &own, &own.key, "0644): chmod 600");
     set_mode(&own.key, 0o600);
     fs::write(&own.key, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n")
         .unwrap();
-    refused(&ca, &own, &own.key, "locked with a password");
+    refused(&ca, &own, &own.key, "password");
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_is_read_at_the_next_connection_and_a_broken_one_is_not_used() {
+async fn renewed_certificate_is_reloaded_once_usable() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own) = (made(folder.path(), "ca").cert, made(folder.path(), "own"));
     let tls = Tls::load(TlsFiles { ca, own: Some(own.clone()) }).unwrap();
     let (shared, first) = (tls.clone(), tls.config().await);
     assert!(Arc::ptr_eq(&first, &tls.config().await), "nothing has changed");
     let renewed = made(folder.path(), "renewed");
-    // As a program does that renews: each file in one step, one after the other.
+    // Replace the files atomically, one after the other, as a renewal tool does.
     fs::rename(&renewed.cert, &own.cert).unwrap();
-    assert!(Arc::ptr_eq(&first, &tls.config().await), "of the new certificate the key is not there yet");
+    assert!(Arc::ptr_eq(&first, &tls.config().await), "the new key is still missing");
     fs::rename(&renewed.key, &own.key).unwrap();
     let second = tls.config().await;
     assert!(!Arc::ptr_eq(&first, &second));
-    assert!(Arc::ptr_eq(&second, &shared.config().await), "for all sessions of the process");
+    assert!(Arc::ptr_eq(&second, &shared.config().await), "clones must share the reload");
     fs::remove_file(&own.key).unwrap();
-    assert!(Arc::ptr_eq(&second, &tls.config().await), "what was read is used on");
+    assert!(Arc::ptr_eq(&second, &tls.config().await), "the previous configuration must stay in use");
 }
 
-/// As on a network's file system that answers nothing any more.
+/// Simulates an unresponsive network file system.
 #[tokio::test]
-async fn a_file_that_hangs_costs_one_connection_its_try_and_nobody_else_anything() {
+async fn hung_file_blocks_only_one_connection() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own) = (made(folder.path(), "ca").cert, made(folder.path(), "own"));
     let tls = Tls::load(TlsFiles { ca, own: Some(own.clone()) }).unwrap();
     let first = tls.config().await;
     let pem = fs::read(&own.cert).unwrap();
-    // Whoever opens a pipe to read it waits for one who writes.
+    // Opening a FIFO for reading blocks until there is a writer.
     fs::remove_file(&own.cert).unwrap();
     nix::unistd::mkfifo(&own.cert, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let hangs = tokio::time::timeout(Duration::from_millis(100), tls.config()).await;
-    assert!(hangs.is_err(), "and this thread goes on");
-    assert!(Arc::ptr_eq(&first, &tls.config().await), "by what was read before");
-    // Nobody else looks: one writer is enough.
+    assert!(hangs.is_err(), "the reload must not block the runtime");
+    assert!(Arc::ptr_eq(&first, &tls.config().await), "the previous configuration must be used");
+    // Only one reload is running, so one writer is enough.
     tokio::task::spawn_blocking(move || fs::write(&own.cert, pem)).await.unwrap().unwrap();
     while lock(&tls.looked_at).is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    assert!(!Arc::ptr_eq(&first, &tls.read().config), "what came at last is used");
+    assert!(!Arc::ptr_eq(&first, &tls.read().config), "the late result must be used");
 }
 
 #[tokio::test]
-async fn a_look_that_never_comes_back_is_given_up_and_what_it_reads_at_last_is_not_used() {
+async fn hung_certificate_read_is_abandoned() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own) = (made(folder.path(), "ca").cert, made(folder.path(), "own"));
     let tls = Tls::load(TlsFiles { ca, own: Some(own.clone()) }).unwrap();
@@ -112,9 +112,9 @@ async fn a_look_that_never_comes_back_is_given_up_and_what_it_reads_at_last_is_n
     let lost = Instant::now().checked_sub(LOOK_LOST).unwrap();
     let hung = lock(&tls.looked_at).replace(lost).unwrap();
     let second = tls.config().await;
-    assert!(!Arc::ptr_eq(&first, &second), "another has looked");
+    assert!(!Arc::ptr_eq(&first, &second), "a new reload must have run");
     assert_eq!(*lock(&tls.looked_at), None);
-    // The first one comes back, as it will here too, to find itself given up.
+    // The abandoned reload finishes, and its result is discarded.
     fs::write(&own.cert, &pem).unwrap();
     Look { tls: tls.clone(), since: hung }.make();
     assert!(Arc::ptr_eq(&second, &tls.read().config));

@@ -1,5 +1,7 @@
-//! Why a connection failed, in words that say what to do. Those of the member's certificate come from our own check of it,
-//! those of ours from the member, as alerts.
+//! Describes connection failures, with a remedy.
+//!
+//! Errors in the member's certificate come from local verification. Errors in the client
+//! certificate arrive from the member as TLS alerts.
 
 use std::io::{Error, ErrorKind};
 use std::path::Path;
@@ -13,7 +15,7 @@ use super::{OwnFiles, Tls};
 /// The most names of a certificate that a message shows.
 const NAMES_MAX: usize = 8;
 
-/// Why reading or writing failed.
+/// Describes an I/O error.
 pub(crate) fn cause(error: &Error, tls: Option<&Tls>) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<TlsFailure>());
     match (inner, tls) {
@@ -35,7 +37,7 @@ fn of_socket(error: &Error) -> String {
 fn of_tls(failure: &TlsFailure, tls: &Tls) -> String {
     match failure {
         TlsFailure::InvalidMessage(_) => {
-            "it does not speak TLS: where that is meant, write http:// for https://".to_owned()
+            "it does not speak TLS: if that is intended, use http:// instead of https://".to_owned()
         }
         TlsFailure::InvalidCertificate(cause) => of_theirs(cause, &tls.files.ca),
         TlsFailure::AlertReceived(alert) => of_ours(*alert, tls.files.own.as_ref()),
@@ -43,25 +45,27 @@ fn of_tls(failure: &TlsFailure, tls: &Tls) -> String {
     }
 }
 
-/// What is wrong with the member's certificate.
+/// Describes an error in the member's certificate.
 fn of_theirs(cause: &CertificateError, ca: &Path) -> String {
     match cause {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => format!(
-            "the CA in {} did not issue its certificate: give the CA of that cluster, or find out who answers there",
+            "the CA in {} did not issue its certificate: use that cluster's CA, or check which server \
+             has this address",
             ca.display()
         ),
         CertificateError::NotValidForNameContext { expected, presented } => {
-            // A URI says whose it is, and no host.
+            // A URI names an identity, not a host.
             let names = presented.iter().map(|name| name_in(name)).filter(|name| !name.contains("://"));
             let names: Vec<&str> = names.take(NAMES_MAX).collect();
             format!(
-                "its certificate is not for {}, but for {}: use one of those, or have one made with `tenure init --host`",
+                "its certificate is not for {}, but for {}: use one of those, or issue a new one with \
+                 `tenure init --host`",
                 shown(expected),
                 if names.is_empty() { "no host".to_owned() } else { names.join(", ") }
             )
         }
         CertificateError::ExpiredContext { time, not_after } => format!(
-            "its certificate expired {} ago, by this machine's clock: have a new one made, or correct the clock",
+            "its certificate expired {} ago, by this machine's clock: renew it, or correct the clock",
             between(*not_after, *time)
         ),
         CertificateError::NotValidYetContext { time, not_before } => format!(
@@ -69,18 +73,18 @@ fn of_theirs(cause: &CertificateError, ca: &Path) -> String {
             between(*time, *not_before)
         ),
         CertificateError::InvalidPurposeContext { .. } => {
-            "its certificate was not made for a server".to_owned()
+            "its certificate is not a server certificate".to_owned()
         }
-        cause => format!("its certificate cannot be believed: {cause}"),
+        cause => format!("its certificate is invalid: {cause}"),
     }
 }
 
-/// What the member says of ours. It says no more than a word, and its log has the rest.
+/// Describes an alert from the member. An alert is only a code; the member's log has the details.
 fn of_ours(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
     let Some(OwnFiles { cert, .. }) = own else {
         return match alert {
             AlertDescription::CertificateRequired => {
-                "it asks for a client's certificate: give one, --cert and --key or TENURE_CERT and TENURE_KEY"
+                "it requires a client certificate: use --cert and --key, or TENURE_CERT and TENURE_KEY"
                     .to_owned()
             }
             alert => format!("it ended the handshake: {alert:?}; its log says more"),
@@ -90,7 +94,8 @@ fn of_ours(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
     match alert {
         AlertDescription::CertificateRequired => {
             format!(
-                "it asks for a client's certificate of another kind than {cert}: give one that its client CA issued"
+                "it requires a different kind of client certificate than {cert}: use one that its \
+                 client CA issued"
             )
         }
         AlertDescription::UnknownCA => {
@@ -100,7 +105,8 @@ fn of_ours(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
         }
         AlertDescription::CertificateExpired => {
             format!(
-                "by its clock {cert} has expired, or is not yet valid: have a new one made, or correct the clock"
+                "by the member's clock, {cert} has expired, or is not yet valid: renew it, or correct \
+                 the clock"
             )
         }
         AlertDescription::BadCertificate
@@ -115,7 +121,7 @@ fn of_ours(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
     }
 }
 
-/// A name as rustls tells it: `DnsName("a")`, `IpAddress(10.0.0.7)`.
+/// Extracts the name from rustls's notation, such as `DnsName("a")` or `IpAddress(10.0.0.7)`.
 fn name_in(told: &str) -> &str {
     let inside = told.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')'));
     inside.map_or(told, |name| name.trim_matches('"'))

@@ -1,4 +1,4 @@
-//! Calls and what comes of them.
+//! Calls and their results.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use client::{Failure, Outcome, Session, Step, Stepped, Unavailable};
 use crate::member::*;
 
 #[tokio::test]
-async fn answers_find_their_calls_in_whatever_order_they_come() {
+async fn reordered_responses_match_their_calls() {
     let (_member, mut peer, session) = connected().await;
     let (first, second) = (session.get("default", "one"), session.get("default", "two"));
     let server = async {
@@ -24,7 +24,7 @@ async fn answers_find_their_calls_in_whatever_order_they_come() {
 }
 
 #[tokio::test]
-async fn a_grant_is_held_extended_and_over_at_its_release() {
+async fn grant_is_claimed_extended_and_released() {
     let (_member, mut peer, session) = connected().await;
     let (grant, _) = tokio::join!(session.claim(claim("a")), peer.grant(7));
     let grant = grant.into_result().unwrap();
@@ -35,7 +35,7 @@ async fn a_grant_is_held_extended_and_over_at_its_release() {
     let before = grant.safe_until();
     let (extended, _) = tokio::join!(session.extend(&grant, Duration::from_secs(60)), peer.grant(7));
     assert_eq!(extended.into_result().unwrap().ttl(), Duration::from_secs(60));
-    assert!(clone.safe_until() > before, "one grant, one belief");
+    assert!(clone.safe_until() > before, "clones must share their validity");
 
     let server = async {
         let (id, call) = peer.call().await;
@@ -51,7 +51,7 @@ async fn a_grant_is_held_extended_and_over_at_its_release() {
 }
 
 #[tokio::test]
-async fn a_kept_grant_is_extended_without_being_asked() {
+async fn keep_extends_automatically() {
     let (_member, mut peer, session) = connected().await;
     let short = client::Claim { ttl: Duration::from_secs(1), ..claim("a") };
     let (grant, _) = tokio::join!(session.claim(short), peer.grant(7));
@@ -75,9 +75,9 @@ async fn refusals_carry_the_members_problem() {
 }
 
 #[tokio::test]
-async fn a_claim_that_left_is_unknown_when_the_member_is_gone_for_good() {
+async fn sent_claim_is_unknown_if_the_member_dies() {
     let (member, mut peer, session) = connected().await;
-    // So long that the claim surely leaves.
+    // Long enough for the claim to be sent.
     let session = session.with_deadline(Duration::from_secs(2));
     let server = async {
         let _ = peer.call().await;
@@ -88,7 +88,7 @@ async fn a_claim_that_left_is_unknown_when_the_member_is_gone_for_good() {
 }
 
 #[tokio::test]
-async fn a_claim_that_was_cut_off_is_repeated_as_the_same_claim() {
+async fn interrupted_claim_is_retried_with_the_same_seq() {
     let (member, mut peer, session) = connected().await;
     let server = async {
         let (_, first) = peer.call().await;
@@ -107,7 +107,7 @@ async fn a_claim_that_was_cut_off_is_repeated_as_the_same_claim() {
 }
 
 #[tokio::test]
-async fn a_read_that_was_cut_off_is_made_again() {
+async fn interrupted_read_is_retried() {
     let (member, mut peer, session) = connected().await;
     let server = async {
         let _ = peer.call().await;
@@ -123,11 +123,11 @@ async fn a_read_that_was_cut_off_is_made_again() {
 }
 
 #[tokio::test]
-async fn what_a_dropped_claim_wins_is_released() {
+async fn grant_of_a_dropped_claim_is_released() {
     let (_member, mut peer, session) = connected().await;
     let mut call = Box::pin(session.claim(claim("a")));
     let (id, _) = tokio::select! {
-        _ = &mut call => panic!("nobody answered"),
+        _ = &mut call => panic!("the call ended without a response"),
         call = peer.call() => call,
     };
     drop(call);
@@ -141,7 +141,7 @@ async fn a_dropped_wait_is_cancelled() {
     let (_member, mut peer, session) = connected().await;
     let mut call = Box::pin(session.wait("default", "a", None, None));
     let (id, _) = tokio::select! {
-        _ = &mut call => panic!("nobody answered"),
+        _ = &mut call => panic!("the call ended without a response"),
         call = peer.call() => call,
     };
     drop(call);
@@ -150,7 +150,7 @@ async fn a_dropped_wait_is_cancelled() {
 }
 
 #[tokio::test]
-async fn a_bulk_frame_has_an_outcome_a_step() {
+async fn bulk_returns_one_result_per_step() {
     let (_member, mut peer, session) = connected().await;
     let steps = vec![Step::Claim(claim("a")), Step::Claim(claim("b"))];
     let server = async {
@@ -165,7 +165,7 @@ async fn a_bulk_frame_has_an_outcome_a_step() {
 }
 
 #[tokio::test]
-async fn a_frame_beyond_the_limits_is_refused_before_it_leaves() {
+async fn oversized_frame_is_refused_locally() {
     let (_member, mut peer, session) = connected().await;
     let many = (0..10_001).map(|n| Step::Claim(claim(&format!("n{n}")))).collect();
     let long = (0..10_000).map(|n| Step::Claim(claim(&format!("{n}{}", "x".repeat(200))))).collect();
@@ -183,7 +183,7 @@ async fn a_frame_beyond_the_limits_is_refused_before_it_leaves() {
 }
 
 #[tokio::test]
-async fn a_raw_claim_without_an_instance_gets_the_sessions() {
+async fn raw_claim_gets_the_sessions_instance() {
     let (_member, mut peer, session) = connected().await;
     let call = Call::Claim(api::Claim {
         namespace: "default".to_owned(),
@@ -198,7 +198,7 @@ async fn a_raw_claim_without_an_instance_gets_the_sessions() {
 }
 
 #[tokio::test]
-async fn what_was_under_way_when_the_sessions_runtime_went_down_is_unknown() {
+async fn runtime_shutdown_makes_sent_writes_unknown() {
     let member = Member::start().await;
     let options = options(vec![member.endpoint()]);
     let (opened, session) = tokio::sync::oneshot::channel();
@@ -217,9 +217,9 @@ async fn what_was_under_way_when_the_sessions_runtime_went_down_is_unknown() {
         drop(stop);
     };
     let (claimed, read, ()) = tokio::join!(session.claim(claim("a")), session.get("default", "b"), server);
-    assert!(matches!(claimed, Outcome::Unknown(_)), "it left: {claimed:?}");
+    assert!(matches!(claimed, Outcome::Unknown(_)), "the claim was sent: {claimed:?}");
     assert!(matches!(read, Outcome::Unavailable(Unavailable::Closed)), "{read:?}");
     thread.join().unwrap();
     let late = session.claim(claim("c")).await;
-    assert!(matches!(late, Outcome::Unavailable(Unavailable::Closed)), "it never left: {late:?}");
+    assert!(matches!(late, Outcome::Unavailable(Unavailable::Closed)), "the claim was never sent: {late:?}");
 }

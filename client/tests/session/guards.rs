@@ -1,4 +1,4 @@
-//! Leases that are waited for, kept, and lost with their reason.
+//! Acquires and guards.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ fn acquire(ttl_ms: u64) -> Acquire {
     Acquire { ttl: Duration::from_millis(ttl_ms), ..Acquire::new("a", "h") }
 }
 
-// A guard under token 7, got at once.
+// A guard with token 7, granted without waiting.
 async fn guarded(session: &Session, peer: &mut Peer, ttl_ms: u64) -> Guard {
     let (guard, _) = tokio::join!(session.hold(acquire(ttl_ms)), peer.grant(7));
     guard.into_result().unwrap()
@@ -25,7 +25,7 @@ async fn answer_extend(peer: &mut Peer, reply: api::Reply) {
 }
 
 #[tokio::test]
-async fn what_came_by_waiting_is_given_when_it_is_confirmed() {
+async fn acquire_returns_after_confirmation() {
     let (_member, mut peer, session) = connected().await;
     let server = async {
         let (id, call) = peer.call().await;
@@ -42,7 +42,7 @@ async fn what_came_by_waiting_is_given_when_it_is_confirmed() {
 }
 
 #[tokio::test]
-async fn an_acquire_outlives_its_connection_and_keeps_its_number() {
+async fn acquire_survives_a_reconnect() {
     let (member, mut peer, session) = connected().await;
     let server = async {
         let (_, first) = peer.call().await;
@@ -57,11 +57,11 @@ async fn an_acquire_outlives_its_connection_and_keeps_its_number() {
 }
 
 #[tokio::test]
-async fn a_dropped_acquire_is_cancelled_and_may_be_made_again_at_once() {
+async fn dropped_acquire_is_cancelled_and_can_be_repeated() {
     let (_member, mut peer, session) = connected().await;
     let mut call = Box::pin(session.acquire(acquire(30_000)));
     let (id, _) = tokio::select! {
-        _ = &mut call => panic!("nobody answered"),
+        _ = &mut call => panic!("the call ended without a response"),
         call = peer.call() => call,
     };
     drop(call);
@@ -75,7 +75,7 @@ async fn a_dropped_acquire_is_cancelled_and_may_be_made_again_at_once() {
 }
 
 #[tokio::test]
-async fn the_end_of_the_line_is_a_refusal() {
+async fn acquire_timeout_is_a_refusal() {
     let (_member, mut peer, session) = connected().await;
     let acquire = Acquire { timeout: Some(Duration::from_secs(60)), ..acquire(30_000) };
     let server = async {
@@ -110,7 +110,7 @@ async fn a_guard_keeps_its_lease_until_it_is_released() {
 }
 
 #[tokio::test]
-async fn a_dropped_guard_releases_also_where_it_is_the_last_of_its_session() {
+async fn guard_releases_even_as_the_last_session_handle() {
     let (_member, mut peer, session) = connected().await;
     let guard = guarded(&session, &mut peer, 30_000).await;
     drop(session);
@@ -120,7 +120,7 @@ async fn a_dropped_guard_releases_also_where_it_is_the_last_of_its_session() {
 }
 
 #[tokio::test]
-async fn a_lease_is_lost_with_the_end_that_the_cluster_tells() {
+async fn loss_carries_the_clusters_reason() {
     for (why, reason) in [("expired", None), ("revoked", Some("drill")), ("transferred", None)] {
         let (_member, mut peer, session) = connected().await;
         let guard = guarded(&session, &mut peer, 1_000).await;
@@ -133,7 +133,7 @@ async fn a_lease_is_lost_with_the_end_that_the_cluster_tells() {
 }
 
 #[tokio::test]
-async fn a_revoked_lease_is_held_to_its_end_and_lost_with_the_operators_reason() {
+async fn revoked_lease_is_lost_at_safe_until_with_the_reason() {
     let (_member, mut peer, session) = connected().await;
     let guard = guarded(&session, &mut peer, 1_000).await;
     let server = async {
@@ -161,7 +161,7 @@ async fn a_revoked_lease_is_held_to_its_end_and_lost_with_the_operators_reason()
 }
 
 #[tokio::test]
-async fn without_news_it_is_lost_by_our_own_clock() {
+async fn guard_expires_without_a_server() {
     let (member, mut peer, session) = connected().await;
     let guard = guarded(&session, &mut peer, 300).await;
     let until = guard.safe_until().unwrap();
@@ -171,7 +171,7 @@ async fn without_news_it_is_lost_by_our_own_clock() {
 }
 
 #[tokio::test]
-async fn a_transfer_ends_belief_when_it_is_asked_for() {
+async fn transfer_ends_belief_before_it_is_sent() {
     let (_member, mut peer, session) = connected().await;
     let guard = guarded(&session, &mut peer, 30_000).await;
     let server = async {

@@ -1,4 +1,5 @@
-//! Belief that ran out while nobody answered, in a grant that the cluster still has: it does not count its downtime.
+//! A grant *lapses* if it expires locally during an outage. The cluster does not count its
+//! downtime, so it may still have the grant.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use client::{Grant, Outcome, Session, Step};
 
 use crate::member::*;
 
-/// Longer than the session waits for what its holder extends by hand: two ttls of [`claim`].
+/// Longer than two ttls of [`claim`], after which the session forgets a manually extended grant.
 const OUTAGE: Duration = Duration::from_secs(70);
 const TTL: Duration = Duration::from_secs(30);
 
@@ -16,7 +17,7 @@ async fn won(session: &Session, peer: &mut Peer) -> Grant {
     grant.into_result().unwrap()
 }
 
-/// Has the session look at its clock.
+/// Makes a read, so that the session's task wakes up and sees the new time.
 async fn look(session: &Session, peer: &mut Peer) {
     let server = async {
         let (id, _) = peer.call().await;
@@ -27,16 +28,16 @@ async fn look(session: &Session, peer: &mut Peer) {
 }
 
 #[tokio::test]
-async fn it_is_held_again_in_its_callers_hands_once_an_extend_is_granted() {
+async fn extend_restores_a_lapsed_grant() {
     let (clock, _member, mut peer, session) = connected_by_hand().await;
     let grant = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
     look(&session, &mut peer).await;
-    assert!(!grant.is_held() && !grant.is_over(), "it may come back");
+    assert!(!grant.is_held() && !grant.is_over(), "a lapsed grant can be restored");
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
     let extended = extended.into_result().unwrap();
     assert!(extended.is_held() && grant.is_held(), "extended, and yet not held");
-    assert_eq!(grant.safe_until(), extended.safe_until(), "one grant, one belief");
+    assert_eq!(grant.safe_until(), extended.safe_until(), "both handles must share their validity");
     assert!(
         matches!(session.claim(claim("a")).await, Outcome::Refused(problem) if problem.code == Code::Held)
     );
@@ -51,7 +52,7 @@ async fn it_is_held_again_in_its_callers_hands_once_an_extend_is_granted() {
 }
 
 #[tokio::test]
-async fn a_claim_that_is_answered_with_it_is_the_same_belief() {
+async fn claim_restores_a_lapsed_grant() {
     let (clock, _member, mut peer, session) = connected_by_hand().await;
     let before = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
@@ -61,7 +62,7 @@ async fn a_claim_that_is_answered_with_it_is_the_same_belief() {
 }
 
 #[tokio::test]
-async fn one_that_was_kept_ends_at_its_instant_and_comes_back_unkept() {
+async fn restored_grant_is_not_extended_automatically() {
     let (clock, _member, mut peer, session) = connected_by_hand().await;
     let grant = won(&session, &mut peer).await;
     session.keep(&grant);
@@ -70,7 +71,7 @@ async fn one_that_was_kept_ends_at_its_instant_and_comes_back_unkept() {
     assert!(!grant.is_held() && !grant.is_over());
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
     assert!(extended.into_result().unwrap().is_held() && grant.is_held());
-    // Past a third of the ttl nothing is extended unasked: the next call that the member hears is the look.
+    // No automatic extend is sent after a third of the ttl: the member's next call is the read.
     clock.pass(TTL / 2);
     look(&session, &mut peer).await;
     session.keep(&grant);
@@ -79,12 +80,12 @@ async fn one_that_was_kept_ends_at_its_instant_and_comes_back_unkept() {
 }
 
 #[tokio::test]
-async fn it_does_not_come_back_once_it_was_let_go_or_the_cluster_said_that_it_ended() {
+async fn released_or_lost_grant_is_not_restored() {
     let (clock, _member, mut peer, session) = connected_by_hand().await;
     let grant = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
     look(&session, &mut peer).await;
-    // The release is refused; an extend that is granted all the same changes nothing.
+    // Even after a refused release, a successful extend must not restore the grant.
     let server = async {
         let (id, _) = peer.call().await;
         peer.reply(id, Reply::Bulk(vec![no(Code::NotYours)])).await;

@@ -1,4 +1,4 @@
-//! Connections that fail, break, or are asked to go elsewhere.
+//! Connection failures, failover and shutdown.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::member::*;
 
 #[tokio::test]
-async fn the_next_endpoint_does_where_one_refuses() {
+async fn connect_tries_the_next_endpoint() {
     let member = Member::start().await;
     let endpoints = vec![nowhere().await, member.endpoint()];
     let (_peer, session) = tokio::join!(member.accept(), Session::connect(options(endpoints)));
@@ -17,7 +17,7 @@ async fn the_next_endpoint_does_where_one_refuses() {
 }
 
 #[tokio::test]
-async fn where_no_endpoint_can_be_reached_each_is_named_with_its_cause() {
+async fn unreachable_error_names_each_endpoint_and_cause() {
     let unresolved = "no-such-host.invalid:7400".parse().unwrap();
     let endpoints = vec![nowhere().await, unresolved];
     let first = endpoints[0].to_string();
@@ -30,7 +30,7 @@ async fn where_no_endpoint_can_be_reached_each_is_named_with_its_cause() {
 }
 
 #[tokio::test]
-async fn a_call_that_never_left_is_unavailable() {
+async fn unsent_call_is_unavailable() {
     let session = Session::open(options(vec![nowhere().await])).unwrap();
     let outcome = session.with_deadline(Duration::from_millis(100)).claim(claim("a")).await;
     let Outcome::Unavailable(Unavailable::Unreachable(tries)) = outcome else { panic!("{outcome:?}") };
@@ -38,7 +38,7 @@ async fn a_call_that_never_left_is_unavailable() {
 }
 
 #[tokio::test]
-async fn an_endpoint_that_takes_the_connection_and_says_nothing_times_out_by_name() {
+async fn silent_endpoint_times_out() {
     let member = Member::start().await;
     let connect_timeout = Duration::from_millis(50);
     let options = Options { connect_timeout, ..options(vec![member.endpoint()]) };
@@ -61,7 +61,7 @@ async fn refused_with(response: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_refused_upgrade_is_told_in_the_servers_words() {
+async fn rejected_upgrade_reports_the_servers_error() {
     let error = Problem::new(Code::Overloaded, "too many connections");
     let body = serde_json::to_string(&ErrorBody { error }).unwrap();
     let head = format!("HTTP/1.1 503 Service Unavailable\r\ncontent-length: {}\r\n\r\n", body.len());
@@ -70,7 +70,7 @@ async fn a_refused_upgrade_is_told_in_the_servers_words() {
 }
 
 #[tokio::test]
-async fn a_port_of_something_else_is_recognised() {
+async fn other_protocols_are_recognised() {
     let message = refused_with("HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
     assert!(message.contains("is it a Tenure member's client port?"), "{message}");
     let message = refused_with("220 mail.example ESMTP\r\n").await;
@@ -78,7 +78,7 @@ async fn a_port_of_something_else_is_recognised() {
 }
 
 #[tokio::test]
-async fn a_frame_that_cannot_be_read_breaks_the_link_and_the_call_goes_on_by_another() {
+async fn malformed_frame_causes_a_reconnect() {
     for bad in ["no json", "{}", "{\"id\":1}", "{\"id\":\"1\",\"reply\":\"cancelled\"}", "[]"] {
         let (member, mut peer, session) = connected().await;
         let server = async {
@@ -94,7 +94,7 @@ async fn a_frame_that_cannot_be_read_breaks_the_link_and_the_call_goes_on_by_ano
 }
 
 #[tokio::test]
-async fn answers_to_nobody_are_ignored() {
+async fn responses_with_unknown_ids_are_ignored() {
     let (_member, mut peer, session) = connected().await;
     let server = async {
         peer.reply(4_000_000, granted("a", 6, 30_000)).await;
@@ -112,14 +112,14 @@ async fn going_takes_the_session_to_the_next_member() {
     let (mut peer, session) = (peer, session.unwrap());
     peer.push(Push::Going(Going { why: "draining".to_owned(), reconnect_after_ms: 1 })).await;
     let mut next = second.accept().await;
-    // The first link ends once nothing is expected of it; from then on all goes to the second.
+    // The first connection closes when no response is outstanding. Later calls use the second.
     while peer.frame().await.is_some() {}
     let (outcome, _) = tokio::join!(session.claim(claim("a")), next.grant(7));
     assert!(matches!(outcome, Outcome::Done(_)));
 }
 
 #[tokio::test]
-async fn a_session_says_who_calls_and_says_goodbye() {
+async fn session_sends_hello_and_closes() {
     let member = Member::start().await;
     let options = Options { agent: Some("test/1".to_owned()), ..options(vec![member.endpoint()]) };
     let (peer, session) = tokio::join!(member.accept(), Session::connect(options));
@@ -147,7 +147,7 @@ async fn the_last_handle_dropped_closes_the_connection() {
 }
 
 #[tokio::test]
-async fn a_closed_session_ends_its_calls_as_their_attempts_allow() {
+async fn close_ends_pending_and_later_calls() {
     let (_member, mut peer, session) = connected().await;
     let other = session.clone();
     let claiming = session.claim(claim("a"));

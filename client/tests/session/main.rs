@@ -1,4 +1,4 @@
-//! A session over real sockets, against a member that each test plays by hand.
+//! A session over real sockets, against a mock member.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! A member whose every word the test says.
+//! A mock member. The test supplies each of its responses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -34,7 +34,7 @@ impl Member {
     }
 }
 
-/// An endpoint where nobody listens.
+/// An endpoint with no listener.
 pub(crate) async fn nowhere() -> Endpoint {
     Member::start().await.endpoint()
 }
@@ -43,7 +43,7 @@ pub(crate) async fn nowhere() -> Endpoint {
 pub(crate) struct Peer(WebSocketStream<TcpStream>);
 
 impl Peer {
-    /// The next frame, or none where the session says goodbye or is gone.
+    /// The next frame, or `None` if the connection has closed.
     pub(crate) async fn frame(&mut self) -> Option<ClientFrame> {
         loop {
             match self.0.next().await {
@@ -54,7 +54,7 @@ impl Peer {
         }
     }
 
-    /// The next call that is no hello.
+    /// The next call other than a hello.
     pub(crate) async fn call(&mut self) -> (u64, Call) {
         loop {
             let ClientFrame { id, call } = self.frame().await.expect("the session ended");
@@ -78,7 +78,7 @@ impl Peer {
         self.0.send(Message::text(text)).await.unwrap();
     }
 
-    /// Grants the next call, which must be a claim, an extend or an acquire; gives it back.
+    /// Grants and returns the next call, which must be a claim, an extend or an acquire.
     pub(crate) async fn grant(&mut self, token: u64) -> Call {
         let (id, call) = self.call().await;
         let (name, ttl_ms) = match &call {
@@ -104,7 +104,7 @@ pub(crate) fn granted(name: &str, token: u64, ttl_ms: u64) -> Reply {
     })
 }
 
-/// As an acquire is answered that waited in line.
+/// A grant from the queue.
 pub(crate) fn unconfirmed(name: &str, token: u64, ttl_ms: u64) -> Reply {
     match granted(name, token, ttl_ms) {
         Reply::Granted(grant) => {
@@ -123,7 +123,7 @@ pub(crate) fn lost(token: u64, why: &str, reason: Option<&str>) -> Reply {
         ago_ms: 10,
         remained_ms: 100,
     };
-    Reply::Error(Problem { end: Some(Box::new(end)), ..Problem::new(api::Code::Lost, "as the test says") })
+    Reply::Error(Problem { end: Some(Box::new(end)), ..Problem::new(api::Code::Lost, "simulated error") })
 }
 
 pub(crate) fn lease(name: &str) -> Reply {
@@ -140,10 +140,10 @@ pub(crate) fn lease(name: &str) -> Reply {
 }
 
 pub(crate) fn no(code: api::Code) -> Reply {
-    Reply::Error(Problem::new(code, "as the test says"))
+    Reply::Error(Problem::new(code, "simulated error"))
 }
 
-/// Long enough that no test meets it by accident.
+/// Options with a deadline that no test reaches by accident.
 pub(crate) fn options(endpoints: Vec<Endpoint>) -> Options {
     Options { deadline: Duration::from_secs(60), ..Options::new(endpoints) }
 }
@@ -154,7 +154,7 @@ pub(crate) async fn connected() -> (Member, Peer, Session) {
     (member, peer, session.unwrap())
 }
 
-/// Holder time in the test's hand.
+/// A clock that the test advances.
 pub(crate) struct Hand(AtomicU64);
 
 impl Hand {
@@ -169,7 +169,7 @@ impl Clock for Hand {
     }
 }
 
-/// A session whose time passes only when the test says so.
+/// A connected session with a manual clock.
 pub(crate) async fn connected_by_hand() -> (Arc<Hand>, Member, Peer, Session) {
     let (member, clock) = (Member::start().await, Arc::new(Hand(AtomicU64::new(0))));
     let options = Options { clock: Some(clock.clone()), ..options(vec![member.endpoint()]) };

@@ -1,4 +1,4 @@
-//! Watches, and what else is asked for beside holding leases.
+//! Watches, administrative calls and reads.
 
 use api::{Call, Code, Push, Reply};
 use client::{Failure, Outcome, Revoked, Session, Unavailable, Watcher};
@@ -32,7 +32,7 @@ async fn revision(watcher: &mut Watcher) -> u64 {
 }
 
 #[tokio::test]
-async fn events_come_in_order_and_go_on_over_another_connection() {
+async fn watch_resumes_after_a_reconnect() {
     let (member, mut peer, session) = connected().await;
     let (mut watcher, id) = watching(&session, &mut peer).await;
     assert_eq!(watcher.revision(), 10);
@@ -48,7 +48,7 @@ async fn events_come_in_order_and_go_on_over_another_connection() {
 }
 
 #[tokio::test]
-async fn compacted_is_told_once_after_what_was_seen() {
+async fn compacted_is_reported_once_after_the_events() {
     let (_member, mut peer, session) = connected().await;
     let (mut watcher, id) = watching(&session, &mut peer).await;
     peer.push(events(id, [11])).await;
@@ -60,7 +60,7 @@ async fn compacted_is_told_once_after_what_was_seen() {
 }
 
 #[tokio::test]
-async fn one_that_is_not_read_is_ended_by_name_and_cancelled() {
+async fn unread_watch_overflows_and_is_cancelled() {
     let (_member, mut peer, session) = connected().await;
     let (mut watcher, id) = watching(&session, &mut peer).await;
     peer.push(events(id, 11..20_000)).await;
@@ -91,7 +91,7 @@ async fn a_closed_session_ends_its_watches() {
 }
 
 #[tokio::test]
-async fn the_operators_acts_and_the_reads_are_passed_on() {
+async fn admin_calls_and_reads_return_their_replies() {
     let (_member, mut peer, session) = connected().await;
     let answer = async |peer: &mut Peer, reply: Reply| {
         let (id, call) = peer.call().await;

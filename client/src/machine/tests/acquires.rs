@@ -1,4 +1,4 @@
-//! Acquires: in line over any number of links, confirmed before they are believed, cancelled when nobody waits.
+//! Acquires: waiting across reconnects, confirmation and cancellation.
 
 use api::{Call, Code};
 
@@ -14,7 +14,7 @@ fn number(call: &Call) -> (Option<u64>, Option<u64>) {
     }
 }
 
-// An acquire that was granted token 5 at 30 s, unconfirmed; with the frame that confirms it.
+// An acquire that got the unconfirmed token 5 at 30 s. Also returns the confirmation's frame.
 fn confirming(value: Option<&str>) -> (Rig, OpId, (u64, u64, Call)) {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(value), 62_000);
@@ -22,13 +22,13 @@ fn confirming(value: Option<&str>) -> (Rig, OpId, (u64, u64, Call)) {
     rig.at(20_000);
     rig.input(Input::Heard { link: crate::machine::LinkId(link) });
     rig.at(30_000).answer(link, frame, unconfirmed(5));
-    assert!(!rig.is_held() && rig.result(op).is_none(), "not yet to be believed");
+    assert!(!rig.is_held() && rig.result(op).is_none(), "an unconfirmed grant is not held");
     let sent = rig.sent_one();
     (rig, op, sent)
 }
 
 #[test]
-fn a_free_lease_is_granted_as_to_a_claim() {
+fn free_lease_is_granted_immediately() {
     let mut rig = Rig::connected(1);
     let op = rig.at(100).ask(acquire(None), 62_000);
     let (link, frame, call) = rig.sent_one();
@@ -39,7 +39,7 @@ fn a_free_lease_is_granted_as_to_a_claim() {
 }
 
 #[test]
-fn what_came_by_waiting_is_confirmed_by_an_extend_and_believed_from_when_that_left() {
+fn belief_counts_from_the_confirming_extend() {
     let (mut rig, op, (link, frame, call)) = confirming(None);
     assert!(matches!(call, Call::Extend(extend)
         if extend.token == 5 && extend.instance == Some(INSTANCE) && extend.ttl_ms == Some(12_000)));
@@ -49,7 +49,7 @@ fn what_came_by_waiting_is_confirmed_by_an_extend_and_believed_from_when_that_le
 }
 
 #[test]
-fn an_acquire_with_a_value_is_confirmed_by_a_claim_that_sets_it() {
+fn acquire_with_value_is_confirmed_by_a_claim() {
     let (mut rig, op, (link, frame, call)) = confirming(Some("10.0.0.1"));
     assert_eq!(number(&call), (Some(INSTANCE), Some(2)));
     assert!(matches!(call, Call::Claim(claim) if claim.value.as_deref() == Some("10.0.0.1")));
@@ -58,7 +58,7 @@ fn an_acquire_with_a_value_is_confirmed_by_a_claim_that_sets_it() {
 }
 
 #[test]
-fn a_confirmation_that_came_too_late_puts_the_acquire_back_in_line_under_a_new_number() {
+fn late_confirmation_requeues_with_a_new_seq() {
     for code in [Code::Lost, Code::StaleToken, Code::Held] {
         let (mut rig, op, (link, frame, _)) = confirming(None);
         rig.at(31_000).answer(link, frame, no(code));
@@ -66,7 +66,7 @@ fn a_confirmation_that_came_too_late_puts_the_acquire_back_in_line_under_a_new_n
         let (link, frame, call) = rig.sent_one();
         assert_eq!(number(&call), (Some(INSTANCE), Some(2)), "{code}");
         let Call::Acquire(acquire) = call else { panic!() };
-        assert_eq!(acquire.timeout_ms, Some(29_000), "within its own time");
+        assert_eq!(acquire.timeout_ms, Some(29_000), "the original timeout still applies");
         rig.at(34_000).answer(link, frame, unconfirmed(7));
         let (link, frame, _) = rig.sent_one();
         rig.answer(link, frame, granted(7, 12_000));
@@ -75,7 +75,7 @@ fn a_confirmation_that_came_too_late_puts_the_acquire_back_in_line_under_a_new_n
 }
 
 #[test]
-fn a_confirmation_that_is_refused_for_another_reason_ends_the_acquire_and_is_released() {
+fn refused_confirmation_fails_and_releases() {
     let (mut rig, op, (link, frame, _)) = confirming(None);
     rig.answer(link, frame, no(Code::Full));
     assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::Full));
@@ -83,14 +83,14 @@ fn a_confirmation_that_is_refused_for_another_reason_ends_the_acquire_and_is_rel
 }
 
 #[test]
-fn a_confirmation_is_sent_through_another_endpoint_while_there_is_time() {
+fn confirmation_fails_over_within_its_window() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(acquire(None), 62_000);
     let (link, frame, _) = rig.sent_one();
     rig.opens();
     rig.at(1_000).answer(link, frame, unconfirmed(5));
     rig.sent_one();
-    assert!(rig.at(1_666).opens().is_empty(), "a third of the 2 s that it has");
+    assert!(rig.at(1_666).opens().is_empty(), "the attempt timeout is a third of the 2 s window");
     let (link, _) = rig.at(1_667).opens()[0];
     rig.input(Input::Opened { link });
     let (link, frame, call) = rig.sent_one();
@@ -100,7 +100,7 @@ fn a_confirmation_is_sent_through_another_endpoint_while_there_is_time() {
 }
 
 #[test]
-fn a_confirmation_whose_answer_is_older_than_its_hold_is_made_again() {
+fn slow_confirmation_is_repeated() {
     let (mut rig, op, (link, frame, _)) = confirming(None);
     for ms in [31_000, 32_000, 40_000] {
         rig.at(ms);
@@ -115,12 +115,12 @@ fn a_confirmation_whose_answer_is_older_than_its_hold_is_made_again() {
 }
 
 #[test]
-fn it_waits_without_patience_and_is_sent_again_with_its_number_through_the_next_link() {
+fn acquire_keeps_its_seq_across_reconnects() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(acquire(None), 3_600_000);
     let (first, _, call) = rig.sent_one();
     rig.opens();
-    assert!(rig.at(15_000).opens().is_empty() && rig.sent().is_empty(), "to wait is its nature");
+    assert!(rig.at(15_000).opens().is_empty() && rig.sent().is_empty(), "an acquire has no attempt timeout");
     rig.lose(first);
     rig.at(16_000).reopen();
     let (link, frame, again) = rig.sent_one();
@@ -132,7 +132,7 @@ fn it_waits_without_patience_and_is_sent_again_with_its_number_through_the_next_
 }
 
 #[test]
-fn it_stands_on_a_new_link_before_the_old_one_is_closed_and_an_old_answer_counts() {
+fn grant_on_the_draining_connection_counts() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(acquire(None), 3_600_000);
     let (old, old_frame, _) = rig.sent_one();
@@ -149,7 +149,7 @@ fn it_stands_on_a_new_link_before_the_old_one_is_closed_and_an_old_answer_counts
 }
 
 #[test]
-fn refusals_end_it_and_what_members_cannot_do_is_tried_again() {
+fn refusal_ends_acquire_and_unavailable_retries() {
     for code in [Code::StillHeld, Code::Full, Code::BadTtl, Code::BadName, Code::Unauthenticated] {
         let mut rig = Rig::connected(1);
         let op = rig.ask(acquire(None), 62_000);
@@ -169,8 +169,8 @@ fn refusals_end_it_and_what_members_cannot_do_is_tried_again() {
 }
 
 #[test]
-fn one_that_has_waited_for_its_time_is_not_sent_again() {
-    let Call::Acquire(acquire) = acquire(None) else { panic!("an acquire is an acquire") };
+fn timed_out_acquire_is_not_resent() {
+    let Call::Acquire(acquire) = acquire(None) else { panic!("expected an acquire") };
     let short = || Call::Acquire(api::Acquire { timeout_ms: Some(10), ..acquire.clone() });
     let mut rig = Rig::connected(1);
     let op = rig.ask(short(), 2_010);
@@ -198,7 +198,7 @@ fn one_that_has_waited_for_its_time_is_not_sent_again() {
 }
 
 #[test]
-fn late_is_surely_not_done_and_asked_again_under_a_new_number() {
+fn late_acquire_is_retried_with_a_new_seq() {
     let mut rig = Rig::connected(1);
     rig.ask(acquire(None), 62_000);
     let (link, frame, _) = rig.sent_one();
@@ -207,7 +207,7 @@ fn late_is_surely_not_done_and_asked_again_under_a_new_number() {
 }
 
 #[test]
-fn still_held_is_sure_once_no_attempt_before_can_have_won() {
+fn still_held_is_definite_after_old_attempts_expire() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(None), 62_000);
     let (first, _, _) = rig.sent_one();
@@ -217,7 +217,7 @@ fn still_held_is_sure_once_no_attempt_before_can_have_won() {
     rig.at(20_000);
     rig.input(Input::Heard { link: crate::machine::LinkId(link) });
     rig.at(30_000).answer(link, frame, no(Code::StillHeld));
-    // The attempt before may have won until 16.5 s: asked once more, the cluster answers for it too.
+    // The first attempt could win until 16.5 s. One more attempt would return its grant.
     assert!(rig.result(op).is_none());
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::StillHeld));
@@ -225,7 +225,7 @@ fn still_held_is_sure_once_no_attempt_before_can_have_won() {
 }
 
 #[test]
-fn still_held_while_an_attempt_before_may_yet_win_is_unknown_and_looked_after() {
+fn still_held_is_unknown_while_an_old_attempt_can_win() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(None), 62_000);
     let (first, _, _) = rig.sent_one();
@@ -242,7 +242,7 @@ fn still_held_while_an_attempt_before_may_yet_win_is_unknown_and_looked_after() 
 }
 
 #[test]
-fn an_acquire_that_is_abandoned_is_cancelled_and_looked_after() {
+fn abandoned_acquire_is_cancelled_and_cleaned_up() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(None), 62_000);
     let (_, frame, _) = rig.sent_one();
@@ -258,7 +258,7 @@ fn an_acquire_that_is_abandoned_is_cancelled_and_looked_after() {
 }
 
 #[test]
-fn one_that_is_abandoned_before_it_left_leaves_nothing() {
+fn abandoned_unsent_acquire_sends_nothing() {
     let mut rig = Rig::new(1);
     let op = rig.ask(acquire(None), 62_000);
     rig.input(Input::Abandon { op });
@@ -267,7 +267,7 @@ fn one_that_is_abandoned_before_it_left_leaves_nothing() {
 }
 
 #[test]
-fn one_that_is_abandoned_while_it_is_confirmed_is_released() {
+fn abandoning_during_confirmation_releases() {
     for value in [None, Some("here")] {
         let (mut rig, op, _) = confirming(value);
         rig.input(Input::Abandon { op });
@@ -275,14 +275,14 @@ fn one_that_is_abandoned_while_it_is_confirmed_is_released() {
         assert!(matches!(call, Call::Release(release) if release.token == 5));
         rig.answer(link, frame, released(5));
         assert!(!rig.is_held());
-        // The claim that was to confirm may win the lease anew, after the release.
+        // The confirming claim may win the lease again after the release.
         let looks = rig.at(100_000).sent();
         assert_eq!(looks.iter().any(|(_, _, call)| matches!(call, Call::Get(_))), value.is_some());
     }
 }
 
 #[test]
-fn one_whose_time_is_over_is_unknown_and_cancelled() {
+fn acquire_past_its_deadline_is_unknown_and_cancelled() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(None), 15_000);
     let (_, frame, _) = rig.sent_one();
@@ -292,7 +292,7 @@ fn one_whose_time_is_over_is_unknown_and_cancelled() {
 }
 
 #[test]
-fn one_whose_time_is_over_while_it_is_confirmed_is_unknown_and_released() {
+fn deadline_during_confirmation_is_unknown_and_releases() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(acquire(None), 15_000);
     let (link, frame, _) = rig.sent_one();
@@ -303,7 +303,7 @@ fn one_whose_time_is_over_while_it_is_confirmed_is_unknown_and_released() {
 }
 
 #[test]
-fn a_second_guard_is_refused_while_one_is_acquired_or_held() {
+fn second_acquire_of_a_lease_is_refused_locally() {
     let mut rig = Rig::connected(1);
     rig.ask(acquire(None), 62_000);
     let (link, frame, _) = rig.sent_one();
@@ -320,7 +320,7 @@ fn a_second_guard_is_refused_while_one_is_acquired_or_held() {
 }
 
 #[test]
-fn an_acquire_answered_with_a_token_that_was_let_go_is_made_anew() {
+fn acquire_returning_a_released_token_is_retried() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.ask(release(5), 60_000);
@@ -336,7 +336,7 @@ fn an_acquire_answered_with_a_token_that_was_let_go_is_made_anew() {
 }
 
 #[test]
-fn asking_for_a_transfer_ends_belief_for_good_whatever_is_answered() {
+fn transfer_ends_belief_whatever_the_response() {
     for reply in [released(5), no(Code::NotWaiting), no(Code::Overloaded), no(Code::Unknown)] {
         let mut rig = Rig::connected(1);
         rig.won(5);
@@ -350,7 +350,7 @@ fn asking_for_a_transfer_ends_belief_for_good_whatever_is_answered() {
 }
 
 #[test]
-fn what_nobody_would_take_over_is_released() {
+fn refused_transfer_releases_the_lease() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     let op = rig.ask(transfer(5), 5_000);
@@ -364,7 +364,7 @@ fn what_nobody_would_take_over_is_released() {
 }
 
 #[test]
-fn transferred_in_the_history_proves_a_repeated_transfer() {
+fn history_proves_a_retried_transfer() {
     for (why, done) in [("transferred", true), ("expired", false)] {
         let mut rig = Rig::connected(2);
         rig.won(5);
@@ -374,16 +374,17 @@ fn transferred_in_the_history_proves_a_repeated_transfer() {
         let (link, frame, _) = rig.sent_one();
         rig.answer(link, frame, lost_since(5, why, 1_000));
         assert_eq!(matches!(rig.result(op), Some(Ok(_))), done, "{why}");
-        assert!(rig.at(60_000).sent().is_empty(), "it is gone");
+        assert!(rig.at(60_000).sent().is_empty(), "the grant has ended, so no check is needed");
     }
 }
 
-// An acquire that stands on the first link, and again on the second, for which another call's answer was overdue.
+// An acquire with an attempt on each of two connections. Another call's timeout caused the
+// failover.
 fn moved() -> (Rig, OpId, [(u64, u64); 2]) {
     let mut rig = Rig::connected(2);
     let op = rig.ask(acquire(None), 62_000);
     let (first, old, _) = rig.sent_one();
-    let Call::Claim(other) = claim(60_000) else { panic!("a claim is a claim") };
+    let Call::Claim(other) = claim(60_000) else { panic!("expected a claim") };
     rig.ask(Call::Claim(api::Claim { name: "b".to_owned(), ..other }), 30_000);
     rig.sent_one();
     rig.at(2_000);
@@ -396,25 +397,25 @@ fn moved() -> (Rig, OpId, [(u64, u64); 2]) {
 }
 
 #[test]
-fn one_that_was_sent_through_the_next_link_waits_on_whichever_of_the_two_lost_its_place_to_the_other() {
+fn acquire_keeps_waiting_when_an_attempt_is_displaced() {
     let (mut rig, op, [(first, old), _]) = moved();
     rig.at(2_010).answer(first, old, no(Code::Queued));
     assert!(rig.result(op).is_none());
-    assert!(rig.at(10_000).sent().is_empty(), "the newer one waits");
+    assert!(rig.at(10_000).sent().is_empty(), "the newer attempt is still waiting");
 
     let (mut rig, op, [_, (link, new)]) = moved();
     rig.at(2_010).answer(link, new, no(Code::Queued));
     assert!(rig.result(op).is_none());
     let (at, _, call) = rig.at(10_000).sent_one();
-    assert!(at == link && matches!(call, Call::Acquire(_)), "it takes its place back");
+    assert!(at == link && matches!(call, Call::Acquire(_)), "the acquire must rejoin the queue");
 }
 
 #[test]
-fn an_older_attempt_that_wins_anew_while_what_came_before_is_confirmed_is_the_one_that_counts() {
+fn newer_grant_supersedes_a_pending_confirmation() {
     let (mut rig, op, [(first, old), (link, new)]) = moved();
     rig.at(2_010).answer(first, old, unconfirmed(4));
     rig.sent_one();
     rig.answer(link, new, granted(6, 60_000));
     assert!(rig.is_held() && rig.granted_until(op).is_some());
-    assert!(rig.at(2_500).sent().is_empty(), "nothing is claimed or released anew");
+    assert!(rig.at(2_500).sent().is_empty(), "no further claim or release is needed");
 }

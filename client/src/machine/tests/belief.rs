@@ -1,4 +1,4 @@
-//! Until when the machine believes, and what ends it.
+//! How long belief lasts, and what ends it.
 
 use api::{Call, Code};
 
@@ -7,7 +7,7 @@ use crate::Instant;
 use crate::machine::{Done, Effect, End, Input, LinkId};
 
 #[test]
-fn belief_counts_from_when_the_answered_attempt_left() {
+fn belief_counts_from_the_attempts_send_time() {
     let mut rig = Rig::connected(1);
     let op = rig.at(1_000).ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -17,11 +17,11 @@ fn belief_counts_from_when_the_answered_attempt_left() {
     assert_eq!(safe_until, until);
     assert!(rig.saw(&Effect::Held { token: 5, until }));
     assert!(rig.at(12_761).is_held());
-    assert!(!rig.at(12_762).is_held(), "at the very instant it is over");
+    assert!(!rig.at(12_762).is_held(), "belief ends exactly at safe_until");
 }
 
 #[test]
-fn a_repeat_that_is_answered_counts_from_the_repeat_and_the_first_from_the_first() {
+fn each_attempt_has_its_own_send_time() {
     for (answered, until_ms) in [(0, 11_762), (1, 2_000 + 11_762)] {
         let mut rig = Rig::connected(2);
         let op = rig.ask(claim(12_000), 5_000);
@@ -37,7 +37,7 @@ fn a_repeat_that_is_answered_counts_from_the_repeat_and_the_first_from_the_first
 }
 
 #[test]
-fn asking_for_a_release_ends_belief_for_good_whatever_is_answered() {
+fn release_ends_belief_whatever_the_response() {
     for reply in
         [released(5), no(Code::NotYours), no(Code::Overloaded), no(Code::Unknown), granted(5, 12_000)]
     {
@@ -52,9 +52,10 @@ fn asking_for_a_release_ends_belief_for_good_whatever_is_answered() {
     }
 }
 
-// A forced transfer to ourselves: its grant is another's until we claim, under the same token.
+// After a forced transfer to this holder, the grant becomes this instance's only with its next
+// claim. The token stays the same.
 #[test]
-fn a_release_that_may_yet_take_effect_bars_its_token_also_where_a_repeat_of_it_was_refused() {
+fn pending_release_blocks_its_token_despite_a_refused_retry() {
     for (now, believed) in [(2_020, false), (6_499, false), (6_501, true)] {
         let mut rig = Rig::connected(2);
         rig.ask(release(5), 5_000);
@@ -71,7 +72,7 @@ fn a_release_that_may_yet_take_effect_bars_its_token_also_where_a_repeat_of_it_w
 }
 
 #[test]
-fn an_extend_that_is_answered_after_the_release_brings_nothing_back() {
+fn late_extend_does_not_undo_a_release() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.at(100).ask(extend(5), 5_000);
@@ -82,7 +83,7 @@ fn an_extend_that_is_answered_after_the_release_brings_nothing_back() {
 }
 
 #[test]
-fn the_cluster_saying_that_the_grant_ended_ends_belief() {
+fn reported_end_of_the_grant_ends_belief() {
     for code in [Code::Lost, Code::StaleToken, Code::NotYours] {
         let mut rig = Rig::connected(1);
         rig.won(5);
@@ -95,7 +96,7 @@ fn the_cluster_saying_that_the_grant_ended_ends_belief() {
 }
 
 #[test]
-fn a_grant_that_is_ending_is_believed_to_its_end() {
+fn ending_grant_is_held_until_safe_until() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.at(100).ask(extend(5), 5_000);
@@ -106,7 +107,7 @@ fn a_grant_that_is_ending_is_believed_to_its_end() {
 }
 
 #[test]
-fn a_kept_grant_is_extended_at_a_third_and_stays_held() {
+fn auto_extend_runs_every_third_of_the_ttl() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
@@ -122,7 +123,7 @@ fn a_kept_grant_is_extended_at_a_third_and_stays_held() {
 }
 
 #[test]
-fn a_kept_grant_whose_first_answer_was_slow_is_extended_before_it_is_lost() {
+fn slow_claim_is_extended_immediately() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(3_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -136,7 +137,7 @@ fn a_kept_grant_whose_first_answer_was_slow_is_extended_before_it_is_lost() {
 }
 
 #[test]
-fn a_kept_grant_that_nobody_extends_ends_at_its_instant_and_is_not_extended_after() {
+fn auto_extend_stops_at_safe_until() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
@@ -151,7 +152,7 @@ fn a_kept_grant_that_nobody_extends_ends_at_its_instant_and_is_not_extended_afte
 }
 
 #[test]
-fn an_unconfirmed_grant_is_kept_by_an_extend_at_once_and_believed_after_it() {
+fn auto_extend_confirms_immediately() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -166,7 +167,7 @@ fn an_unconfirmed_grant_is_kept_by_an_extend_at_once_and_believed_after_it() {
 }
 
 #[test]
-fn a_grant_that_expired_here_and_stands_in_the_cluster_is_believed_again_after_an_extend() {
+fn extend_restores_a_locally_expired_grant() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     assert!(!rig.at(24_000).is_held());
@@ -179,7 +180,7 @@ fn a_grant_that_expired_here_and_stands_in_the_cluster_is_believed_again_after_a
 }
 
 #[test]
-fn what_expired_is_over_for_good_once_it_is_released_or_lost() {
+fn release_or_loss_ends_an_expired_grant_permanently() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.at(24_000).ask(release(5), 5_000);
@@ -191,11 +192,11 @@ fn what_expired_is_over_for_good_once_it_is_released_or_lost() {
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, lost_since(5, "expired", 9_000));
     let lost = |end: &Effect| matches!(end, Effect::Over { token: 5, why: End::Lost(_) });
-    assert!(rig.saw_any(lost), "nobody was told that it is lost");
+    assert!(rig.saw_any(lost), "the loss was not reported");
 }
 
 #[test]
-fn a_later_grant_of_the_lease_ends_belief_in_the_one_before() {
+fn later_grant_ends_the_previous_belief() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     // Not held any more, but not given up either.
@@ -206,20 +207,21 @@ fn a_later_grant_of_the_lease_ends_belief_in_the_one_before() {
 }
 
 #[test]
-fn a_member_that_does_not_know_who_asks_ends_no_grant() {
+fn unauthenticated_extend_does_not_end_the_grant() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
     let (link, frame, _) = rig.at(4_000).sent_one();
     rig.answer(link, frame, no(Code::Unauthenticated));
-    assert!(rig.at(5_499).is_held() && rig.sent().is_empty(), "an eighth of its ttl later");
+    assert!(rig.at(5_499).is_held() && rig.sent().is_empty(), "the retry follows an eighth of the ttl later");
     let (link, frame, call) = rig.at(5_500).sent_one();
     assert!(matches!(call, Call::Extend(_)));
     rig.answer(link, frame, granted(5, 12_000));
     assert!(rig.at(17_000).is_held());
 }
 
-// A kept grant whose extend, at 4 s, was refused `ending`; with the frame that asks why.
+// A grant after its automatic extend at 4 s was refused with `ending`. Also returns the frame that
+// reads the reason.
 fn ending() -> (Rig, (u64, u64)) {
     let mut rig = Rig::connected(1);
     rig.won(5);
@@ -233,7 +235,7 @@ fn ending() -> (Rig, (u64, u64)) {
 }
 
 #[test]
-fn a_kept_grant_that_was_revoked_is_held_to_its_time_and_ends_with_the_operators_reason() {
+fn revoked_grant_ends_at_safe_until_with_the_reason() {
     let (mut rig, (link, frame)) = ending();
     let api::Reply::Lease(mut seen) = lease(Some((5, "h"))) else { panic!() };
     if let Some(held) = &mut seen.held {
@@ -248,7 +250,7 @@ fn a_kept_grant_that_was_revoked_is_held_to_its_time_and_ends_with_the_operators
 }
 
 #[test]
-fn where_the_reason_cannot_be_learnt_it_is_revoked_all_the_same() {
+fn revocation_is_reported_without_a_reason() {
     let (mut rig, (link, frame)) = ending();
     rig.answer(link, frame, lease(None));
     rig.at(11_762);
@@ -256,7 +258,7 @@ fn where_the_reason_cannot_be_learnt_it_is_revoked_all_the_same() {
 }
 
 #[test]
-fn a_kept_grant_whose_extends_are_refused_ends_at_its_time_with_that_refusal() {
+fn refused_extend_becomes_the_reason_at_expiry() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });
@@ -268,7 +270,7 @@ fn a_kept_grant_whose_extends_are_refused_ends_at_its_time_with_that_refusal() {
 }
 
 #[test]
-fn a_lost_grant_ends_with_the_end_that_history_tells() {
+fn lost_grant_reports_its_history() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.input(Input::Keep { namespace: "default".to_owned(), name: "a".to_owned(), token: 5 });

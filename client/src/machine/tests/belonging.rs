@@ -1,4 +1,4 @@
-//! A session stays with one cluster, and follows it into the one that continues it.
+//! A session stays with one cluster, or with a recovered cluster that continues it.
 
 use api::Call;
 
@@ -6,7 +6,8 @@ use super::rig::*;
 use crate::Unavailable;
 use crate::machine::{Effect, Foreign, LinkId};
 
-/// A session of cluster A that waits in line, whose link is lost; the next one is open.
+/// A session of cluster A with a waiting acquire. It has lost its connection, and the next one has
+/// just opened.
 fn moved(endpoints: usize) -> Rig {
     let mut rig = Rig::belonging(endpoints, "A");
     rig.opens();
@@ -22,14 +23,14 @@ fn is_acquire(call: &Call) -> bool {
 }
 
 #[test]
-fn nothing_but_a_hello_leaves_before_the_next_member_has_said_its_cluster() {
+fn only_hello_is_sent_before_the_welcome() {
     let mut rig = moved(2);
     let sent = rig.sent();
     assert!(matches!(&sent[..], [(2, _, Call::Hello(_))]), "{sent:?}");
 }
 
 #[test]
-fn calls_go_on_at_the_next_member_of_the_cluster() {
+fn calls_continue_on_a_member_of_the_same_cluster() {
     let mut rig = moved(2);
     rig.welcome("A", &[]);
     let (link, _, call) = rig.sent_one();
@@ -38,13 +39,13 @@ fn calls_go_on_at_the_next_member_of_the_cluster() {
 }
 
 #[test]
-fn a_member_of_another_cluster_is_reported_once_and_asked_for_nothing() {
+fn foreign_member_is_reported_once_and_not_used() {
     let mut rig = moved(3);
     rig.welcome("B", &[]);
     assert!(rig.saw(&Effect::Close { link: LinkId(2) }) && rig.sent().is_empty());
     let (endpoint, cluster, own) = ("m1:7400".to_owned(), "B".to_owned(), "A".to_owned());
     assert_eq!(rig.machine.take_foreign(), Some(Foreign { endpoint, cluster, own }));
-    // The third endpoint does, and later the foreign one is met again.
+    // The third endpoint works. Later, the session tries the foreign one again.
     rig.at(300).reopen();
     rig.welcome("A", &[]);
     assert!(is_acquire(&rig.sent_one().2));
@@ -57,13 +58,13 @@ fn a_member_of_another_cluster_is_reported_once_and_asked_for_nothing() {
             rig.input(crate::machine::Input::Opened { link });
             rig.welcome(if endpoint == 1 { "B" } else { "A" }, &[]);
         }
-        assert!(now < 60_000, "its own cluster is there");
+        assert!(now < 60_000, "the session must reconnect to its own cluster");
     }
     assert_eq!(rig.machine.take_foreign(), None);
 }
 
 #[test]
-fn where_there_is_only_another_cluster_the_call_is_unavailable_and_names_both() {
+fn unavailable_error_names_both_clusters() {
     let mut rig = Rig::belonging(1, "A");
     rig.opens();
     rig.lose(1);
@@ -76,7 +77,7 @@ fn where_there_is_only_another_cluster_the_call_is_unavailable_and_names_both() 
 }
 
 #[test]
-fn a_cluster_that_continues_the_sessions_own_is_followed_for_good() {
+fn session_moves_permanently_to_a_recovered_cluster() {
     let mut rig = moved(2);
     rig.welcome("B", &["0", "A"]);
     assert!(is_acquire(&rig.sent_one().2));
@@ -84,11 +85,11 @@ fn a_cluster_that_continues_the_sessions_own_is_followed_for_good() {
     rig.lose(2);
     rig.at(500).reopen();
     rig.welcome("A", &[]);
-    assert!(rig.sent().is_empty(), "what is left of the old cluster knows nothing of the new one");
+    assert!(rig.sent().is_empty(), "the session must not return to the old cluster");
 }
 
 #[test]
-fn a_member_that_does_not_say_its_cluster_is_left_for_the_next() {
+fn missing_welcome_causes_a_failover() {
     let mut rig = moved(2);
     rig.sent();
     assert!(!rig.at(2_249).saw(&Effect::Close { link: LinkId(2) }));
@@ -99,7 +100,7 @@ fn a_member_that_does_not_say_its_cluster_is_left_for_the_next() {
 }
 
 #[test]
-fn a_session_that_is_bound_to_a_cluster_refuses_another_as_its_first() {
+fn explicit_binding_applies_to_the_first_connection() {
     let mut rig = Rig::greeting(1);
     rig.machine.belong_to("A");
     rig.ask(claim(12_000), 5_000);

@@ -1,4 +1,4 @@
-//! Claims: their numbers, their repeats, and what is not known of them.
+//! Claims: sequence numbers, retries and unknown outcomes.
 
 use api::{Call, Code};
 
@@ -7,12 +7,12 @@ use crate::machine::{Done, Input, OpId};
 use crate::{Failure, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
-    let Call::Claim(claim) = call else { panic!("{call:?} is no claim") };
+    let Call::Claim(claim) = call else { panic!("{call:?} is not a claim") };
     (claim.instance, claim.seq)
 }
 
 #[test]
-fn each_claim_has_a_number_of_its_own_and_a_repeat_keeps_it() {
+fn retry_keeps_the_claims_seq() {
     let mut rig = Rig::connected(2);
     rig.won(5);
     rig.ask(release(5), 5_000);
@@ -28,7 +28,7 @@ fn each_claim_has_a_number_of_its_own_and_a_repeat_keeps_it() {
 }
 
 #[test]
-fn a_refusal_of_the_only_attempt_is_a_refusal() {
+fn refusal_of_the_only_attempt_is_definite() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -36,7 +36,8 @@ fn a_refusal_of_the_only_attempt_is_a_refusal() {
     assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::Held));
 }
 
-// The claim that was sent on two links: the first attempt unanswered, the second answered with `reply`.
+// The claim that was sent on two links: the first attempt unanswered, the second answered with
+// `reply`.
 fn repeated(reply: api::Reply) -> (Rig, OpId, u64, u64) {
     let mut rig = Rig::connected(2);
     let op = rig.ask(claim(12_000), 8_000);
@@ -49,7 +50,7 @@ fn repeated(reply: api::Reply) -> (Rig, OpId, u64, u64) {
 }
 
 #[test]
-fn a_refusal_of_a_repeat_is_unknown_for_the_first_attempt_may_have_won() {
+fn refused_retry_is_unknown() {
     for code in [Code::Held, Code::Cooldown, Code::Queued, Code::Full, Code::BadTtl, Code::NotYours] {
         let (rig, op, _, _) = repeated(no(code));
         let Failure::Unknown(doubt) = rig.failure(op) else { panic!("{code}: {}", rig.failure(op)) };
@@ -59,13 +60,13 @@ fn a_refusal_of_a_repeat_is_unknown_for_the_first_attempt_may_have_won() {
 }
 
 #[test]
-fn what_was_wrong_in_itself_was_wrong_the_first_time_too() {
+fn malformed_retry_is_refused() {
     let (rig, op, _, _) = repeated(no(Code::BadName));
     assert!(matches!(rig.failure(op), Failure::Refused(_)));
 }
 
 #[test]
-fn late_is_surely_not_done_and_tried_again_at_once_elsewhere_under_a_new_number() {
+fn late_claim_fails_over_with_a_new_seq() {
     let mut rig = Rig::connected(2);
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -78,7 +79,7 @@ fn late_is_surely_not_done_and_tried_again_at_once_elsewhere_under_a_new_number(
 }
 
 #[test]
-fn overloaded_is_tried_again_when_the_server_says_and_then_done() {
+fn overloaded_claim_honours_retry_after() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -90,7 +91,7 @@ fn overloaded_is_tried_again_when_the_server_says_and_then_done() {
 }
 
 #[test]
-fn no_leader_to_the_end_is_unavailable_with_the_members_answer_and_not_a_timeout() {
+fn persistent_no_leader_is_reported_as_such() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 2_000);
     let mut answered = 0;
@@ -105,7 +106,7 @@ fn no_leader_to_the_end_is_unavailable_with_the_members_answer_and_not_a_timeout
 }
 
 #[test]
-fn a_claim_that_left_and_was_never_answered_is_unknown_at_its_deadline() {
+fn unanswered_claim_is_unknown_at_its_deadline() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     rig.sent_one();
@@ -121,7 +122,7 @@ fn unavailable_after_an_unanswered_attempt_is_still_unknown() {
 }
 
 #[test]
-fn unknown_from_the_server_is_repeated_under_the_same_number_and_stays_unknown() {
+fn unknown_response_is_retried_with_the_same_seq() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 1_000);
     let (link, frame, first) = rig.sent_one();
@@ -133,7 +134,7 @@ fn unknown_from_the_server_is_repeated_under_the_same_number_and_stays_unknown()
 }
 
 #[test]
-fn a_second_guard_on_a_lease_is_refused_here() {
+fn second_claim_of_a_lease_is_refused_locally() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -151,10 +152,10 @@ fn a_second_guard_on_a_lease_is_refused_here() {
 }
 
 #[test]
-fn an_attempt_that_may_have_won_unknown_is_looked_for_and_released() {
+fn grant_of_an_unanswered_claim_is_released() {
     let (mut rig, op, _, _) = repeated(no(Code::Held));
     assert!(rig.is_unknown(op));
-    // It left at 0 with 8 s; the member adds 500 ms, and a second is for the lease clock.
+    // The attempt was sent at 0 with a deadline of 8 s. The margin is 1.5 s.
     assert!(rig.at(9_499).sent().is_empty());
     let (link, frame, call) = rig.at(9_500).sent_one();
     assert!(matches!(call, Call::Get(get) if get.name == "a"));
@@ -164,11 +165,11 @@ fn an_attempt_that_may_have_won_unknown_is_looked_for_and_released() {
         matches!(call, Call::Release(release) if release.token == 8 && release.instance == Some(INSTANCE))
     );
     rig.answer(link, frame, released(8));
-    assert!(rig.at(60_000).sent().is_empty(), "it looks once");
+    assert!(rig.at(60_000).sent().is_empty(), "the lease is checked only once");
 }
 
 #[test]
-fn a_look_that_finds_another_holder_releases_nothing() {
+fn check_leaves_other_holders_alone() {
     for held in [None, Some((8, "other"))] {
         let (mut rig, _, _, _) = repeated(no(Code::Held));
         let (link, frame, _) = rig.at(9_500).sent_one();
@@ -178,17 +179,17 @@ fn a_look_that_finds_another_holder_releases_nothing() {
 }
 
 #[test]
-fn a_claim_made_before_the_look_is_the_repeat_and_what_it_wins_is_kept() {
+fn new_claim_before_the_check_keeps_its_grant() {
     let (mut rig, _, _, _) = repeated(no(Code::Held));
     rig.at(9_000).ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
-    assert!(rig.at(9_600).sent().is_empty(), "no look while a claim is under way");
+    assert!(rig.at(9_600).sent().is_empty(), "no check while a claim is pending");
     rig.answer(link, frame, granted(8, 12_000));
     assert!(rig.at(20_000).sent().is_empty() && rig.is_held());
 }
 
 #[test]
-fn what_an_abandoned_claim_wins_is_released() {
+fn grant_of_an_abandoned_claim_is_released() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
@@ -201,7 +202,7 @@ fn what_an_abandoned_claim_wins_is_released() {
 }
 
 #[test]
-fn an_abandoned_claim_that_never_left_leaves_nothing() {
+fn abandoned_unsent_claim_sends_nothing() {
     let mut rig = Rig::new(1);
     let op = rig.ask(claim(12_000), 5_000);
     rig.input(Input::Abandon { op });
@@ -211,7 +212,7 @@ fn an_abandoned_claim_that_never_left_leaves_nothing() {
 }
 
 #[test]
-fn a_claim_answered_with_a_token_that_was_let_go_is_not_believed_but_made_anew() {
+fn claim_returning_a_released_token_is_retried() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     let gone = rig.ask(release(5), 1_000);
@@ -227,13 +228,13 @@ fn a_claim_answered_with_a_token_that_was_let_go_is_not_believed_but_made_anew()
     assert!(matches!(call, Call::Release(release) if release.token == 5));
     rig.answer(link, frame, released(5));
     let (link, frame, call) = rig.sent_one();
-    assert_eq!(number(&call).1, Some(3), "the end of token 5 may have taken the number before");
+    assert_eq!(number(&call).1, Some(3), "the end of token 5 may have used up the previous seq");
     rig.answer(link, frame, granted(6, 12_000));
     assert!(rig.is_held());
 }
 
 #[test]
-fn the_answer_to_a_look_that_is_older_than_a_release_proves_nothing_about_it() {
+fn check_older_than_a_release_is_ignored() {
     let (mut rig, _, _, _) = repeated(no(Code::Held));
     let (look_link, look_frame, _) = rig.at(9_500).sent_one();
     rig.ask(claim(12_000), 5_000);
@@ -247,11 +248,11 @@ fn the_answer_to_a_look_that_is_older_than_a_release_proves_nothing_about_it() {
     rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, granted(8, 12_000));
-    assert!(!rig.is_held(), "token 8 was let go");
+    assert!(!rig.is_held(), "token 8 was released");
 }
 
 #[test]
-fn a_second_unwanted_grant_is_let_go_while_the_first_is_still_being_released() {
+fn unwanted_grants_are_released_one_at_a_time() {
     let mut rig = Rig::connected(1);
     for (token, name) in [(5, "first"), (6, "second")] {
         let op = rig.ask(claim(12_000), 5_000);
@@ -273,7 +274,7 @@ fn a_second_unwanted_grant_is_let_go_while_the_first_is_still_being_released() {
 
 #[test]
 fn two_spellings_of_a_name_are_one_lease() {
-    let Call::Claim(claim) = claim(12_000) else { panic!("a claim is a claim") };
+    let Call::Claim(claim) = claim(12_000) else { panic!("expected a claim") };
     let spelt = |name: &str| Call::Claim(api::Claim { name: name.to_owned(), ..claim.clone() });
     let mut rig = Rig::connected(1);
     rig.ask(spelt("bu\u{308}ro"), 5_000);

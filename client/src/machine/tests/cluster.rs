@@ -1,4 +1,4 @@
-//! A cluster in a page: the lease rules that a session's client can see, on the world's own clock.
+//! A minimal model of the lease rules as a client sees them, on the simulation's clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use api::{Call, Code, Problem, Reply};
 use crate::Instant;
 
 pub(super) const RIVAL: u64 = 99;
-/// How long a grant stands that came by waiting.
+/// The confirmation timeout.
 const CONFIRM_MS: u64 = 2_000;
 
 #[derive(Default)]
@@ -68,29 +68,29 @@ fn after(now: Instant, ttl_ms: u64) -> Instant {
 }
 
 fn no(code: Code) -> Reply {
-    Reply::Error(Problem::new(code, "as the model says"))
+    Reply::Error(Problem::new(code, "simulated error"))
 }
 
 impl Cluster {
-    /// Which grant this instance has at `now`.
+    /// The token that this instance holds at `now`.
     pub(super) fn holds(&self, now: Instant, name: &str, instance: u64) -> Option<u64> {
         let grant = self.leases.get(name)?.grant.as_ref()?;
         (grant.instance == instance && grant.deadline >= now).then_some(grant.token)
     }
 
-    /// Which confirmed grant this instance has at `now`.
+    /// The confirmed token that this instance holds at `now`.
     pub(super) fn confirmed(&self, now: Instant, name: &str, instance: u64) -> Option<u64> {
         let grant = self.leases.get(name)?.grant.as_ref()?;
         self.holds(now, name, instance).filter(|_| grant.confirmed)
     }
 
-    /// When this grant ends; none where it has ended already, or may have.
+    /// The grant's deadline. `None` if it is no longer the current grant.
     pub(super) fn deadline(&self, name: &str, token: u64) -> Option<Instant> {
         let grant = self.leases.get(name)?.grant.as_ref().filter(|grant| grant.token == token);
         grant.map(|grant| grant.deadline)
     }
 
-    /// Decides a call; with the steps of it that were applied.
+    /// Applies a call. Returns the reply and the indexes of the steps that took effect.
     pub(super) fn decide(
         &mut self,
         now: Instant,
@@ -120,14 +120,14 @@ impl Cluster {
             Call::Claim(claim) => with_effect(self.claim(now, claim)),
             Call::Extend(extend) => with_effect(self.extend(now, extend, forgetful)),
             Call::Release(release) => with_effect(self.release(now, release, forgetful)),
-            // Where it is held, the world puts it in line.
+            // If the lease is held, `World` queues the acquire.
             Call::Acquire(acquire) => with_effect(self.claim(now, &claim_of(acquire))),
             Call::Get(get) => (self.get(now, &get.name), Vec::new()),
             _ => (no(Code::NotFound), Vec::new()),
         }
     }
 
-    /// Somebody else: takes a free lease, gives back its own.
+    /// A competing client releases the lease if it holds it, and otherwise claims it.
     pub(super) fn rival(&mut self, now: Instant, name: &str) {
         if self.holds(now, name, RIVAL).is_some() {
             self.leases.entry(name.to_owned()).or_default().end(now);
@@ -146,7 +146,8 @@ impl Cluster {
         self.claim(now, &claim);
     }
 
-    /// Grants a free lease to whoever is next in line, for as long as it takes to confirm; also what its own older claim won.
+    /// Gives the waiter an unconfirmed grant if the lease is free. Also returns a grant that the
+    /// waiter already holds.
     pub(super) fn succeed(&mut self, now: Instant, acquire: &api::Acquire) -> Option<Reply> {
         let lease = self.leases.entry(acquire.name.clone()).or_default();
         lease.touch(now);
@@ -267,7 +268,7 @@ fn granted(name: &str, ttl_ms: u64, lease: &Lease) -> Reply {
 }
 
 fn lost(now: Instant, lease: &Lease, token: u64, forgetful: bool) -> Reply {
-    let mut problem = Problem::new(Code::Lost, "as the model says");
+    let mut problem = Problem::new(Code::Lost, "simulated error");
     if let Some((why, at)) = lease.ends.get(&token).filter(|_| !forgetful) {
         let ago_ms = u64::try_from(at.until(now).as_millis()).unwrap_or(u64::MAX);
         let (holder, why) = ("h".to_owned(), (*why).to_owned());

@@ -1,4 +1,4 @@
-//! Which endpoint is talked to, and what is said when none can be.
+//! Endpoint selection, failover and connection errors.
 
 use api::{Code, Going, Push, ServerFrame};
 
@@ -7,7 +7,7 @@ use crate::machine::{Effect, Input, LinkId};
 use crate::{Failure, Unavailable};
 
 #[test]
-fn endpoints_are_tried_in_order_and_each_failure_is_named_with_its_cause() {
+fn endpoints_are_tried_in_order_and_all_failures_reported() {
     let mut rig = Rig::new(3);
     let op = rig.ask_ready();
     for n in 0..3 {
@@ -24,7 +24,7 @@ fn endpoints_are_tried_in_order_and_each_failure_is_named_with_its_cause() {
 }
 
 #[test]
-fn the_second_endpoint_does_where_the_first_refuses() {
+fn refused_connection_fails_over() {
     let mut rig = Rig::new(2);
     let op = rig.ask_ready();
     let link = rig.opening();
@@ -35,7 +35,7 @@ fn the_second_endpoint_does_where_the_first_refuses() {
 }
 
 #[test]
-fn a_call_that_never_left_is_unavailable_with_every_cause() {
+fn unsent_call_is_unavailable_with_all_causes() {
     let mut rig = Rig::new(1);
     let op = rig.ask(claim(12_000), 1_000);
     while rig.result(op).is_none() {
@@ -51,7 +51,7 @@ fn a_call_that_never_left_is_unavailable_with_every_cause() {
 }
 
 #[test]
-fn going_moves_the_session_when_the_server_says_and_calls_go_on_until_then() {
+fn going_moves_the_session_after_the_given_delay() {
     let mut rig = Rig::connected(2);
     rig.opens();
     let going = Going { why: "draining".to_owned(), reconnect_after_ms: 400 };
@@ -70,7 +70,7 @@ fn going_moves_the_session_when_the_server_says_and_calls_go_on_until_then() {
 }
 
 #[test]
-fn one_that_knows_no_other_member_stays_where_it_should_go_from_and_is_served() {
+fn going_is_ignored_with_one_endpoint() {
     let mut rig = Rig::connected(1);
     rig.opens();
     let going = Going { why: "draining".to_owned(), reconnect_after_ms: 400 };
@@ -94,7 +94,7 @@ fn stopping_is_tried_again_through_another_endpoint() {
 }
 
 #[test]
-fn where_no_other_endpoint_can_be_had_the_call_goes_on_through_this_one() {
+fn call_stays_if_no_other_endpoint_is_reachable() {
     let mut rig = Rig::connected(2);
     rig.opens();
     rig.ask(claim(12_000), 5_000);
@@ -106,7 +106,7 @@ fn where_no_other_endpoint_can_be_had_the_call_goes_on_through_this_one() {
 }
 
 #[test]
-fn a_reply_that_fits_no_call_breaks_the_link_and_is_no_answer() {
+fn mismatched_reply_closes_the_connection() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     let (on, frame, _) = rig.sent_one();
@@ -128,7 +128,7 @@ fn an_idle_link_is_pinged_and_a_silent_one_replaced() {
 }
 
 #[test]
-fn a_frame_that_the_server_could_not_read_ends_the_one_call_it_can_have_been() {
+fn unreadable_push_fails_the_only_call_in_flight() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(claim(12_000), 5_000);
     let problem = api::Problem::new(Code::BadRequest, "no JSON");
@@ -137,7 +137,7 @@ fn a_frame_that_the_server_could_not_read_ends_the_one_call_it_can_have_been() {
 }
 
 #[test]
-fn close_gives_every_call_the_outcome_that_its_attempts_allow() {
+fn close_makes_only_sent_writes_unknown() {
     let mut rig = Rig::connected(1);
     let left = rig.ask(claim(12_000), 5_000);
     let read = rig.ask(wait(), 5_000);
@@ -151,7 +151,8 @@ fn close_gives_every_call_the_outcome_that_its_attempts_allow() {
     assert_eq!(rig.unavailable(never_left), Unavailable::Closed);
 }
 
-/// Refuses every connection until `until_ms`, and gives the longest pause between two tries after `from_ms`.
+/// Refuses every connection until `until_ms`, and gives the longest pause between two tries after
+/// `from_ms`.
 fn longest_pause(rig: &mut Rig, mut now_ms: u64, from_ms: u64, until_ms: u64) -> u64 {
     let (mut last, mut longest) = (None, 0);
     while now_ms < until_ms {
@@ -170,22 +171,22 @@ fn longest_pause(rig: &mut Rig, mut now_ms: u64, from_ms: u64, until_ms: u64) ->
 }
 
 #[test]
-fn a_session_whose_grant_may_still_stand_tries_again_within_an_eighth_of_its_ttl() {
+fn reconnects_stay_fast_while_a_grant_may_exist() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.opens();
     rig.at(1_000).lose(1);
-    // Belief has ended at 11,762, but the member may be down, and the lease clock with it.
+    // Belief ended at 11,762 ms. But if the member is down, the lease clock has stopped too.
     let longest = longest_pause(&mut rig, 1_000, 12_000, 23_000);
     assert!(longest > 0 && longest <= 1_502, "{longest} ms until the next try");
-    // From 23,762 on there is nothing to save, unless its holder says so.
+    // At 23,762 ms the session forgets the grant, unless the caller extends it.
     assert!(longest_pause(&mut rig, 23_000, 40_000, 200_000) > 4_000);
     rig.ask(extend(5), 600_000);
     let longest = longest_pause(&mut rig, 200_000, 211_000, 400_000);
     assert!(longest > 0 && longest <= 1_502, "{longest} ms until the next try");
 }
 
-/// A session of three endpoints that the second took in, for the first refused.
+/// A session that has failed over to the second of three endpoints.
 fn away() -> Rig {
     let mut rig = Rig::new(3);
     rig.ask_ready();
@@ -197,7 +198,7 @@ fn away() -> Rig {
     rig
 }
 
-/// Goes on to `to` in steps, in each of which the member says something.
+/// Advances to `to` while keeping the connection alive. Returns the connection attempts.
 fn go_on(rig: &mut Rig, from: u64, to: u64, link: LinkId) -> Vec<(LinkId, usize)> {
     for ms in (from..=to).step_by(5_000) {
         rig.at(ms).input(Input::Heard { link });
@@ -206,7 +207,7 @@ fn go_on(rig: &mut Rig, from: u64, to: u64, link: LinkId) -> Vec<(LinkId, usize)
 }
 
 #[test]
-fn a_session_that_is_away_goes_home_after_a_while_and_its_calls_with_it() {
+fn session_returns_to_its_first_endpoint() {
     let mut rig = away();
     assert_eq!(go_on(&mut rig, 0, 25_000, LinkId(2)), []);
     let (link, endpoint) = go_on(&mut rig, 30_000, 60_000, LinkId(2))[0];
@@ -221,7 +222,7 @@ fn a_session_that_is_away_goes_home_after_a_while_and_its_calls_with_it() {
 }
 
 #[test]
-fn a_home_that_sends_the_session_away_again_and_again_is_left_alone_for_longer_and_longer() {
+fn return_to_a_draining_home_backs_off() {
     let mut rig = Rig::connected(2);
     rig.opens();
     let (mut now, mut home, mut away) = (0, LinkId(1), Vec::new());
@@ -243,12 +244,12 @@ fn a_home_that_sends_the_session_away_again_and_again_is_left_alone_for_longer_a
         rig.input(Input::Opened { link: home });
         away.push(now - left_at);
     }
-    // Home after 30 s and as much again at the most, doubled each time.
+    // The first delay is 30 to 60 s, and it doubles each time.
     for (round, away) in away.iter().enumerate() {
         let least = 30_000 << round;
         assert!((least..=2 * least + 10_000).contains(away), "round {round}: {away} ms");
     }
-    // Where it could stay, a home that is lost is tried as soon as ever.
+    // A long stay at home resets the backoff.
     for _ in 0..12 {
         now += 5_000;
         rig.at(now).input(Input::Heard { link: home });
@@ -266,19 +267,19 @@ fn a_home_that_sends_the_session_away_again_and_again_is_left_alone_for_longer_a
 }
 
 #[test]
-fn a_home_that_is_not_there_costs_nothing_and_is_tried_again() {
+fn unreachable_home_does_not_disturb_calls() {
     let mut rig = away();
     for round in 0..3 {
         let (link, endpoint) = go_on(&mut rig, round * 60_000, (round + 1) * 60_000, LinkId(2))[0];
         assert_eq!(endpoint, 0);
         let op = rig.ask(extend(5), 1_000);
         let (on, frame, _) = rig.sent_one();
-        assert_eq!(on, 2, "the link that it has is used meanwhile");
+        assert_eq!(on, 2, "the current connection stays in use");
         rig.answer(on, frame, no(Code::Lost));
         rig.failure(op);
         rig.lose(link.0);
     }
-    // What it has is lost: the next is tried within the usual spread, as though home had never been asked.
+    // The failed returns home must not delay an ordinary reconnect.
     rig.lose(2);
     assert_eq!(rig.at(180_250).opens().len(), 1);
 }

@@ -1,4 +1,4 @@
-//! Releases and extends that are repeated: what the answer's history proves.
+//! Retried releases and extends, and what the history in a response proves about them.
 
 use api::Code;
 
@@ -6,7 +6,8 @@ use super::rig::*;
 use crate::Failure;
 use crate::machine::{Done, Input, OpId};
 
-// Token 5 is held since 0; `call` is sent at 1 s, and again elsewhere at 3 s, where it is answered with `reply` at 3.01 s.
+// Holds token 5 and sends `call` at 1 s. The retry at 3 s on another endpoint gets `reply` at 3.01
+// s.
 fn repeated(call: api::Call, reply: api::Reply) -> (Rig, OpId) {
     let mut rig = Rig::connected(2);
     rig.won(5);
@@ -20,13 +21,13 @@ fn repeated(call: api::Call, reply: api::Reply) -> (Rig, OpId) {
 }
 
 #[test]
-fn released_in_the_history_proves_a_repeated_release() {
+fn history_proves_a_retried_release() {
     let (rig, op) = repeated(release(5), lost_since(5, "released", 2_000));
     assert!(matches!(rig.result(op), Some(Ok(Done::Reply(reply))) if reply == released(5)));
 }
 
 #[test]
-fn another_end_in_the_history_proves_that_the_release_did_nothing() {
+fn different_end_proves_the_release_had_no_effect() {
     let (rig, op) = repeated(release(5), lost_since(5, "expired", 1_000));
     assert!(matches!(rig.failure(op), Failure::Refused(_)));
 }
@@ -40,17 +41,18 @@ fn without_the_history_a_repeated_release_is_unknown() {
 }
 
 #[test]
-fn a_repeated_extend_is_refused_only_where_the_grant_ended_before_the_first_attempt() {
-    // The first attempt left 2,010 ms before the answer: an end that is surely older is proof.
+fn retried_extend_is_refused_only_if_the_grant_ended_first() {
+    // The first attempt was sent 2,010 ms before the response. Only an end that is certainly older
+    // proves the refusal.
     for (ago_ms, unknown) in [(5_000, false), (2_100, false), (2_020, true), (1_000, true)] {
         let (rig, op) = repeated(extend(5), lost_since(5, "expired", ago_ms));
         assert_eq!(rig.is_unknown(op), unknown, "ended {ago_ms} ms ago");
-        assert!(!rig.is_held(), "the grant has ended, whoever did it");
+        assert!(!rig.is_held(), "the grant has ended in either case");
     }
 }
 
 #[test]
-fn a_refused_extend_that_was_sent_once_is_a_refusal() {
+fn refusal_of_a_single_extend_is_definite() {
     let mut rig = Rig::connected(2);
     rig.won(5);
     let op = rig.ask(extend(5), 5_000);
@@ -60,7 +62,7 @@ fn a_refused_extend_that_was_sent_once_is_a_refusal() {
 }
 
 #[test]
-fn after_a_release_with_a_claim_unanswered_it_looks_once_after_that_claims_not_after() {
+fn unanswered_claim_is_checked_after_an_early_release() {
     let mut rig = Rig::connected(2);
     rig.ask(claim(12_000), 8_000);
     rig.sent_one();
@@ -80,7 +82,7 @@ fn after_a_release_with_a_claim_unanswered_it_looks_once_after_that_claims_not_a
 }
 
 #[test]
-fn a_grant_held_beyond_that_not_after_needs_no_look() {
+fn grant_held_past_not_after_needs_no_check() {
     let mut rig = Rig::connected(2);
     rig.ask(claim(12_000), 5_000);
     rig.sent_one();
@@ -95,7 +97,7 @@ fn a_grant_held_beyond_that_not_after_needs_no_look() {
 }
 
 #[test]
-fn a_release_of_unknown_outcome_is_looked_after() {
+fn unknown_release_is_checked_and_repeated() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     let op = rig.ask(release(5), 1_000);
@@ -111,7 +113,7 @@ fn a_release_of_unknown_outcome_is_looked_after() {
 }
 
 #[test]
-fn a_bulk_frame_has_an_outcome_a_step() {
+fn bulk_returns_one_outcome_per_step() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     let api::Call::Release(mut other) = release(9) else { panic!() };
@@ -127,7 +129,7 @@ fn a_bulk_frame_has_an_outcome_a_step() {
 }
 
 #[test]
-fn a_repeated_bulk_frame_rounds_no_step_to_no() {
+fn refused_step_of_a_retried_bulk_is_unknown() {
     let api::Call::Release(step) = release(5) else { panic!() };
     let call = api::Call::Bulk(vec![api::Step::Release(step)]);
     let (rig, op) = repeated(call, api::Reply::Bulk(vec![no(Code::Lost)]));
@@ -136,7 +138,7 @@ fn a_repeated_bulk_frame_rounds_no_step_to_no() {
 }
 
 #[test]
-fn a_bulk_claim_that_meets_a_token_let_go_is_unknown_while_another_attempt_is_out() {
+fn retried_bulk_claim_of_a_released_token_is_unknown() {
     let api::Call::Claim(step) = claim(12_000) else { panic!() };
     for others in [false, true] {
         let mut rig = Rig::connected(2);

@@ -1,4 +1,4 @@
-//! When attempts are given up, how long pauses are, and what a call that only reads may do.
+//! Attempt timeouts, backoff, and retries of reads.
 
 use api::{Call, Code};
 
@@ -7,7 +7,7 @@ use crate::Unavailable;
 use crate::machine::{Effect, Input, LinkId};
 
 #[test]
-fn an_attempt_is_given_up_after_a_sixth_of_the_ttl_or_two_seconds_and_sent_through_another_endpoint() {
+fn attempt_fails_over_after_a_sixth_of_the_ttl_or_2_s() {
     for (ttl_ms, patience_ms) in [(60_000, 2_000), (12_000, 2_000), (6_000, 1_000), (1_200, 200)] {
         let mut rig = Rig::connected(3);
         rig.ask(claim(ttl_ms), 5_000);
@@ -24,20 +24,20 @@ fn an_attempt_is_given_up_after_a_sixth_of_the_ttl_or_two_seconds_and_sent_throu
 }
 
 #[test]
-fn a_late_answer_on_the_link_before_still_counts() {
+fn late_response_on_the_previous_connection_counts() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(claim(12_000), 8_000);
     let (first_link, first_frame, _) = rig.sent_one();
     let (link, _) = rig.at(2_000).opens()[0];
     rig.input(Input::Opened { link });
-    assert!(!rig.saw(&Effect::Close { link: LinkId(first_link) }), "its answer is still to come");
+    assert!(!rig.saw(&Effect::Close { link: LinkId(first_link) }), "a response is still outstanding");
     rig.at(2_100).answer(first_link, first_frame, granted(5, 12_000));
     assert!(rig.result(op).is_some_and(|result| result.is_ok()) && rig.is_held());
-    assert!(rig.saw(&Effect::Close { link: LinkId(first_link) }), "and now nothing is");
+    assert!(rig.saw(&Effect::Close { link: LinkId(first_link) }), "the drained connection must close");
 }
 
 #[test]
-fn with_one_endpoint_a_slow_answer_is_waited_for_and_only_a_dead_link_is_replaced() {
+fn single_endpoint_reconnects_only_if_the_connection_is_dead() {
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 30_000);
     rig.sent_one();
@@ -48,20 +48,20 @@ fn with_one_endpoint_a_slow_answer_is_waited_for_and_only_a_dead_link_is_replace
     rig.input(Input::Heard { link });
     rig.at(9_000);
     assert!(!rig.saw(&Effect::Close { link }), "the server is slow, not gone");
-    assert!(rig.sent().is_empty(), "the same door twice helps nobody");
+    assert!(rig.sent().is_empty(), "no resend on a working connection");
 
     let mut rig = Rig::connected(1);
     rig.ask(claim(12_000), 30_000);
     rig.sent_one();
     rig.at(4_000);
-    assert!(rig.saw(&Effect::Close { link }), "not even a pong");
+    assert!(rig.saw(&Effect::Close { link }), "the ping was not answered");
     let link = rig.at(5_000).opening();
     rig.input(Input::Opened { link });
     rig.sent_one();
 }
 
 #[test]
-fn back_off_is_capped_at_an_eighth_of_the_ttl_while_a_grant_is_at_stake() {
+fn extend_backoff_is_at_most_an_eighth_of_the_ttl() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.at(100).ask(extend(5), 11_000);
@@ -78,7 +78,7 @@ fn back_off_is_capped_at_an_eighth_of_the_ttl_while_a_grant_is_at_stake() {
 }
 
 #[test]
-fn reconnects_while_a_grant_is_at_stake_are_an_eighth_of_its_ttl_apart_at_most() {
+fn reconnect_backoff_is_at_most_an_eighth_of_the_ttl() {
     let mut rig = Rig::connected(1);
     rig.won(5);
     rig.lose(1);
@@ -111,7 +111,7 @@ fn without_grants_reconnects_slow_down_to_ten_seconds() {
 }
 
 #[test]
-fn a_read_that_is_not_answered_is_unavailable_never_unknown() {
+fn unanswered_read_is_unavailable() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(Call::Count(api::Count::default()), 1_000);
     rig.sent_one();
@@ -120,12 +120,12 @@ fn a_read_that_is_not_answered_is_unavailable_never_unknown() {
 }
 
 #[test]
-fn a_wait_has_no_patience_and_moves_with_the_session() {
+fn wait_survives_a_reconnect() {
     let mut rig = Rig::connected(2);
     let op = rig.ask(wait(), 3_600_000);
     let (first, _, _) = rig.sent_one();
     rig.opens();
-    assert!(rig.at(15_000).opens().is_empty(), "a wait is slow by nature");
+    assert!(rig.at(15_000).opens().is_empty(), "a wait has no attempt timeout");
     rig.lose(first);
     let link = rig.at(16_000).opening();
     rig.input(Input::Opened { link });

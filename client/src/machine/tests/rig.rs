@@ -1,4 +1,4 @@
-//! A machine with a hand on its clock and its wires.
+//! A test harness that controls the state machine's time and connections.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ impl Rig {
         Rig { machine: Machine::new(config), now: Instant::ZERO, seen: Vec::new(), op_last: 0 }
     }
 
-    /// One whose first link leads to cluster `cluster`, and that says hello.
+    /// A session that has connected to `cluster` and completed its hello.
     pub(super) fn belonging(endpoints: usize, cluster: &str) -> Rig {
         let mut rig = Rig::greeting(endpoints);
         rig.ask_ready();
@@ -42,11 +42,11 @@ impl Rig {
         Rig { machine: Machine::new(config), now: Instant::ZERO, seen: Vec::new(), op_last: 0 }
     }
 
-    /// The member at the newest link answers its hello.
+    /// Answers the hello on the newest connection.
     pub(super) fn welcome(&mut self, cluster: &str, predecessors: &[&str]) {
         let sent = self.sent();
         let hello = sent.iter().rev().find(|(_, _, call)| matches!(call, Call::Hello(_)));
-        let (link, frame) = hello.map(|(link, frame, _)| (*link, *frame)).expect("it says hello");
+        let (link, frame) = hello.map(|(link, frame, _)| (*link, *frame)).expect("no hello was sent");
         let welcome = api::Welcome {
             version: api::VERSION,
             server: "test".to_owned(),
@@ -57,7 +57,7 @@ impl Rig {
         self.answer(link, frame, Reply::Welcome(welcome));
     }
 
-    /// A machine whose first link is open, at 0 ms.
+    /// A session that is connected at 0 ms.
     pub(super) fn connected(endpoints: usize) -> Rig {
         let mut rig = Rig::new(endpoints);
         rig.ask_ready();
@@ -111,7 +111,7 @@ impl Rig {
         self.input(Input::Answer { link: LinkId(link), frame });
     }
 
-    /// The revisions that a watch was told of, in order.
+    /// The revisions delivered to a watch, in order.
     pub(super) fn told(&self, op: OpId) -> Vec<u64> {
         let events = self.seen.iter().filter_map(|effect| match effect {
             Effect::Events { op: of, events } if *of == op => Some(events.iter().map(|event| event.revision)),
@@ -131,7 +131,7 @@ impl Rig {
         self.input(Input::Lost { link: LinkId(link), cause: "cut".to_owned() });
     }
 
-    /// The link that was asked for last.
+    /// The most recently requested connection.
     pub(super) fn opening(&mut self) -> LinkId {
         let opened = self.seen.iter().rev().find_map(|effect| match effect {
             Effect::Open { link, .. } => Some(*link),
@@ -140,7 +140,7 @@ impl Rig {
         opened.unwrap_or_else(|| panic!("no link was asked for: {:?}", self.seen))
     }
 
-    /// The frames sent since the last look, as (link, number, call).
+    /// Takes the frames sent so far, as (connection, frame id, call).
     pub(super) fn sent(&mut self) -> Vec<(u64, u64, Call)> {
         let sent = self.seen.iter().filter_map(|effect| match effect {
             Effect::Send { link, frame } => Some((link.0, frame.id, frame.call.clone())),
@@ -157,7 +157,7 @@ impl Rig {
         sent.remove(0)
     }
 
-    /// The endpoints asked to be opened since the last look.
+    /// Takes the connection attempts made so far.
     pub(super) fn opens(&mut self) -> Vec<(LinkId, usize)> {
         let opens = self.seen.iter().filter_map(|effect| match effect {
             Effect::Open { link, endpoint } => Some((*link, *endpoint)),
@@ -176,14 +176,14 @@ impl Rig {
         self.seen.iter().any(wanted)
     }
 
-    /// A link opens, in place of one that was lost.
+    /// Completes the latest connection attempt.
     pub(super) fn reopen(&mut self) {
         let link = self.opening();
         self.input(Input::Opened { link });
         self.opens();
     }
 
-    /// Until when its caller may believe in what a call was granted, as milliseconds.
+    /// The `safe_until` of a call's grant, in milliseconds.
     pub(super) fn granted_until(&self, op: OpId) -> Option<u64> {
         let Some(Ok(Done::Granted { safe_until, .. })) = self.result(op) else { return None };
         safe_until.map(|until| until.as_nanos() / 1_000_000)
@@ -230,7 +230,7 @@ impl Rig {
         })
     }
 
-    /// Claims lease `a` for 12 s at once, wins `token`, and forgets what was seen on the way.
+    /// Claims lease `a` for 12 s, wins `token`, and clears the recorded effects.
     pub(super) fn won(&mut self, token: u64) {
         let op = self.ask(claim(12_000), 5_000);
         let (link, frame, _) = self.sent_one();
@@ -266,7 +266,7 @@ pub(super) fn release(token: u64) -> Call {
     Call::Release(api::Release { namespace, name, token, instance: Some(INSTANCE), deadline_ms: None })
 }
 
-/// For 12 s, in line for at most a minute.
+/// An acquire with a ttl of 12 s and a timeout of one minute.
 pub(super) fn acquire(value: Option<&str>) -> Call {
     Call::Acquire(api::Acquire {
         namespace: "default".to_owned(),
@@ -309,7 +309,7 @@ pub(super) fn wait() -> Call {
     })
 }
 
-/// The hold of 12 s is 11,762 ms.
+/// A confirmed grant. For a ttl of 12 s, `hold_ms` is 11,762.
 pub(super) fn granted(token: u64, ttl_ms: u64) -> Reply {
     Reply::Granted(api::Grant {
         namespace: "default".to_owned(),
@@ -322,7 +322,7 @@ pub(super) fn granted(token: u64, ttl_ms: u64) -> Reply {
     })
 }
 
-/// As an acquire is answered that waited in line: to be confirmed within 2 s.
+/// A grant from the queue, which must be confirmed within 2 s.
 pub(super) fn unconfirmed(token: u64) -> Reply {
     let Reply::Granted(grant) = granted(token, 12_000) else { panic!() };
     Reply::Granted(api::Grant { confirmed: false, hold_ms: 1_960, extend_after_ms: 0, ..grant })
@@ -333,15 +333,15 @@ pub(super) fn released(token: u64) -> Reply {
 }
 
 pub(super) fn no(code: Code) -> Reply {
-    Reply::Error(Problem::new(code, "as the test says"))
+    Reply::Error(Problem::new(code, "simulated error"))
 }
 
 pub(super) fn no_after(code: Code, retry_after_ms: u64) -> Reply {
-    Reply::Error(Problem::new(code, "as the test says").retry_after_ms(retry_after_ms))
+    Reply::Error(Problem::new(code, "simulated error").retry_after_ms(retry_after_ms))
 }
 
 pub(super) fn lost_since(token: u64, why: &str, ago_ms: u64) -> Reply {
-    let mut problem = Problem::new(Code::Lost, "as the test says");
+    let mut problem = Problem::new(Code::Lost, "simulated error");
     let (holder, why) = ("h".to_owned(), why.to_owned());
     problem.end = Some(Box::new(ApiEnd { token, holder, why, reason: None, ago_ms, remained_ms: 0 }));
     Reply::Error(problem)

@@ -1,4 +1,4 @@
-//! Watches: each event once and in order, over any number of links.
+//! Watches deliver each event once and in order, across reconnects.
 
 use api::{Call, Code, Reply};
 
@@ -11,11 +11,11 @@ fn watching(revision: u64) -> Reply {
 }
 
 fn after(call: &Call) -> Option<u64> {
-    let Call::Watch(watch) = call else { panic!("{call:?} is no watch") };
+    let Call::Watch(watch) = call else { panic!("{call:?} is not a watch") };
     watch.after
 }
 
-// A watch that began at revision 10 on the first link; with its frame.
+// A watch that started at revision 10 on the first connection. Also returns its frame id.
 fn begun(endpoints: usize) -> (Rig, OpId, u64) {
     let mut rig = Rig::connected(endpoints);
     rig.opens();
@@ -28,7 +28,7 @@ fn begun(endpoints: usize) -> (Rig, OpId, u64) {
 }
 
 #[test]
-fn events_are_told_in_order_and_it_has_no_deadline_once_it_has_begun() {
+fn running_watch_delivers_in_order_without_a_deadline() {
     let (mut rig, op, frame) = begun(2);
     rig.push(1, frame, [11, 12]);
     assert!(rig.at(19_000).opens().is_empty() && rig.sent().is_empty());
@@ -38,7 +38,7 @@ fn events_are_told_in_order_and_it_has_no_deadline_once_it_has_begun() {
 }
 
 #[test]
-fn over_the_next_link_it_goes_on_after_the_last_that_was_seen_and_tells_none_twice() {
+fn watch_resumes_without_duplicates() {
     let (mut rig, op, frame) = begun(1);
     rig.push(1, frame, [11, 12]);
     rig.at(1_000).lose(1);
@@ -48,11 +48,11 @@ fn over_the_next_link_it_goes_on_after_the_last_that_was_seen_and_tells_none_twi
     rig.answer(link, frame, watching(12));
     rig.push(link, frame, [12, 13, 14]);
     assert_eq!(rig.told(op), [11, 12, 13, 14]);
-    assert_eq!(rig.result(op), Some(Ok(Done::Reply(watching(10)))), "it has begun once");
+    assert_eq!(rig.result(op), Some(Ok(Done::Reply(watching(10)))), "the start is reported only once");
 }
 
 #[test]
-fn before_anything_was_seen_it_goes_on_from_where_it_began() {
+fn watch_without_events_resumes_from_its_start() {
     let (mut rig, _, _) = begun(1);
     rig.lose(1);
     rig.at(1_000).reopen();
@@ -60,7 +60,7 @@ fn before_anything_was_seen_it_goes_on_from_where_it_began() {
 }
 
 #[test]
-fn a_link_that_was_left_tells_nothing_more() {
+fn events_on_a_replaced_connection_are_ignored() {
     let (mut rig, op, frame) = begun(2);
     rig.ask(claim(12_000), 8_000);
     rig.sent();
@@ -77,7 +77,7 @@ fn a_link_that_was_left_tells_nothing_more() {
 }
 
 #[test]
-fn compacted_ends_it_with_that_problem() {
+fn compacted_ends_the_watch() {
     let (mut rig, op, _) = begun(1);
     rig.lose(1);
     rig.at(1_000).reopen();
@@ -88,7 +88,7 @@ fn compacted_ends_it_with_that_problem() {
 }
 
 #[test]
-fn a_member_that_is_behind_is_left_for_another() {
+fn watch_fails_over_from_a_lagging_member() {
     let (mut rig, op, frame) = begun(2);
     rig.answer(1, frame, no(Code::Behind));
     rig.at(500).reopen();
@@ -98,7 +98,7 @@ fn a_member_that_is_behind_is_left_for_another() {
 }
 
 #[test]
-fn one_that_cannot_begin_in_time_or_at_all_is_no_watch() {
+fn failure_to_start_is_the_calls_outcome() {
     let mut rig = Rig::connected(1);
     let op = rig.ask(watch(Some(3)), 1_000);
     rig.sent_one();
@@ -111,7 +111,7 @@ fn one_that_cannot_begin_in_time_or_at_all_is_no_watch() {
 }
 
 #[test]
-fn one_that_nobody_reads_any_more_is_cancelled() {
+fn abandoned_watch_is_cancelled() {
     let (mut rig, op, frame) = begun(1);
     rig.input(Input::Abandon { op });
     assert!(matches!(rig.sent_one().2, Call::Cancel(cancel) if cancel.id == frame));
@@ -120,7 +120,7 @@ fn one_that_nobody_reads_any_more_is_cancelled() {
 }
 
 #[test]
-fn the_sessions_end_is_told() {
+fn close_ends_the_watch() {
     let (mut rig, op, _) = begun(1);
     rig.input(Input::Close);
     assert_eq!(rig.watch_over(op), Some(Failure::Unavailable(Unavailable::Closed)));

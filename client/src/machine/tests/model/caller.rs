@@ -1,4 +1,4 @@
-//! What the session's callers and its rival do, at random.
+//! Random actions of the session's callers and of a competing client.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ impl World {
         self.soon(1_500, Event::Caller);
     }
 
-    // Half of the ttls are so long that what nobody releases is still there at the end.
+    // Half of the ttls outlast the run, so that a leaked grant is detected at the end.
     fn claim_of(&self, name: &str) -> Call {
         let ttl_ms = if self.op_last.is_multiple_of(2) { 600_000 } else { 3_000 + self.op_last % 7 * 1_000 };
         let (namespace, holder) = ("default".to_owned(), "h".to_owned());

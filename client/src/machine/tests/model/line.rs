@@ -1,4 +1,4 @@
-//! The line of those who wait: the session's own acquires, each by its newest frame.
+//! The model's queue of waiters. It holds the newest attempt of each of the session's acquires.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use api::{Code, Problem, Reply, ServerFrame};
 use super::{Event, Failure, INSTANCE, World};
 use crate::machine::{Done, LinkId, OpId};
 
-/// One place in line.
+/// A waiting acquire.
 #[derive(Clone)]
 pub(super) struct Place {
     link: LinkId,
@@ -17,7 +17,7 @@ pub(super) struct Place {
 
 impl World {
     pub(super) fn line_up(&mut self, link: LinkId, frame: u64, acquire: api::Acquire) {
-        // A member keeps no place for a link that is gone, or for a call that it was told to give up.
+        // A member does not queue a call that was cancelled or has lost its connection.
         if !self.open.contains(&link) || self.given_up.contains(&frame) {
             return;
         }
@@ -37,11 +37,11 @@ impl World {
         let before = self.line.len();
         self.line.retain(|_, place| place.link != link || place.frame != frame);
         if self.line.len() < before {
-            self.tell(link, frame, Reply::Error(Problem::new(Code::StillHeld, "as the model says")));
+            self.tell(link, frame, Reply::Error(Problem::new(Code::StillHeld, "simulated error")));
         }
     }
 
-    /// Grants what is free to who waits for it.
+    /// Grants each free lease to its waiter.
     pub(super) fn serve_line(&mut self) {
         for (name, place) in self.line.clone() {
             if let Some(reply) = self.cluster.succeed(self.now, &place.acquire) {
@@ -51,22 +51,25 @@ impl World {
         }
     }
 
-    /// An acquire that ends as a definite no holds nothing: but for what is being released, or was got by another call, or
-    /// is gone by itself unless it is confirmed.
+    /// Checks that an acquire that definitely failed holds no grant. Ignores grants that are
+    /// unconfirmed, are being released, or belong to another call.
     pub(super) fn check_acquire(&self, op: OpId, result: &Result<Done, Failure>) {
         let Some((name, before)) = self.acquires.get(&op) else { return };
         match result {
-            // Another call of this session is about to hold it, or does.
+            // Another call of this session is claiming or holding the lease.
             Err(Failure::Refused(problem)) if problem.by_you == Some(true) => {}
             Err(Failure::Refused(_) | Failure::Unavailable(_)) => {
                 let Some(token) = self.cluster.confirmed(self.now, name, INSTANCE) else { return };
-                // What an unanswered call before it had won is that call's to be looked after.
+                // An earlier unanswered call cleans up its own grant.
                 let older = token <= *before;
                 let known = older || self.gone.contains(&token) || self.told.contains(&token);
                 assert!(known, "acquire {} ended as {result:?} and has token {token}", op.0);
             }
             Ok(Done::Granted { safe_until, .. }) => {
-                assert!(safe_until.is_some_and(|until| until > self.now), "an acquire was given unconfirmed");
+                assert!(
+                    safe_until.is_some_and(|until| until > self.now),
+                    "an acquire returned an unconfirmed grant"
+                );
             }
             _ => {}
         }
