@@ -1,10 +1,8 @@
-//! The credentials of a running member: what the settings have is taken in, and the first of all is set up.
+//! Background tasks that refresh the credential cache and install the first operator's token.
 //!
-//! ```text
-//! tenure init: operator/NAME.token (the secret), auth.first_token (its hash) ─▶ the first leader: the settings have it
-//! ```
-//!
-//! Each first voter asks for it, whichever leads: it is set once, where the cluster has no token of its own and never had this one.
+//! `tenure init` writes that token to `operator/NAME.token`, and its hash to `auth.first_token`.
+//! Every initial voter proposes the hash for the replicated settings. It is installed once: only if
+//! the cluster has no token and has never had this one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,14 +15,15 @@ use crate::config::FirstToken;
 use crate::protocols::{Going, RouterState};
 use crate::service::{Done, Service, Wanted};
 
-/// How often the settings are looked at: how long a token that was revoked may be good yet.
+/// The refresh interval of the credential cache. A revoked token may stay valid for this long.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How often it is looked whether the first token can be set up.
+/// The initial delay between attempts to install the first token.
 const TRY_EVERY: Duration = Duration::from_millis(20);
-/// The longest pause between two tries that were answered no: one of them asks every member, and an older one hangs up on it.
+/// The longest delay after a rejected attempt. An attempt queries every member, and an older member
+/// responds by closing the connection.
 const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 
-/// Keeps a member's doorkeeper up to date, for as long as the runtime lasts.
+/// Spawns both tasks on `runtime`.
 pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
         protocols.service.set_first_token_waits(true);
@@ -33,8 +32,8 @@ pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<Fir
     runtime.spawn(look_on(protocols.clone()));
 }
 
-/// Takes in what the settings have, and ends the sessions of those whose token or certificate is good no more. Who waits over HTTP is
-/// woken by the look itself.
+/// Refreshes the credential cache periodically, and closes sessions with a token or certificate
+/// that is no longer valid. The refresh itself wakes HTTP waiters.
 async fn look_on(protocols: RouterState) {
     let (mut seen, keeper) = (None, Arc::clone(&protocols.service.access_control));
     while !protocols.service.is_stopping() {
@@ -74,10 +73,10 @@ async fn set_up(service: Arc<Service>, first: FirstToken) {
             Some(done) => {
                 pause = (2 * pause).min(TRY_EVERY_MAX);
                 if pause == TRY_EVERY_MAX {
-                    // Nobody waits for it any longer.
+                    // Stop making clients wait for the token.
                     service.set_first_token_waits(false);
                     if let Done::Reply(api::Reply::Error(why)) = done {
-                        tracing::warn!(%why, "the first operator's token (auth.first_token) is not good yet");
+                        tracing::warn!(%why, "the first operator's token (auth.first_token) is not installed yet");
                     }
                 }
             }
@@ -91,7 +90,7 @@ async fn set_up(service: Arc<Service>, first: FirstToken) {
 }
 
 async fn asked(service: &Service, wanted: Wanted) -> Option<Done> {
-    // Before there is a leader, an ask would only wait.
+    // Without a leader, the request would only wait.
     if !service.status().serving {
         return None;
     }

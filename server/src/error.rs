@@ -1,4 +1,4 @@
-//! Why a server did not start, or ended.
+//! Errors that prevent a server from starting, and their exit codes.
 
 use std::fmt;
 use std::io;
@@ -13,62 +13,63 @@ use crate::config::ConfigError;
 use crate::data::DataError;
 use crate::tls::TlsError;
 
-/// Why a server did not start, or did not end as it should.
+/// Why a server failed to start, or ended abnormally.
 #[derive(Debug)]
 pub enum ServeError {
-    /// The configuration is wrong.
+    /// The configuration is invalid.
     Config(ConfigError),
     /// The certificates, keys or CAs cannot be used.
     Tls(TlsError),
     /// The data folder cannot be used.
     Data(DataError),
-    /// The log or the snapshot in it cannot be used.
+    /// The log or the snapshot cannot be used.
     Replica(StartError),
-    /// The client port, or the one for the other members, cannot be had.
+    /// The client port or the peer port cannot be bound.
     Listen {
-        /// Which setting says so.
+        /// The setting with the address.
         listener: &'static str,
         /// The address.
         address: SocketAddr,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
     /// The audit log, or the lease log, cannot be written.
     Audit {
         /// The setting that names it.
         key: &'static str,
-        /// Where it should be.
+        /// The log's path.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
     /// The log and the snapshot could not be read in time.
     Start {
-        /// How long a start may take.
+        /// The timeout.
         within: Duration,
     },
-    /// A clock, a thread or a runtime could not be had.
+    /// A clock, a thread or a runtime is unavailable.
     System {
-        /// What was asked for.
+        /// The operation that failed.
         what: &'static str,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
 }
 
-/// What an exit code tells. The numbers are the command line's.
+/// The class of a failure. The command line maps it to an exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitKind {
-    /// The data says no: it is damaged, another's, or a newer program's. Trying again gives the same.
+    /// The data is damaged, belongs to another member, or has a newer format. Retrying does not
+    /// help.
     Refused,
-    /// What was asked for is wrong.
+    /// The arguments or the configuration are invalid.
     Usage,
-    /// It may go when something else has changed: a port is taken, a folder is in use, a disk is full.
+    /// A retry may succeed later: a port or folder is in use, or a disk is full.
     Unavailable,
 }
 
 impl DataError {
-    /// Which kind of exit it is.
+    /// The class of exit code for this error.
     pub(crate) fn exit_kind(&self) -> ExitKind {
         match self {
             DataError::NoFolder { .. }
@@ -78,7 +79,7 @@ impl DataError {
             | DataError::Volatile { .. } => ExitKind::Usage,
             DataError::Io { error, .. } if error.kind() == io::ErrorKind::PermissionDenied => ExitKind::Usage,
             DataError::Io { .. } | DataError::Locked { .. } => ExitKind::Unavailable,
-            // As a member ends whose folder is lost, and who hears that from the others.
+            // The same code as when a member learns from the others that it has lost its folder.
             DataError::Begins { is_alone: false, .. } => ExitKind::Unavailable,
             _ => ExitKind::Refused,
         }
@@ -86,7 +87,7 @@ impl DataError {
 }
 
 impl ServeError {
-    /// Which kind of exit it is.
+    /// The class of exit code for this error.
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             ServeError::Config(_) | ServeError::Tls(_) => ExitKind::Usage,
@@ -116,10 +117,10 @@ impl fmt::Display for ServeError {
             ServeError::Listen { listener, address, error } => {
                 let remedy = match error.kind() {
                     io::ErrorKind::AddrInUse => {
-                        "another process has it: stop that one, or choose another port"
+                        "another process has it: stop that process, or choose another port"
                     }
                     io::ErrorKind::AddrNotAvailable => {
-                        "this machine has no such address: choose one that it has"
+                        "this machine has no such address: choose a local address"
                     }
                     io::ErrorKind::PermissionDenied => {
                         "ports below 1024 are privileged: choose a higher one, or grant CAP_NET_BIND_SERVICE"
@@ -127,16 +128,17 @@ impl fmt::Display for ServeError {
                     _ => "choose another address",
                 };
                 let whose = if *listener == "listen" { "client" } else { "peer" };
-                write!(f, "the {whose} listener ({listener}) cannot have {address}: {error}; {remedy}")
+                write!(f, "the {whose} listener ({listener}) cannot bind {address}: {error}; {remedy}")
             }
             ServeError::Audit { key, path, error } => write!(
                 f,
-                "{} cannot be opened: {error}; give {key} a file that can be written, or leave it out",
+                "{} cannot be opened: {error}; set {key} to a writable file, or omit it",
                 path.display()
             ),
             ServeError::Start { within } => write!(
                 f,
-                "the log and the snapshot could not be read within {within:?}, the bound of start.within: look at the disk, or raise that"
+                "the log and the snapshot could not be read within {within:?}: check the disk, or \
+                 raise start.within"
             ),
             ServeError::System { what, error } => write!(f, "{what}: {error}"),
         }
@@ -167,9 +169,8 @@ impl From<DataError> for ServeError {
 mod tests {
     use super::*;
 
-    /// Each case says which listener, and what to do.
     #[test]
-    fn an_address_that_cannot_be_had_names_the_listener_and_the_remedy() {
+    fn bind_error_names_the_listener_and_the_remedy() {
         let cases = [
             (io::ErrorKind::AddrInUse, "another process has it", ExitKind::Unavailable),
             (io::ErrorKind::AddrNotAvailable, "this machine has no such address", ExitKind::Usage),
@@ -179,7 +180,7 @@ mod tests {
             let address = SocketAddr::from(([127, 0, 0, 1], 80));
             let error = ServeError::Listen { listener: "listen", address, error: kind.into() };
             let text = error.to_string();
-            assert!(text.starts_with("the client listener (listen) cannot have 127.0.0.1:80: "), "{text}");
+            assert!(text.starts_with("the client listener (listen) cannot bind 127.0.0.1:80: "), "{text}");
             assert!(text.contains(remedy), "{text}");
             assert_eq!(error.exit_kind(), exit);
         }

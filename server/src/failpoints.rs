@@ -1,17 +1,18 @@
-//! Steps at which a test ends this process, or sees in which order files are synced.
+//! Failpoints, with which tests kill this process or observe the order of its syncs.
 //!
-//! Every change of the file system that [`files`](crate::files) makes, and every change that the replica makes on a
-//! [`disk`](crate::files::disk) of ours, is one step. So a test goes through all steps of a command by counting them, and a
-//! new step is covered without a new test. Two variables switch this on, in builds with the feature `failpoints` alone:
+//! A *step* is one change to the file system, made by [`files`](crate::files) or by the replica on
+//! a [`disk`](crate::files::disk). Tests iterate over the steps by number, so a new step is covered
+//! without a new test. In builds with the feature `failpoints`, two variables control this:
 //!
-//! * `TENURE_TEST_KILLED_AT=N`: the process kills itself right before its step N, counted from 1. Of many writes and syncs of
-//!   one file in a row only the first eight count: the log fills its files with zeros.
-//! * `TENURE_TEST_STEPS=FILE`: each step is appended to FILE, as its name and its paths, with tabs between.
+//! * `TENURE_TEST_KILLED_AT=N`: the process kills itself just before step N, counted from 1. Only
+//!   the first eight consecutive steps on one file count, because the log fills its files with
+//!   zeros.
+//! * `TENURE_TEST_STEPS=FILE`: each step's name and paths are appended to FILE, separated by tabs.
 
 #[cfg(feature = "failpoints")]
 pub(crate) use on::{Watched, step};
 
-/// The step `name`, on `paths`, comes next. A release build does nothing here.
+/// Announces the step `name` on `paths`. Does nothing in a release build.
 #[cfg(not(feature = "failpoints"))]
 #[inline(always)]
 pub(crate) fn step(_name: &str, _paths: &[&std::path::Path]) {}
@@ -28,10 +29,10 @@ mod on {
     const KILLED_AT: &str = "TENURE_TEST_KILLED_AT";
     const STEPS: &str = "TENURE_TEST_STEPS";
 
-    /// So many changes of one file in a row count.
+    /// The maximum number of consecutive steps on one file that count.
     const IN_A_ROW_MAX: u32 = 8;
 
-    /// How far this process has come.
+    /// The steps taken so far.
     struct Steps {
         count: u64,
         /// The file that was changed last, and how often in a row.
@@ -41,7 +42,7 @@ mod on {
     static STEPS_SO_FAR: Mutex<Steps> = Mutex::new(Steps { count: 0, last: (None, 0) });
 
     impl Steps {
-        /// The number of the next step; none where it does not count.
+        /// The number of the next step, or `None` if it does not count.
         fn next(&mut self, path: &Path) -> Option<u64> {
             match self.last.0.as_deref() == Some(path) {
                 true => self.last.1 += 1,
@@ -53,14 +54,14 @@ mod on {
         }
     }
 
-    /// The step `name`, on `paths`, comes next.
+    /// Announces the step `name` on `paths`.
     pub(crate) fn step(name: &str, paths: &[&Path]) {
         let path = paths.last().copied().unwrap_or(Path::new(""));
         let number = STEPS_SO_FAR.lock().unwrap_or_else(PoisonError::into_inner).next(path);
         if let Some(file) = std::env::var_os(STEPS) {
             let paths: String = paths.iter().map(|path| format!("\t{}", path.display())).collect();
             let file = OpenOptions::new().create(true).append(true).open(file);
-            // The test misses the line, and says so.
+            // If this fails, the test reports the missing line.
             drop(file.and_then(|mut file| writeln!(file, "{name}{paths}")));
         }
         if std::env::var(KILLED_AT).is_ok_and(|at| number.is_some_and(|number| at == number.to_string())) {
@@ -68,7 +69,7 @@ mod on {
         }
     }
 
-    /// A folder of the replica's, each change in which is a step.
+    /// A replica folder that announces each change as a step.
     pub(crate) struct Watched {
         folder: Folder,
         path: PathBuf,

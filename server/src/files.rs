@@ -1,9 +1,11 @@
-//! Changes of the file system that `init`, `restore`, `recover` and `join` make, and a member's first start.
+//! File system operations for `init`, `restore`, `recover`, `join` and a member's first start.
 //!
-//! Each of these may be killed, and the machine may lose its power, between any two changes. Whoever makes several keeps two
-//! rules: what says that all is there comes last, and everything before it is synced by then, files as well as the folders
-//! that name them. Changes are made here and nowhere else, so that a test can end the process
-//! [before each](crate::failpoints).
+//! The process may be killed, or the machine may lose power, between any two operations. Callers
+//! therefore follow two rules. The operation that marks the work as complete comes last. All files
+//! and their parent folders are synced before it.
+//!
+//! All changes go through this module, so that a test can kill the process [before
+//! each](crate::failpoints).
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
@@ -15,20 +17,21 @@ use replica::log::Disk;
 
 use crate::failpoints::step;
 
-/// Makes a folder that only we may read.
+/// Creates a folder with mode 0700.
 pub(crate) fn make_folder(path: &Path) -> io::Result<()> {
     step("create", &[path]);
     DirBuilder::new().mode(0o700).create(path)?;
-    // The mode that was asked for is cut by the process's mask.
+    // The umask may have removed bits from the mode.
     fs::set_permissions(path, Permissions::from_mode(0o700))
 }
 
-/// Makes a folder that only we may read, and so those above it that are missing. They are all there after a power loss.
+/// Durably creates a folder and its missing ancestors, with mode 0700.
 pub(crate) fn make_folders(path: &Path) -> io::Result<()> {
     make_missing(path, make_folder)
 }
 
-/// Makes the missing folders above a path, with the mode that this process gives: others may have to pass through.
+/// Creates the missing ancestors of `path` with the default mode, because other users may need to
+/// traverse them.
 pub(crate) fn make_above(path: &Path) -> io::Result<()> {
     make_missing(above(path), |folder| {
         step("create", &[folder]);
@@ -41,7 +44,7 @@ fn make_missing(path: &Path, make: impl Fn(&Path) -> io::Result<()>) -> io::Resu
     let missing: Vec<&Path> = path.ancestors().take_while(is_missing).collect();
     for folder in missing.into_iter().rev() {
         match make(folder) {
-            // Somebody else made one above at the same time.
+            // Another process created this ancestor concurrently.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && folder != path => {}
             made => made?,
         }
@@ -50,13 +53,13 @@ fn make_missing(path: &Path, make: impl Fn(&Path) -> io::Result<()>) -> io::Resu
     Ok(())
 }
 
-/// Makes a file that only we may read, and syncs it. Fails where there is one.
+/// Creates a file with mode 0600 and syncs it. Fails if the file exists.
 pub(crate) fn create(path: &Path, text: &str) -> io::Result<()> {
     create_unsynced(path, text)?;
     sync(path)
 }
 
-/// The same, and a power loss may take it.
+/// Like [`create`], without the sync.
 pub(crate) fn create_unsynced(path: &Path, text: &str) -> io::Result<()> {
     step("create", &[path]);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
@@ -64,7 +67,7 @@ pub(crate) fn create_unsynced(path: &Path, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())
 }
 
-/// Writes a file aside and puts it in its place: a crash leaves the old one or the new one, and never half of one.
+/// Replaces a file atomically: a crash leaves either the old or the new contents.
 pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     let aside = aside(path);
     remove(&aside)?;
@@ -73,20 +76,20 @@ pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
     sync_folder(above(path))
 }
 
-/// Where [`replace`] writes.
+/// The temporary file that [`replace`] uses.
 fn aside(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".tmp");
     name.into()
 }
 
-/// Gives a file or folder another name.
+/// Renames a file or folder.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     step("rename", &[from, to]);
     fs::rename(from, to)
 }
 
-/// Removes a file, or a folder with all that is in it, where there is one.
+/// Removes a file, or a folder and its contents, if it exists.
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     let Ok(found) = path.symlink_metadata() else { return Ok(()) };
     step("remove", &[path]);
@@ -97,18 +100,18 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes durable what was created, renamed or removed in a folder.
+/// Makes changes to a folder's entries durable.
 pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
     sync(path)
 }
 
-/// Makes a file's bytes durable, or a folder's names.
+/// Makes a file's contents or a folder's entries durable.
 pub(crate) fn sync(path: &Path) -> io::Result<()> {
     step("sync", &[path]);
     File::open(path)?.sync_all()
 }
 
-/// The folder that a path is in.
+/// The parent folder of `path`, or `.`.
 pub(crate) fn above(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
@@ -119,7 +122,7 @@ pub(crate) fn disk(path: &Path) -> io::Result<Arc<dyn Disk>> {
     Ok(Arc::new(replica::log::Folder::open(path)?))
 }
 
-/// A folder for the replica's log or snapshots, each change in which is a step.
+/// A folder for the replica's log or snapshots, with a failpoint before each change.
 #[cfg(feature = "failpoints")]
 pub(crate) fn disk(path: &Path) -> io::Result<Arc<dyn Disk>> {
     Ok(Arc::new(crate::failpoints::Watched::open(path)?))

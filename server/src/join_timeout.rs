@@ -1,12 +1,13 @@
-//! Threads that a stop waits for, and not for ever: one whose write hangs does not come back, and only the process's end takes it.
+//! Waits for a thread with a timeout. A thread stuck in a write ends only with the process, so a
+//! shutdown cannot simply join it.
 
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How often it is looked.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(1);
 
-/// Whether the thread has ended, or does so within that time.
+/// Waits up to `within` for the thread to finish, and returns whether it did.
 pub(crate) fn ends_within(thread: &JoinHandle<()>, within: Duration) -> bool {
     let began = Instant::now();
     while !thread.is_finished() && began.elapsed() < within {

@@ -1,4 +1,4 @@
-//! Logs: what goes to stderr, and how often.
+//! Logging to stderr, and rate limits for log lines.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::{Mutex, PoisonError};
@@ -15,7 +15,7 @@ use crate::config::{LogFormat, LogLevel};
 /// Changes the level of a running process.
 pub(crate) type SetLevel = Box<dyn Fn(LogLevel) + Send>;
 
-/// Sends logs to stderr. Where logs go somewhere already, as in a program that embeds this one, they stay there.
+/// Sends logs to stderr, unless an embedding program has already installed a subscriber.
 pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
     let (filter, handle) = reload::Layer::new(filter(level));
     let lines: Box<dyn Layer<_> + Send + Sync> = match format {
@@ -24,7 +24,7 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
         }
         LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(|| Discreet).boxed(),
     };
-    // Refused where another subscriber is set, which then has the logs.
+    // Fails if another subscriber is installed, which then receives the logs.
     drop(Registry::default().with(filter).with(lines).try_init());
     Box::new(move |level| {
         if let Err(error) = handle.modify(|filter| *filter = self::filter(level)) {
@@ -33,7 +33,8 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
     })
 }
 
-/// stderr, without the secrets that a line repeats, as where a token was given for a file's name. Each write is a whole line.
+/// Writes to stderr with secrets removed, such as a token given in place of a file name. Each write
+/// is a whole line.
 struct Discreet;
 
 impl Write for Discreet {
@@ -58,31 +59,32 @@ fn filter(level: LogLevel) -> Targets {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Trace => LevelFilter::TRACE,
     };
-    // What the consensus engine calls news is about its own insides; who asks for debug wants to see them.
+    // openraft's info lines describe its internals, so show them only from the debug level on.
     let engine = if level <= LevelFilter::INFO { level.min(LevelFilter::WARN) } else { level };
     let quiet = |least: LevelFilter| if level <= LevelFilter::INFO { least.min(level) } else { level };
     Targets::new()
         .with_default(level)
         .with_target("openraft", engine)
-        // Twenty lines a second where a member does not answer; `peers` says once that it is not reached.
+        // These log twenty lines a second about an unreachable member. `peers` reports it once.
         .with_target("openraft::core::heartbeat", quiet(LevelFilter::OFF))
         .with_target("openraft::replication", quiet(LevelFilter::ERROR))
         .with_target("openraft::engine::handler::replication_handler", quiet(LevelFilter::ERROR))
 }
 
-/// Lets one line pass in a while. What strangers can cause, such as a garbled request, must not fill a disk.
+/// Rate-limits a log line, so that unauthenticated clients cannot fill the disk, for example with
+/// malformed requests.
 pub(crate) struct Limited {
     every: Duration,
     state: Mutex<(Option<Instant>, u64)>,
 }
 
 impl Limited {
-    /// Lets a line pass once in `every`.
+    /// Allows one line per `every`.
     pub(crate) const fn new(every: Duration) -> Limited {
         Limited { every, state: Mutex::new((None, 0)) }
     }
 
-    /// How many lines were held back since the last one, where this one may pass.
+    /// If a line may be logged now, returns the number of lines suppressed since the last one.
     pub(crate) fn pass(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (last, held_back) = *state;
@@ -100,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_engines_news_is_for_those_who_debug() {
+    fn openraft_info_lines_need_debug_level() {
         let shows = |level, target| filter(level).would_enable(target, &tracing::Level::INFO);
         assert!(shows(LogLevel::Info, "server") && !shows(LogLevel::Info, "openraft::core"));
         let warns = |level, target| filter(level).would_enable(target, &tracing::Level::WARN);
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn one_line_passes_in_a_while_and_says_how_many_did_not() {
+    fn limiter_allows_one_line_per_interval_and_counts_the_rest() {
         let limited = Limited::new(Duration::from_secs(1));
         let start = Instant::now();
         assert_eq!(limited.pass(start), Some(0));

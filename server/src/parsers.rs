@@ -1,11 +1,12 @@
-//! What must hold of everything here that reads texts and bytes, whatever it is given. Property tests and fuzz/ share it, and no
-//! build of a program has it.
+//! Properties of this crate's parsers, shared by the property tests and `fuzz/`. Not part of a
+//! release build.
 //!
-//! * Nothing makes a reader panic, or take memory that was not filled by what it reads.
-//! * What is accepted means one thing: written again, it is read as the same.
-//! * What is refused is refused in words that fit on a screen, however long it is.
+//! * No input causes a panic, or an allocation out of proportion to its size.
+//! * Accepted input round-trips: encoding and parsing it again gives the same value.
+//! * An error message fits on a screen, however long the input is.
 //!
-//! Each function reads, panics where one of these is broken, and tells whether it was accepted.
+//! Each function parses its input, panics if a property is violated, and returns whether the input
+//! was accepted.
 
 #[cfg(test)]
 pub(crate) mod edits;
@@ -22,13 +23,13 @@ use crate::join::JoinToken;
 pub use crate::peers::parsers::hello;
 use crate::protocols::json;
 
-/// The longest refusal, in bytes.
+/// The maximum length of an error message, in bytes.
 const REFUSAL_BYTES_MAX: usize = 2_000;
 
 fn refused(why: impl Display) -> bool {
     let why = why.to_string();
-    assert!(why.len() <= REFUSAL_BYTES_MAX, "a refusal of {} bytes: {why}", why.len());
-    assert!(!why.chars().any(char::is_control), "a refusal that a terminal would obey: {why:?}");
+    assert!(why.len() <= REFUSAL_BYTES_MAX, "an error message of {} bytes: {why}", why.len());
+    assert!(!why.chars().any(char::is_control), "control characters in an error message: {why:?}");
     false
 }
 
@@ -55,7 +56,7 @@ pub fn juju_request(text: &str) -> bool {
     crate::protocols::juju::check_request(text)
 }
 
-/// The text of a configuration's file.
+/// The text of a configuration file.
 pub fn config(text: &str) -> bool {
     match Config::of_text(text) {
         Ok(config) => {
@@ -93,7 +94,7 @@ pub fn identity(text: &str) -> bool {
     }
 }
 
-/// A token to join by.
+/// A join token.
 pub fn join_token(text: &str) -> bool {
     match text.parse::<JoinToken>() {
         Ok(token) => {
@@ -104,7 +105,7 @@ pub fn join_token(text: &str) -> bool {
     }
 }
 
-/// A token that clients come by. A refusal is one of two sentences, and so repeats nothing of a secret.
+/// A client's bearer token. The error is one of two fixed messages, so it cannot reveal the secret.
 pub fn bearer_token(text: &str) -> bool {
     match text.parse::<Secret>() {
         Ok(secret) => {
@@ -118,12 +119,12 @@ pub fn bearer_token(text: &str) -> bool {
     }
 }
 
-/// The same under a checksum that is right: `body` is what stands between the start and that.
+/// A bearer token with a correct checksum. `body` is the text between the prefix and the checksum.
 pub fn sealed_bearer_token(body: &str) -> bool {
     bearer_token(&Secret::sealed_text(body))
 }
 
-/// The same under a checksum that is right: `bytes` is all before it.
+/// A join token with a correct checksum. `bytes` is everything before the checksum.
 pub fn sealed_join_token(bytes: &[u8]) -> bool {
     join_token(&JoinToken::sealed_text(bytes))
 }

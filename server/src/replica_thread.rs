@@ -1,4 +1,4 @@
-//! The replica's thread: it, its log and what members say to each other never wait behind a client.
+//! Runs the replica and the peer transport on their own thread, so that clients cannot delay them.
 
 use std::io;
 use std::sync::Arc;
@@ -20,13 +20,14 @@ use crate::files;
 use crate::join_timeout::ends_within;
 use crate::peers::{self, Carrier, Security, Who};
 
-/// The exit code of a process whose log failed or whose replica broke: it is unavailable, and should be started again.
+/// The exit code after a failure of the log or the replica: unavailable, restart the process.
 pub(crate) const EXIT_BROKEN: i32 = 3;
 
-/// How long a stop waits for the replica: well beyond its own bound for what is in flight, and not for ever where a disk hangs.
+/// How long a shutdown waits for the replica. This is well above the replica's own timeout for
+/// requests in flight, and only matters if the disk hangs.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
 
-/// What this process's replica runs in.
+/// The replica's production environment: tokio and TCP.
 struct Process;
 
 impl World for Process {
@@ -43,15 +44,16 @@ pub(crate) struct ReplicaThread {
 
 type Started = Result<Handle, ServeError>;
 
-/// The bound peer listener, where other members may call.
+/// The bound listener for other members.
 pub(crate) type PeerListener = std::net::TcpListener;
 
 impl ReplicaThread {
-    /// Starts the replica of `data`, and returns once it has taken its state from there. The other members call it at `listener`.
+    /// Starts the replica, and returns once it has loaded its state from `data`. Other members
+    /// connect to `listener`.
     ///
     /// # Errors
-    /// What is wrong with the log or the snapshot, whole; or that they could not be read within `config.start_within`. Then it still
-    /// hangs, and stops where it ever comes back.
+    /// The log or the snapshot is unusable, or could not be read within `config.start_within`.
+    /// After a timeout the thread stays blocked, and stops by itself if the disk recovers.
     pub(crate) fn start(
         config: &Config,
         data: &Data,
@@ -74,7 +76,7 @@ impl ReplicaThread {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .map_err(|error| ServeError::System { what: "making the replica's runtime", error })?;
+            .map_err(|error| ServeError::System { what: "creating the replica's runtime", error })?;
         let thread = std::thread::Builder::new()
             .name("replica".to_owned())
             .spawn(move || runtime.block_on(run(options, parts, (listener, security), started, stopping)))
@@ -86,26 +88,26 @@ impl ReplicaThread {
             Ok(Err(error)) => Err(error),
             Err(RecvTimeoutError::Timeout) => Err(ServeError::Start { within }),
             Err(RecvTimeoutError::Disconnected) => {
-                let error = io::Error::other("it ended while it started: see the lines before");
+                let error = io::Error::other("it ended during startup: see the lines above");
                 Err(ServeError::System { what: "the replica's thread", error })
             }
         }
     }
 
-    /// A way to ask it.
+    /// A handle for sending requests to the replica.
     pub(crate) fn handle(&self) -> Handle {
         self.handle.clone()
     }
 
-    /// Stops it: what is in flight is finished within its own bound, and the log is closed. Where the disk does not let it be
-    /// closed, the process ends.
+    /// Stops the replica: waits a bounded time for requests in flight, and closes the log. Exits
+    /// the process if the disk hangs.
     pub(crate) fn stop(self) {
         drop(self);
     }
 }
 
 impl Drop for ReplicaThread {
-    // However a server ends, its folder may not be free for the next one while the log is still being written.
+    // However the server ends, the data folder must stay locked until the log is closed.
     fn drop(&mut self) {
         let Some((stop, thread)) = self.running.take() else { return };
         let _ = stop.send(());
@@ -113,7 +115,7 @@ impl Drop for ReplicaThread {
             end_stuck(self.stop_within);
         }
         if thread.join().is_err() {
-            tracing::error!("the replica's thread did not end as it should");
+            tracing::error!("the replica's thread panicked");
         }
     }
 }
@@ -143,11 +145,11 @@ async fn run(
         tracing::error!("THE LOG'S END WAS CUT: {cut}");
     }
     if started.send(Ok(member.handle())).is_err() {
-        // It took too long, and nobody waits for it any more.
+        // The start has timed out.
         return member.stop().await;
     }
     tokio::select! {
-        // An error here is the server's end without a stop; the replica stops all the same.
+        // A dropped sender also stops the replica.
         _ = stop => member.stop().await,
         why = member.ended() => end_broken(why),
     }
@@ -200,31 +202,32 @@ fn parts(data: &Data, security: Security) -> Result<Parts<Process>, ServeError> 
     })
 }
 
-/// A replica that ended without being asked to answers nobody, and will not again.
+/// Exits the process after the replica ended unexpectedly, because it can no longer serve requests.
 fn end_broken(why: Option<String>) -> ! {
     match why {
         Some(why) => eprintln!("tenure: {why}"),
         None => eprintln!(
-            "tenure: the replica has ended: see the lines above; the process ends at once: start it again, and report it if it ends again"
+            "tenure: the replica has ended: see the lines above. Exiting now; restart the process, \
+             and report a bug if this happens again"
         ),
     }
     std::process::exit(EXIT_BROKEN);
 }
 
-/// After a failed write or sync nobody knows what is on the disk: nothing more may be said, not even good-bye.
+/// Exits the process after a failed write or sync. The state of the disk is unknown, so nothing
+/// more may be sent, not even for a graceful shutdown.
 fn end_at_once(error: &io::Error) {
-    tracing::error!(%error, "THE LOG FAILED: this process ends now, and promises nothing more");
-    eprintln!(
-        "tenure: the log failed: {error}; the process ends at once: look at the disk, then start it again"
-    );
+    tracing::error!(%error, "THE LOG FAILED: exiting now, without acknowledging anything more");
+    eprintln!("tenure: the log failed: {error}. Exiting now; check the disk, then restart the process");
     std::process::exit(EXIT_BROKEN);
 }
 
-/// A write or sync that does not come back cannot be given up, and only the process's end takes its thread. Nobody has been told
-/// that what it was to save is done, and nobody will be.
+/// Exits the process, because a hung write or sync cannot be cancelled. Its entries were never
+/// acknowledged.
 fn end_stuck(after: Duration) -> ! {
     eprintln!(
-        "tenure: the log could not be closed within {after:?}: a write or sync hangs; nothing more is acknowledged, and the process ends without it: look at the disk"
+        "tenure: the log could not be closed within {after:?}: a write or sync hangs. Exiting without \
+         acknowledging anything more; check the disk"
     );
     std::process::exit(EXIT_BROKEN);
 }
@@ -244,7 +247,7 @@ mod tests {
 
     const STUCK: &str = "TENURE_TEST_STUCK";
 
-    /// A claim that was told what came of it.
+    /// Proposes a claim and waits for the response.
     fn claim(handle: &Handle, name: &str, deadline_ms: u64) -> Answer {
         let (told, answer) = std::sync::mpsc::channel();
         handle.propose(Proposal {
@@ -264,7 +267,7 @@ mod tests {
         answer.recv().unwrap()
     }
 
-    /// A replica of its own, on this disk.
+    /// The options and parts of a single-member replica on this disk.
     fn alone(log: &MemoryDisk) -> (Options, Parts<Process>) {
         let options = Options {
             cluster: 7,
@@ -288,9 +291,9 @@ mod tests {
         (options, parts)
     }
 
-    /// Juju's acceptance case 17: a start is bounded by a time, however its disk hangs.
+    /// Juju's acceptance case 17: startup has a timeout, even if the disk hangs.
     #[test]
-    fn a_start_on_a_disk_that_hangs_ends_with_what_to_do_and_one_that_comes_back_stops_by_itself() {
+    fn start_on_a_hung_disk_times_out_and_cleans_up() {
         let (log, hangs) = (MemoryDisk::new(), Arc::new(AtomicBool::new(true)));
         let hung = Arc::clone(&hangs);
         log.on_act(Arc::new(move |act| {
@@ -305,18 +308,18 @@ mod tests {
         let error = ReplicaThread::run(options, parts, None, Security::Plain, within).err().unwrap();
         assert_eq!(error.exit_kind(), ExitKind::Unavailable);
         let said = error.to_string();
-        for word in ["within 200ms", "start.within", "look at the disk"] {
+        for word in ["within 200ms", "start.within", "check the disk"] {
             assert!(said.contains(word), "{word}: {said}");
         }
         hangs.store(false, Ordering::Release);
         let began = Instant::now();
         while clock.strong_count() > 0 {
-            assert!(began.elapsed() < Duration::from_secs(30), "it runs on, and nobody can stop it");
+            assert!(began.elapsed() < Duration::from_secs(30), "the abandoned replica is still running");
             std::thread::yield_now();
         }
     }
 
-    /// Stops a replica whose log's disk hangs in a sync.
+    /// Stops a replica while a sync of its log hangs.
     fn stop_stuck() {
         let log = MemoryDisk::new();
         let (options, parts) = alone(&log);
@@ -335,12 +338,12 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_on_a_disk_that_hangs_ends_the_process_with_3_and_says_why() {
+    fn stop_on_a_hung_disk_exits_with_3() {
         if std::env::var_os(STUCK).is_some() {
             return stop_stuck();
         }
-        // In a process of its own: it does not come back.
-        let name = "replica_thread::tests::a_stop_on_a_disk_that_hangs_ends_the_process_with_3_and_says_why";
+        // Run in a child process, because the stop exits it.
+        let name = "replica_thread::tests::stop_on_a_hung_disk_exits_with_3";
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", name, "--nocapture"])
             .env(STUCK, "1")

@@ -1,20 +1,21 @@
-//! From a backup, or from what a cluster's last member has, to the data folder of a new cluster's first member: offline, whole or not
-//! at all.
+//! `tenure restore` and `tenure recover`: create the data folder of a new cluster's first member,
+//! offline and atomically. A restore reads a backup. A recovery reads the folder of a *survivor*, a
+//! remaining member of a cluster that has lost its majority.
 //!
 //! ```text
-//!   an empty folder, marked ──▶ FILE, read and checked whole ──▶ log, snapshot of a new cluster ──▶ identity.toml; the mark goes
-//!                               or OLD FOLDER, which stays as it is
+//! mark the folder ─▶ read and verify ─▶ write log and snapshot ─▶ write identity, unmark
 //! ```
 //!
-//! The folder is marked before anything is read, which can take long: a process that is killed leaves a folder that nothing starts
-//! from, and in which the same command may start over.
+//! The folder is marked first, because reading can be slow. If the process is killed, no server
+//! starts from the folder, and the command can start over in it.
 //!
-//! This is the one place where a wall clock decides something: its seconds since 2020 are the least epoch of the tokens, so that a
-//! backup restored twice gives higher tokens the second time. Therefore a clock that cannot be right is refused.
+//! This is the only place where the wall clock affects leases. The seconds since 2020 are the
+//! lowest epoch of the new tokens, so restoring a backup again gives higher tokens. An implausible
+//! clock is therefore rejected.
 
 #![allow(
     clippy::disallowed_types,
-    reason = "the epoch of a restore: the one number that must rise over clusters that know nothing of each other"
+    reason = "the epoch of a restore must increase across clusters that share no state"
 )]
 
 mod error;
@@ -37,58 +38,59 @@ use crate::config::Config;
 use crate::data::{Command, Data, Identity, NewData, peer_listen_of};
 use crate::files;
 
-/// The first second of 2020, since 1970.
+/// The start of 2020, in Unix seconds.
 const SECONDS_2020: u64 = 1_577_836_800;
-/// The first second of 2026: before that, this program was not.
+/// The start of 2026. An earlier time predates this program, so it must be wrong.
 const SECONDS_LEAST: u64 = 1_767_225_600;
 
-/// Where a new cluster begins, and as what.
+/// The location and identity of the new cluster's first member.
 #[derive(Clone, Debug)]
 pub struct Beginning {
-    /// Its first member's data folder: not there, empty, or with nothing in it but the identity that `tenure init` gives a cluster
-    /// of one.
+    /// The data folder. It must be missing, empty, or contain only the identity that `tenure init`
+    /// writes for a single member.
     pub data: PathBuf,
-    /// Its id, of which no cluster was ever; none for a random one.
+    /// The new cluster's id, which must never have been used. Random by default.
     pub cluster: Option<u128>,
-    /// Its first member's id; none for the one of the member that is left, and 1 where it is a backup that is restored.
+    /// The member's id. Defaults to the survivor's id in a recovery, and to 1 in a restore.
     pub member: Option<u64>,
-    /// Where the other members will reach it; none for where its old cluster's did, as far as that is known.
+    /// The member's peer address. Defaults to its address in the old cluster, if known.
     pub address: Option<String>,
-    /// Make a member's whole folder, with certificates and configuration, from that of an old member. Its data folder, ids and settings
-    /// are then used, and those above are not.
+    /// If set, derives a complete member folder, with certificates and configuration, from an old
+    /// member's folder. This overrides the data folder and the ids above.
     pub whole: Option<Replacement>,
-    /// Allow a data folder on a file system that forgets.
+    /// Allows a data folder on a volatile file system.
     pub allow_volatile_data: bool,
 }
 
-/// What to restore, and where to.
+/// Options for restoring a backup.
 #[derive(Clone, Debug)]
 pub struct Restore {
     /// The backup.
     pub file: PathBuf,
-    /// Where to.
+    /// The member to create.
     pub new: Beginning,
-    /// Whether keys whose grants ended are free at once: where nobody can believe in them any more.
+    /// Frees leases at once when the restore ends their grants. Safe only if no holder can still
+    /// believe in a grant.
     pub discard_grants: bool,
-    /// Whether clients' tokens stay good, those among them that were revoked after the backup was taken.
+    /// Keeps client tokens valid, including those revoked after the backup was taken.
     pub keep_tokens: bool,
 }
 
-/// Whose state to go on with, where a cluster's majority is lost for good, and where to.
+/// Options for recovering a cluster that has permanently lost its majority.
 #[derive(Clone, Debug)]
 pub struct Recover {
-    /// The data folder of the member that is left. It stays as it is.
+    /// The survivor's data folder, which is not changed.
     pub survivor: PathBuf,
-    /// Where to.
+    /// The member to create.
     pub new: Beginning,
 }
 
-/// What the member had that is left of a cluster.
+/// A summary of the survivor's state.
 #[derive(Clone, Debug)]
 pub struct Survivor {
     /// The old cluster's id.
     pub cluster: u128,
-    /// The member's, which it keeps.
+    /// The survivor's member id, which it keeps.
     pub member: u64,
     /// The old cluster's voters.
     pub voters: Vec<u64>,
@@ -98,20 +100,20 @@ pub struct Survivor {
     pub held: u64,
 }
 
-/// What a restore has made.
+/// The cluster that a restore or recovery created.
 #[derive(Clone, Debug)]
 pub struct NewCluster {
     /// Its id.
     pub cluster: u128,
-    /// Its first member's.
+    /// Its first member's id.
     pub member: u64,
-    /// That one's data folder.
+    /// That member's data folder.
     pub data: PathBuf,
-    /// Where the other members reach it; none where that is not known.
+    /// That member's peer address, if known.
     pub address: Option<String>,
-    /// Whether the member's folder has the key that signs further members' certificates.
+    /// Whether the member's folder has the CA key needed to add members.
     pub has_ca: HasCa,
-    /// What became of the grants.
+    /// What happened to the grants.
     pub restored: Restored,
 }
 
@@ -128,7 +130,7 @@ fn open(path: &Path) -> Result<File, RestoreError> {
     let file = File::open(path).map_err(failed)?;
     match file.metadata().map_err(failed)?.is_file() {
         true => Ok(file),
-        false => Err(failed(io::Error::other("it is no file"))),
+        false => Err(failed(io::Error::other("it is not a regular file"))),
     }
 }
 
@@ -139,7 +141,7 @@ fn read(path: &Path, file: File) -> Result<Backup, RestoreError> {
 /// Restores a backup.
 ///
 /// # Errors
-/// [`RestoreError`]; the folder is as it was.
+/// [`RestoreError`]. The folder is unchanged.
 pub fn restore(restore: &Restore) -> Result<NewCluster, RestoreError> {
     let epoch = epoch(SystemTime::now())?;
     let file = open(&restore.file)?;
@@ -152,11 +154,11 @@ pub fn restore(restore: &Restore) -> Result<NewCluster, RestoreError> {
     place.fill(backup, epoch, how)
 }
 
-/// Begins a new cluster with what the last member of an old one has. Its grants stay, with as long a time to run as they were given;
-/// what only the lost members had is lost.
+/// Creates a new cluster from a survivor's state. Its grants are kept, each with its full ttl.
+/// Changes that only the lost members had are lost.
 ///
 /// # Errors
-/// [`RestoreError`]; neither folder has changed.
+/// [`RestoreError`]. Both folders are unchanged.
 pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError> {
     let epoch = epoch(SystemTime::now())?;
     check_whole(&recover.survivor)?;
@@ -174,7 +176,7 @@ pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError
     Ok((survivor, place.fill(left, epoch, Recovery::SoleSurvivor)?))
 }
 
-/// Refuses a folder that lacks what every member's has.
+/// Rejects a folder without an identity, a log or a snapshot folder.
 fn check_whole(path: &Path) -> Result<(), RestoreError> {
     match ["identity.toml", "log", "snapshots"].into_iter().find(|part| !path.join(part).exists()) {
         Some(lacks) => Err(RestoreError::NoMember { path: path.to_owned(), lacks }),
@@ -183,7 +185,7 @@ fn check_whole(path: &Path) -> Result<(), RestoreError> {
 }
 
 impl Beginning {
-    /// Where and as what a configuration says: that of a member that begins a cluster alone.
+    /// Takes the location and identity from the configuration of a single-member cluster.
     ///
     /// # Errors
     /// [`RestoreError::NotAlone`].
@@ -203,7 +205,8 @@ impl Beginning {
         }
     }
 
-    /// Takes the data folder, before what it is to hold is read: from now on nothing starts from it until it is filled.
+    /// Locks and marks the data folder before the source is read. No server starts from it until it
+    /// is filled.
     fn take(&self, command: Command, member: u64) -> Result<Place, RestoreError> {
         let folder = self.whole.as_ref().map(Replacement::begin).transpose()?;
         let ids = match &folder {
@@ -220,20 +223,20 @@ impl Beginning {
     }
 }
 
-/// Where a new cluster begins, taken and empty.
+/// The new member's folders, locked and still empty.
 struct Place {
     data: NewData,
-    /// The member's whole folder, where that is made too.
+    /// The complete member folder, if requested.
     folder: Option<NewFolder>,
     /// The cluster's id, and the member's.
     ids: (u128, u64),
-    /// Where the other members reach it, as it was asked for.
+    /// The requested peer address.
     address: Option<String>,
-    /// Where they reached the old member when its cluster began.
+    /// The old member's address in `peer.voters`.
     voted_at: Option<String>,
-    /// Where it listens for them, as far as the last member's data folder says.
+    /// The address of the peer listener, from the survivor's data folder.
     listen: Option<SocketAddr>,
-    /// Where the data folder will be.
+    /// The final path of the data folder.
     shown: PathBuf,
 }
 
@@ -245,7 +248,8 @@ impl Place {
         if cluster == old {
             return Err(RestoreError::SameCluster { cluster });
         }
-        // A backup is most often restored because its machines are gone: only the last member's own address is still its own.
+        // Reuse a stored address only for a survivor. A backup is usually restored because the old
+        // machines are gone.
         let is_survivor = how == Recovery::SoleSurvivor && backup.member() == member;
         let known = || backup.address_of(member).filter(|_| is_survivor);
         let address = address.or_else(known).or(voted_at);
@@ -268,7 +272,7 @@ fn home(cluster: u128, member: u64, log: PathBuf, snapshots: PathBuf) -> Result<
     Ok(Home { cluster, member, log_disk: disk(log)?, snapshot_disk: disk(snapshots)? })
 }
 
-/// The seconds since 2020; until 2156 they fit.
+/// The seconds since 2020, which fit into a `u32` until 2156.
 fn epoch(now: SystemTime) -> Result<u32, RestoreError> {
     let seconds = now.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
     match seconds < SECONDS_LEAST {
@@ -285,7 +289,7 @@ mod tests {
     use crate::error::ExitKind;
 
     #[test]
-    fn the_epoch_is_the_seconds_since_2020_of_a_clock_that_can_be_right() {
+    fn epoch_counts_from_2020_and_needs_a_plausible_clock() {
         let at = |seconds| epoch(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
         assert_eq!(at(SECONDS_LEAST).unwrap(), (SECONDS_LEAST - SECONDS_2020) as u32);
         assert!(at(SECONDS_LEAST + 1).unwrap() > at(SECONDS_LEAST).unwrap());

@@ -1,14 +1,16 @@
-//! A file of lines that only grows, and is put aside once it is large, so that it never fills the disk that the data may be on.
+//! An append-only file of lines. It is rotated by size, so that it cannot fill the data folder's
+//! disk.
 //!
 //! ```text
-//!  lease.log ── at its bound ──▶ lease.log.older ──▶ lease.log.older.2 ──▶ … the oldest is gone; lease.log begins anew
+//!  lease.log ── at the size limit ──▶ lease.log.older ──▶ lease.log.older.2 ──▶ … ──▶ deleted
 //! ```
 //!
-//! Whoever rotates it as any log renames it, and has it opened anew under its name; where that fails it is tried again with each line.
-//! What cannot be written is lost, and its writer is told; the server's log says so once, until it can be written again.
+//! An external tool may also rename the file and request a reopen. A failed reopen is retried on
+//! each write. Lines that cannot be written are lost: the write returns false, and the server logs
+//! one error until writing works again.
 //!
-//! A write may hang, on a disk or a network's file system that answers nothing. Whoever waits for its last lines gives it up after
-//! [`STOP_WITHIN`], and says in the server's log what is left unwritten.
+//! A write may hang on an unresponsive disk or network file system. A shutdown therefore waits at
+//! most [`STOP_WITHIN`] for the last lines, and logs what is left unwritten.
 
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
@@ -17,42 +19,42 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a stop waits for the last lines of one file.
+/// How long a shutdown waits for the last lines of one file.
 pub(crate) const STOP_WITHIN: Duration = Duration::from_secs(3);
 
-/// How large it grows, and how much of what was before is kept.
+/// The limits for rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
-    /// At so many bytes it is put aside.
+    /// The size at which the file is rotated.
     pub(crate) bytes_max: u64,
-    /// So many files that were put aside are kept.
+    /// The number of rotated files to keep.
     pub(crate) kept: usize,
 }
 
-/// The file, open.
+/// An open rotating file.
 #[derive(Debug)]
 pub(crate) struct Lines {
     path: PathBuf,
     file: File,
     bytes: u64,
     bounds: Bounds,
-    /// It was renamed, and has yet to be opened under its name.
+    /// Whether `file` was renamed and `path` has not been reopened yet.
     renamed: bool,
-    /// Whether the server's log says that it cannot be written.
+    /// Whether the current failure has been logged.
     complained: bool,
 }
 
 impl Lines {
-    /// Opens it, or makes it, and appends to what it holds.
+    /// Opens the file for appending, creating it if necessary.
     ///
     /// # Errors
-    /// The system's own.
+    /// The system's error.
     pub(crate) fn open(path: &Path, bounds: Bounds) -> io::Result<Lines> {
         let (file, bytes) = open(path)?;
         Ok(Lines { path: path.to_owned(), file, bytes, bounds, renamed: false, complained: false })
     }
 
-    /// Writes one line, or some with line ends between them; false where they are lost.
+    /// Appends one or more lines and a final newline. Returns false if they were lost.
     #[must_use]
     pub(crate) fn write(&mut self, lines: String) -> bool {
         let opened = if self.renamed { self.begin_anew() } else { Ok(()) };
@@ -63,9 +65,10 @@ impl Lines {
         is_written
     }
 
-    /// Opens it anew, under its name: whoever rotates it has renamed it.
+    /// Reopens the file after an external tool has renamed it.
     pub(crate) fn reopen(&mut self) {
-        // Else all that follows would go where it was renamed to.
+        // If reopening fails, the next write must retry, or all further lines would go to the
+        // renamed file.
         self.renamed = true;
         let done = self.begin_anew();
         self.note(done);
@@ -77,28 +80,28 @@ impl Lines {
         Ok(())
     }
 
-    /// In one write, so that two lines never mix and a crash cuts at most one.
+    /// Appends in a single write, so that lines never interleave and a crash truncates at most one.
     fn append(&mut self, mut lines: String) -> io::Result<()> {
         lines.push('\n');
-        // Asked, and not what was counted: who rotates it may have made it shorter.
+        // Do not use `self.bytes`: an external tool may have truncated the file.
         let before = self.file.metadata().map(|file| file.len());
         let written = self.file.write_all(lines.as_bytes());
         match (&written, before) {
             (Ok(()), _) => self.bytes += lines.len() as u64,
-            // Else the next line would be a part of this one's half.
+            // Remove a partial line, so that the next line is not joined to it.
             (Err(_), Ok(before)) => drop(self.file.set_len(before)),
             (Err(_), Err(_)) => {}
         }
         written
     }
 
-    /// Puts the file aside where it has grown to its bound. Where that fails it grows on: a line that is too many is better than one
-    /// that is lost.
+    /// Rotates the file if it has reached the size limit. If that fails, the file keeps growing,
+    /// which is better than losing lines.
     fn put_aside_if_full(&mut self) -> io::Result<()> {
         if self.bytes < self.bounds.bytes_max {
             return Ok(());
         }
-        // As far as the first place that is free, so that a try which comes again moves none of them twice.
+        // Shift files only up to the first gap, so that a retry moves none of them twice.
         let free = (1..self.bounds.kept).find(|age| !aside(&self.path, *age).exists());
         for age in (1..free.unwrap_or(self.bounds.kept)).rev() {
             rename(&aside(&self.path, age), &aside(&self.path, age + 1))?;
@@ -114,7 +117,7 @@ impl Lines {
             && !self.complained
         {
             let path = self.path.display();
-            tracing::error!(%path, %error, "a log of what was done cannot be written, or not be put aside: lines are lost until it can be");
+            tracing::error!(%path, %error, "the audit or lease log cannot be written or rotated: lines may be lost until this is fixed");
         }
         self.complained = failed;
     }
@@ -126,7 +129,8 @@ fn open(path: &Path) -> io::Result<(File, u64)> {
     Ok((file, bytes))
 }
 
-/// Renames what may not be there: somebody has put it aside, or we have and could not open the next one.
+/// Renames a file if it exists. An external tool may have moved it, or an earlier rotation that
+/// failed to reopen it.
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     match std::fs::rename(from, to) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -134,8 +138,8 @@ fn rename(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-/// Where it is once it was put aside so often: under no name that a program which rotates logs gives, of which `.1` is the most usual.
-/// What either has put aside, the other would write over.
+/// The file's path after `age` rotations. Avoids suffixes such as `.1`, so that this module and
+/// tools like logrotate do not overwrite each other's files.
 fn aside(path: &Path, age: usize) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(".older");
@@ -150,10 +154,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_put_aside_moves_on_by_one_and_the_oldest_is_gone() {
+    fn rotation_shifts_files_and_drops_the_oldest() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("l");
-        // Each line is as long as a file may be.
+        // Each line fills a file.
         let mut lines = Lines::open(&path, Bounds { bytes_max: 3, kept: 3 }).unwrap();
         for line in ["l1", "l2", "l3", "l4", "l5"] {
             assert!(lines.write(line.to_owned()));
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_older_moves_as_far_as_the_first_free_place_so_that_no_try_moves_it_twice() {
+    fn rotation_stops_at_the_first_gap() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         for name in ["l.older", "l.older.3"] {
@@ -181,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_put_aside_is_written_on() {
+    fn writing_continues_if_rotation_fails() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("l");
         std::fs::create_dir_all(folder.path().join("l.older/in-the-way")).unwrap();

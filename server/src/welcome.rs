@@ -1,4 +1,4 @@
-//! What a member that has started says: to the program that started it, and with `--dev` to whoever tries things.
+//! Startup output: a line for the parent program and, with `--dev`, hints for the user.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -9,14 +9,14 @@ use crate::config::Config;
 use crate::init::shell_quoted;
 use crate::service::Service;
 
-/// How often a member for trying things looks whether it is ready, and after how many looks it says that it is not.
+/// How often `--dev` polls for readiness, and after how many polls it reports that it is not ready.
 const READY_LOOK: Duration = Duration::from_millis(50);
 const LOOKS_UNTIL_NOT_READY: u32 = 40;
 
-/// stdout is data: one line that a program may read, and the same text in every version.
+/// Prints the listen address to stdout. Programs parse this line, so its text must never change.
 pub(crate) fn announce(config: &Config, address: SocketAddr) {
     let mut out = std::io::stdout().lock();
-    // Nobody may be reading; that is no reason not to serve.
+    // A closed stdout must not stop the server.
     drop(writeln!(out, "listening on {address}").and_then(|()| out.flush()));
     if config.dev {
         eprintln!(
@@ -30,7 +30,7 @@ pub(crate) fn announce(config: &Config, address: SocketAddr) {
 pub(crate) struct Curl {
     /// The command, with the CA that it needs.
     command: String,
-    /// The port, with `http://` or `https://`.
+    /// The base URL, with `http://` or `https://`.
     url: String,
 }
 
@@ -39,13 +39,14 @@ impl Curl {
         let Some(tls) = &config.tls else {
             return Curl { command: "curl -s".to_owned(), url: format!("http://{address}") };
         };
-        // In a folder of `tenure init` the clients' CA has issued the port's certificate too.
+        // In a folder from `tenure init`, the client CA also issued the port's certificate.
         let ca = tls.ca.as_ref().map_or("CA.crt".to_owned(), |ca| shell_quoted(&ca.display().to_string()));
         Curl { command: format!("curl -s --cacert {ca}"), url: format!("https://{address}") }
     }
 }
 
-/// Says what to try, once that would work: a member that waits for others, or is not in step yet, says so first.
+/// Prints example commands once the member is ready. If it first has to wait for others or catch
+/// up, prints a notice.
 pub(crate) async fn introduce(Curl { command, url }: Curl, service: Arc<Service>) {
     for look in 0_u32.. {
         let status = service.status();
@@ -54,7 +55,7 @@ pub(crate) async fn introduce(Curl { command, url }: Curl, service: Arc<Service>
         }
         if look == LOOKS_UNTIL_NOT_READY {
             eprintln!(
-                "tenure is not ready yet, and says here when it is; until then {url}/readyz says why not"
+                "tenure is not ready yet; {url}/readyz shows why. A message will appear here when it is"
             );
         }
         tokio::time::sleep(READY_LOOK).await;

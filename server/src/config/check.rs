@@ -1,4 +1,5 @@
-//! Checks a file with settings as a start would read it, and goes on behind each mistake, so that one look finds them all.
+//! `tenure config check`: reads a configuration file as a server would, but reports every mistake
+//! instead of only the first.
 
 use std::path::Path;
 
@@ -6,8 +7,11 @@ use super::raw::{Mistake, Raws};
 use super::{CLIENT_TLS, Config, ConfigError, Flags, PEER_TLS};
 use crate::tls::{self, TlsError};
 
-/// Every mistake in a file with settings, and in the certificates and keys that it names, in the order of its lines. Flags and the
-/// environment are left out, so that it may lack what they set: [`ConfigError::NoData`] says so of the data folder.
+/// Returns every mistake in a configuration file and in the certificates and keys that it names, in
+/// line order.
+///
+/// Flags and the environment are ignored. A file that leaves the data folder to them gets
+/// [`ConfigError::NoData`].
 pub fn check_file(path: &Path) -> Vec<Mistake> {
     let mut raws = Raws::thorough();
     let flags = Flags { config: Some(path.to_owned()), ..Flags::default() };
@@ -24,7 +28,7 @@ pub fn check_file(path: &Path) -> Vec<Mistake> {
     mistakes
 }
 
-/// Notes what is wrong with a port's files, at the setting that names the file.
+/// Records an error in a port's TLS files, at the setting that names the file.
 fn note(raws: &Raws, keys: [&'static str; 3], error: Option<TlsError>) {
     let Some(error) = error else { return };
     let key = keys.into_iter().find(|key| raws.get_path(key).as_deref() == Some(error.path()));
@@ -46,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn one_look_finds_every_mistake() {
+    fn check_reports_every_mistake() {
         let found = checked(
             "data = \"d\"\nlisten = 7400\nlog.level = loud\nquorum = 3\n[session]\nping_every = \"1m30s\"\n[tls]\n\
              cert = \"no.crt\"\n[stop]\nwithin = \"soon\"\n",
@@ -77,13 +81,13 @@ mod tests {
     }
 
     #[test]
-    fn behind_a_broken_table_nothing_is_guessed() {
+    fn broken_table_header_causes_no_follow_up_errors() {
         let found = checked("[session\nping_every = \"1m\"\n[tls]\ncert = \"c\"\n");
         assert!(matches!(found[..], [(Some(1), ConfigError::Syntax { .. })]), "{found:?}");
     }
 
     #[test]
-    fn relations_and_certificates_are_checked_where_the_values_are_right() {
+    fn relations_and_certificates_are_checked() {
         let found = checked(
             "data = \"d\"\n[session]\nping_every = \"1m30s\"\n[tls]\ncert = \"no.crt\"\nkey = \"no.key\"\n[peer.tls]\ncert = \"p\"\n",
         );
@@ -95,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_a_data_folder_says_only_that() {
+    fn missing_data_folder_is_a_single_mistake() {
         assert_eq!(checked("log.level = \"warn\"\n"), [(None, ConfigError::NoData)]);
         assert_eq!(checked("data = \"d\"\n"), []);
     }

@@ -1,4 +1,4 @@
-//! What is wrong with a configuration: where it was set, what it is, what is wanted.
+//! Configuration errors. Each names the value, where it was set, and what is expected.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use crate::tls::TlsError;
 /// Where a value was set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// In the file, at a line and a column, both from 1.
+    /// In the configuration file. Lines and columns count from 1.
     File {
         /// The file.
         path: PathBuf,
@@ -18,14 +18,14 @@ pub enum Origin {
         /// The column.
         column: usize,
     },
-    /// In the environment, under a name.
+    /// In this environment variable.
     Env(String),
-    /// On the command line, by a flag.
+    /// By this command-line flag.
     Flag(&'static str),
 }
 
 impl Origin {
-    /// The line of a file.
+    /// The line number, if the value was set in a file.
     pub fn line(&self) -> Option<usize> {
         if let Origin::File { line, .. } = self { Some(*line) } else { None }
     }
@@ -41,93 +41,94 @@ impl fmt::Display for Origin {
     }
 }
 
-/// What is wrong with a configuration.
+/// An invalid configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigError {
     /// The file cannot be read.
     File {
         /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The reason.
         cause: String,
     },
-    /// The file is no TOML.
+    /// The file is not valid TOML.
     Syntax {
         /// The file.
         path: PathBuf,
-        /// Where, from 1.
+        /// The line, from 1.
         line: usize,
-        /// Where, from 1.
+        /// The column, from 1.
         column: usize,
-        /// What the parser says.
+        /// The parser's message.
         cause: String,
     },
     /// There is no such setting.
     UnknownKey {
-        /// Where it stands.
+        /// Where the key appears.
         origin: Origin,
-        /// What stands there.
+        /// The unknown key.
         key: String,
-        /// What was most likely meant.
+        /// The most similar known key.
         nearest: Option<&'static str>,
     },
-    /// A variable of the environment is most likely misspelt: left out, it would change nothing and say nothing.
+    /// An environment variable is probably misspelt. Ignoring it would silently drop a setting.
     UnknownVariable {
         /// Its name.
         name: String,
-        /// What was most likely meant.
+        /// The most similar known variable.
         meant: String,
     },
-    /// A variable of the environment is not UTF-8.
+    /// An environment variable is not UTF-8.
     NotUtf8 {
         /// Its name.
         name: String,
     },
-    /// A value cannot be understood.
+    /// A value is invalid.
     WrongValue {
-        /// Of which setting.
+        /// The setting.
         key: &'static str,
         /// The value.
         value: String,
-        /// What it should be.
+        /// A description of the valid values.
         wanted: String,
         /// Where it was set.
         origin: Origin,
-        /// Where it was set too, and did not win.
+        /// The origin of the value that this one overrides.
         beats: Option<Origin>,
     },
-    /// Two values do not go together.
+    /// Two settings conflict.
     Broken {
-        /// The rule.
+        /// The rule that they violate.
         rule: String,
         /// Both values, and where each was set.
         values: String,
-        /// What the rule is for.
+        /// The reason for the rule.
         why: &'static str,
     },
-    /// One of two settings that only go together.
+    /// A setting requires another setting, which is missing.
     Half {
-        /// The one that is not set.
+        /// The missing setting.
         missing: &'static str,
-        /// The one that is.
+        /// The setting that requires it.
         set: &'static str,
-        /// Where it was set, in brackets.
+        /// The origin of `set`, in parentheses.
         origin: String,
     },
-    /// No data folder is named.
+    /// No data folder is configured.
     NoData,
-    /// A file with a certificate, a key or CAs cannot be used. Only a check of the configuration says so; a start reads them later.
+    /// A certificate, key or CA file is unusable. Only `check_file` returns this: a starting server
+    /// reads these files later.
     Tls(TlsError),
-    /// `--dev` with an address that other machines reach.
+    /// `--dev` was given with a non-loopback address.
     DevBeyondLoopback {
-        /// Which setting says so.
+        /// The setting with the address.
         key: &'static str,
         /// The address.
         listen: SocketAddr,
     },
-    /// An address that other machines reach, without TLS and identity.
+    /// A non-loopback address has no TLS, and therefore no authentication.
     PlainBeyondLoopback {
-        /// Which setting says so.
+        /// The setting with the address.
         key: &'static str,
         /// The address.
         listen: SocketAddr,
@@ -141,7 +142,7 @@ impl fmt::Display for ConfigError {
                 write!(f, "the configuration file {} cannot be used: {cause}", path.display())
             }
             ConfigError::Syntax { path, line, column, cause } => {
-                write!(f, "{}:{line}:{column}: no TOML: {cause}", path.display())
+                write!(f, "{}:{line}:{column}: invalid TOML: {cause}", path.display())
             }
             ConfigError::UnknownKey { origin, key, nearest } => {
                 let key = crate::service::Echo(key).to_string();
@@ -156,36 +157,43 @@ impl fmt::Display for ConfigError {
                 "there is no variable {}; did you mean {meant}? Rename it, or unset it",
                 crate::service::Echo(name)
             ),
-            ConfigError::NotUtf8 { name } => write!(f, "{name} is not UTF-8: set it anew, or unset it"),
+            ConfigError::NotUtf8 { name } => write!(f, "{name} is not UTF-8: correct it, or unset it"),
             ConfigError::WrongValue { key, value, wanted, origin, beats } => {
                 write!(f, "{origin}: {key} is {value}; give {wanted}")?;
                 match beats {
                     Some(beaten) => {
-                        write!(f, " (it wins over {beaten}: a flag over the environment over the file)")
+                        write!(
+                            f,
+                            " (it overrides {beaten}: flags override the environment, which overrides the \
+                             file)"
+                        )
                     }
                     None => Ok(()),
                 }
             }
-            ConfigError::Broken { rule, values, why } => write!(f, "{rule} does not hold: {values}; {why}"),
+            ConfigError::Broken { rule, values, why } => write!(f, "{rule}, but {values}; {why}"),
             ConfigError::Half { missing, set, origin } => {
                 write!(
                     f,
-                    "{set} is set{origin}, and {missing} is not: set both, or neither; `tenure init` makes them"
+                    "{set} is set{origin}, but {missing} is not: set both, or neither; `tenure init` \
+                     creates the files"
                 )
             }
             ConfigError::NoData => f.write_str(
-                "no data folder: give --data DIR, TENURE_DATA or `data` in the file; or --dev to try things",
+                "no data folder: give --data DIR, TENURE_DATA or `data` in the file, or use --dev to \
+                 try Tenure out",
             ),
             ConfigError::Tls(error) => error.fmt(f),
             ConfigError::DevBeyondLoopback { key, listen } => write!(
                 f,
-                "--dev listens on loopback only, and {key} is {listen}: use 127.0.0.1 or [::1], or leave --dev out"
+                "--dev listens on loopback only, but {key} is {listen}: use 127.0.0.1 or [::1], or \
+                 omit --dev"
             ),
             ConfigError::PlainBeyondLoopback { key, listen } => write!(
                 f,
-                "{key} is {listen}, which other machines reach, and there is no TLS and no identity: whoever reaches it \
-                 may take any lease. Set {} (`tenure init` makes them all), listen on 127.0.0.1 or [::1], or say \
-                 --insecure-plain-listener",
+                "{key} is {listen}, which other machines can reach, but it has no TLS: anyone who \
+                 connects could take any lease. Set {} (`tenure init` creates the files), listen on \
+                 127.0.0.1 or [::1], or pass --insecure-plain-listener",
                 match *key {
                     "listen" => "tls.cert, tls.key and tls.client_ca",
                     _ => "peer.tls.cert, peer.tls.key and peer.tls.ca",

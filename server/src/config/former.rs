@@ -1,12 +1,13 @@
-//! Clusters before this one, whose clients go on with the certificates that they have.
+//! Parses `tls.former_clusters`: the predecessors of a restored cluster. Their client certificates
+//! stay valid.
 
 use std::collections::BTreeSet;
 
 use super::value::{self, Raw};
 
-const FORM: &str = "the ids of clusters, 32 hexadecimal digits each, with commas between";
+const FORM: &str = "a comma-separated list of cluster ids, 32 hexadecimal digits each";
 
-/// The ids of clusters.
+/// Parses a list of cluster ids.
 pub(super) fn clusters(raw: &Raw) -> Result<BTreeSet<u128>, String> {
     let words = raw.words().filter(|words| !words.is_empty()).ok_or_else(|| FORM.to_owned())?;
     let id = |word: &str| value::cluster(&Raw::Word(word.trim().to_owned())).map_err(|_| FORM.to_owned());
@@ -18,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_read_and_others_are_refused() {
+    fn only_valid_cluster_ids_are_accepted() {
         let id = "000102030405060708090a0b0c0d0e0f";
         let read = |words: &str| clusters(&Raw::Word(words.to_owned()));
         assert_eq!(read(&format!("{id}, {}", "f".repeat(32))).unwrap().len(), 2);

@@ -1,86 +1,140 @@
-//! Every setting, in one table: what the file and the environment may say, and what the documentation prints.
+//! The table of all settings. The parser, `--print-config` and `docs/configuration.md` use it.
 
-/// One setting. Its place in the file is its key; in the environment it is `TENURE_` and the key in capitals, with `_` for
-/// each dot.
+/// One setting. Its environment variable is `TENURE_` plus the key in upper case, with `_` for each
+/// dot.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
-    /// Its key in the file, with the table's name before a dot.
+    /// The dotted TOML key.
     pub key: &'static str,
-    /// What it means, its unit, its bounds and its default.
+    /// The meaning, unit, range and default.
     pub doc: &'static str,
-    /// Its value where nobody sets it, as TOML.
+    /// The default, as TOML.
     pub default: Default,
 }
 
-/// A setting's value where nobody sets it, as it stands in the file.
+/// A setting's default, as a TOML literal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Default {
-    /// Always this.
+    /// The default is always this value.
     Fixed(&'static str),
-    /// There is none, or it varies, as with `--dev`: this is how one looks.
+    /// There is no default, or it depends on other options such as `--dev`. The value is an
+    /// example.
     Varies(&'static str),
 }
 
 macro_rules! keys {
     ($($key:literal = $kind:ident($value:literal): $doc:literal;)*) => {
-        /// Every setting, by key.
+        /// All settings.
         pub const KEYS: &[Setting] = &[$(Setting { key: $key, doc: $doc, default: Default::$kind($value) }),*];
     };
 }
 
 keys! {
-    "data" = Varies(r#""tenure-data""#): "The data folder: identity, log and snapshots. Made with mode 0700 where it is missing. A path in the file that does not start with / begins at the file's own folder. Default with --dev: tenure-data; without it, none: it must be given.";
-    "listen" = Fixed(r#""127.0.0.1:7400""#): "Where clients connect, as ADDRESS:PORT; port 0 takes a free one. Default 127.0.0.1:7400.";
-    "peer.listen" = Varies(r#""127.0.0.1:7401""#): "Where the other members connect, as ADDRESS:PORT; port 0 takes a free one. Default 127.0.0.1:7401 where peer.voters or peer.join is set; without them, nowhere.";
-    "peer.voters" = Varies(r#""1=127.0.0.1:7401""#): "The first voters of a new cluster, and where the others reach each, as ID=HOST:PORT with commas between, such as \"1=a:7401,2=b:7401,3=c:7401\": the same at each of them, an odd number up to 7, with cluster and member. The cluster begins once all of them are there. Of no account once there is a log. Default: this member alone.";
-    "peer.join" = Fixed(r#"false"#): "A new member waits until an operator adds it to a cluster, with `tenure members add`. Needs cluster and member, an id that no member has had. Of no account once there is a log. true or false, default false.";
-    "insecure_plain_listener" = Fixed(r#"false"#): "Let clients and members connect from other machines, although there is no TLS, and so no identity: whoever reaches the port may take any lease. true or false, default false.";
-    "insecure_no_authentication" = Fixed(r#"false"#): "Ask nobody who comes by the client port who they are, although there is TLS or a token to come by: whoever reaches it may do anything. true or false, default false.";
-    "auth.first_token" = Varies(r#""0123456789abcdef-00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff-admin""#): "The hash of the token that `tenure init` has made for the first operator: ID-HASH-NAME. It becomes good once, when the cluster has no other. Default: none. Without TLS, whoever comes is asked for a token where this is set, and nobody is where it is not.";
-    "audit.file" = Varies(r#""audit.jsonl""#): "Where who did what is written down, a JSON object a line. Opened anew at SIGHUP, so that it can be rotated. Default: none, and nothing is.";
-    "audit.bytes_max" = Fixed(r#""256MiB""#): "At so many bytes the audit log is put aside as its name with .older behind it, in the place of the one before, and begun anew: twice this is all that it takes of its disk. A size such as \"256MiB\", 1 MiB to 64 GiB. Default 256MiB.";
-    "audit.lease_log" = Varies(r#""lease.log""#): "Where each grant and its end are written down by the member that leads, a line each, as Juju's lease.log has them. At 30MiB it is put aside as its name with .older behind it, and ten of these are kept, the older ones .older.2 to .older.10. Opened anew at SIGHUP. Default: none, and nothing is.";
-    "tls.cert" = Varies(r#""node/server.crt""#): "The client port's certificate, PEM, with the chain behind it: the port then speaks TLS 1.3 and nothing else. Needs tls.key. Read again at SIGHUP, and within a minute of a change. Default: none, no TLS.";
-    "tls.key" = Varies(r#""node/server.key""#): "The key of tls.cert, PEM without a password, in a file that others cannot read: mode 0600. Default: none.";
-    "tls.client_ca" = Varies(r#""ca/client.crt""#): "Clients may come by a certificate issued by one of the CAs in this PEM file, instead of by a token: its URI name says who they are. One that another CA issued is refused. Default: none; they come by tokens.";
-    "tls.former_clusters" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "Clusters before this one, as their ids with commas between: a client's certificate that names one of them is good here too, where tls.client_ca vouches for it. `tenure recover` and `tenure restore` set it. Default: none.";
-    "peer.tls.cert" = Varies(r#""node/peer.crt""#): "What this member presents to the others, PEM: a certificate for tenure://CLUSTER/member/N. The peer port then speaks TLS 1.3 both ways, and each side believes the other's certificate alone. All members have it, or none. Needs peer.tls.key and peer.tls.ca. Read again like tls.cert. Default: none, no TLS.";
-    "peer.tls.key" = Varies(r#""node/peer.key""#): "The key of peer.tls.cert, like tls.key. Default: none.";
-    "peer.tls.ca" = Varies(r#""ca/peer.crt""#): "The other members must present a certificate issued by one of the CAs in this PEM file, which must issue to members alone: not the one of tls.client_ca. Default: none.";
-    "allow_volatile_data" = Varies(r#"false"#): "Let the data folder be on tmpfs (gone at a reboot) or NFS (its syncs promise less). true or false, default false, with --dev true.";
-    "accept_torn_tail" = Varies(r#"false"#): "Let a single voter cut the end of its log where it cannot prove whether that was acknowledged. true or false, default false, with --dev true where there are no other voters.";
-    "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The cluster that the data folder must belong to: its id, 32 hexadecimal digits. Default: whichever it belongs to.";
-    "member" = Varies(r#"1"#): "The member that the data folder must belong to, from 1. Default: whichever it belongs to, and 1 where it is new.";
-    "log.level" = Fixed(r#""info""#): "How much is logged: error, warn, info, debug or trace. Default info. SIGHUP changes it in a running server.";
-    "log.format" = Fixed(r#""text""#): "How it is logged: text, or json (one object a line). Default text.";
-    "limits.connections" = Fixed(r#"18000"#): "Client connections at a time, 1 to 18000. Default 18000, or what the limit on open files leaves.";
-    "limits.commands" = Fixed(r#"65536"#): "Commands of a kind that may wait for their turn at this member, 1 to 65536: extends, releases, acquires, claims; what is more is answered overloaded at once. Of claims no more than it carries out in half a second are let in, but always 10000 of a bulk frame, where this allows it. Default 65536.";
-    "session.ping_every" = Fixed(r#""20s""#): "A session whose client is silent for so long is pinged: a duration such as \"20s\". A connection whose client's machine answers nothing is given up sooner: within 0.8 of it, but not within 4 s, nor before session.stall_after. Default 20s.";
-    "session.dead_after" = Fixed(r#""40s""#): "A session whose client is silent for so long is closed: a duration, at least twice session.ping_every. Default 40s.";
-    "session.stall_after" = Fixed(r#""10s""#): "A session whose client reads nothing for so long, while something is written to it, is closed: a duration. Default 10s.";
-    "start.within" = Fixed(r#""5m""#): "How long a start may take to read the log and the snapshot before the process gives up: a duration. A million leases take seconds; a disk that hangs takes for ever. Default 5m.";
-    "stop.within" = Fixed(r#""2s""#): "How long an orderly stop delivers answers before it closes what is left: a duration. Default 2s.";
-    "snapshot.log_bytes" = Fixed(r#""64MiB""#): "Bytes of log after which a snapshot is made; the first after a start comes earlier, at each member at another place. A size such as \"64MiB\", 1 MiB to 64 GiB. Default 64MiB.";
-    "juju.enabled" = Fixed(r#"false"#): "Serve Juju's agents too, over WebSockets at /model/UUID/api, /api and / of the client port, as Juju 2.5 does. true or false, default false.";
-    "juju.agent_ratelimit_max" = Fixed(r#"10"#): "Logins of Juju's agents that may come at once; more are told to try again, and users never are. A whole number, 0 for any number. Changes at SIGHUP. Default 10, as Juju has it.";
-    "juju.agent_ratelimit_rate" = Fixed(r#""250ms""#): "How often one login more may come, where juju.agent_ratelimit_max bounds them: a duration, 1ms to 1m. Changes at SIGHUP. Default 250ms.";
-    "juju.agent_login_rate_limit" = Fixed(r#"0"#): "Juju 2.5's own way to throttle agents, beside the one above: so many logins under way at a time, each for a while drawn between the next two. A whole number, 0 for any number. Changes at SIGHUP. Default 0; Juju 2.5 had 10.";
-    "juju.agent_login_min_pause" = Fixed(r#""100ms""#): "The shortest time that a login takes where juju.agent_login_rate_limit bounds them: a duration. Changes at SIGHUP. Default 100ms.";
-    "juju.agent_login_max_pause" = Fixed(r#""1s""#): "And the longest. Changes at SIGHUP. Default 1s.";
-    "juju.agent_login_retry_pause" = Fixed(r#""5s""#): "How long one too many waits before it is told to try again: a duration. Changes at SIGHUP. Default 5s.";
-    "juju.ping_timeout" = Fixed(r#""3m""#): "A Juju agent that does not ping for so long is closed, and so is whoever does not log in: a duration. Default 3m.";
-    "juju.load_test_any_holder" = Varies(r#"false"#): "Let any Juju agent claim for any holder, for load tools: only with --dev. true or false, default false.";
-    "watch.bytes" = Fixed(r#""48MiB""#): "About how much memory the events kept for watches may take: a size such as \"48MiB\", 1 MiB to 64 GiB. Default 48MiB, about 350,000 events.";
+    "data" = Varies(r#""tenure-data""#): "The data folder, which holds the member's identity, log and snapshots. Created with mode 0700 if \
+         missing. A relative path in the file is relative to the file's folder. Required, except with \
+         --dev. Default with --dev: tenure-data.";
+    "listen" = Fixed(r#""127.0.0.1:7400""#): "The address for clients, as ADDRESS:PORT. Port 0 picks a free port. Default 127.0.0.1:7400.";
+    "peer.listen" = Varies(r#""127.0.0.1:7401""#): "The address for the other members, as ADDRESS:PORT. Port 0 picks a free port. Default \
+         127.0.0.1:7401 if peer.voters or peer.join is set, otherwise none.";
+    "peer.voters" = Varies(r#""1=127.0.0.1:7401""#): "The initial voters of a new cluster, as a comma-separated list of ID=HOST:PORT: an odd number, \
+         at most 7, such as \"1=a:7401,2=b:7401,3=c:7401\". Must be the same on every voter. Requires \
+         cluster and member. The cluster bootstraps once all of them are up. Ignored once the member has a \
+         log. Default: this member alone.";
+    "peer.join" = Fixed(r#"false"#): "If true, a new member waits until an operator adds it to a cluster with `tenure members add`. \
+         Requires cluster and member; the member id must never have been used. Ignored once the member has \
+         a log. Default false.";
+    "insecure_plain_listener" = Fixed(r#"false"#): "If true, clients and members may connect from other machines without TLS. No certificate \
+         identifies them, so anyone who reaches the port may be able to take any lease. Default false.";
+    "insecure_no_authentication" = Fixed(r#"false"#): "If true, the client port does not authenticate callers, even if TLS or auth.first_token is set. \
+         Anyone who reaches the port may do anything. Default false.";
+    "auth.first_token" = Varies(r#""0123456789abcdef-00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff-admin""#): "The hash of the token that `tenure init` created for the first operator, as ID-HASH-NAME. The \
+         token is installed once, if the cluster has no other. Without TLS, clients must authenticate only \
+         if this is set. Default: none.";
+    "audit.file" = Varies(r#""audit.jsonl""#): "The audit log, which records who did what, one JSON object per line. Reopened on SIGHUP, for \
+         rotation. Default: no audit log.";
+    "audit.bytes_max" = Fixed(r#""256MiB""#): "The size at which the audit log is rotated to NAME.older, replacing the previous file of that \
+         name. The log therefore uses at most twice this much disk. 1MiB to 64GiB. Default 256MiB.";
+    "audit.lease_log" = Varies(r#""lease.log""#): "The lease log, in the format of Juju's lease.log: the leader writes a line for each grant and \
+         for its end. Rotated at 30MiB; ten old files are kept, as NAME.older and NAME.older.2 to \
+         NAME.older.10. Reopened on SIGHUP. Default: no lease log.";
+    "tls.cert" = Varies(r#""node/server.crt""#): "The client port's certificate followed by its chain, in PEM. If set, the port accepts only TLS \
+         1.3. Requires tls.key. Reloaded on SIGHUP, and within a minute of a change. Default: no TLS.";
+    "tls.key" = Varies(r#""node/server.key""#): "The private key of tls.cert, in PEM without a password. Other users must not be able to read the \
+         file: use mode 0600. Default: none.";
+    "tls.client_ca" = Varies(r#""ca/client.crt""#): "A PEM file of CAs. Clients may authenticate with a certificate from one of them instead of a \
+         token; the certificate's URI name identifies the client. Certificates from other CAs are \
+         rejected. Default: none, so clients use tokens.";
+    "tls.former_clusters" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The comma-separated ids of this cluster's predecessors. A client certificate that names one of \
+         them is accepted too, if a CA in tls.client_ca issued it. `tenure recover` and `tenure restore` \
+         set this. Default: none.";
+    "peer.tls.cert" = Varies(r#""node/peer.crt""#): "The certificate that this member presents to other members, in PEM, for \
+         tenure://CLUSTER/member/N. If set, the peer port uses mutual TLS 1.3, and members identify each \
+         other only by certificate. Set it on all members or on none. Requires peer.tls.key and \
+         peer.tls.ca. Reloaded like tls.cert. Default: no TLS.";
+    "peer.tls.key" = Varies(r#""node/peer.key""#): "The private key of peer.tls.cert, with the same requirements as tls.key. Default: none.";
+    "peer.tls.ca" = Varies(r#""ca/peer.crt""#): "A PEM file of the CAs that issue the other members' certificates. These CAs must issue \
+         certificates only to members, so do not reuse tls.client_ca. Default: none.";
+    "allow_volatile_data" = Varies(r#"false"#): "If true, the data folder may be on tmpfs, which is lost on reboot, or on NFS or SMB, which give \
+         weaker sync guarantees. Default false, or true with --dev.";
+    "accept_torn_tail" = Varies(r#"false"#): "If true, a single voter may truncate a damaged end of its log even if it may have acknowledged \
+         those entries. Default false, or true with --dev if there are no other voters.";
+    "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The id of the cluster that the data folder must belong to: 32 hexadecimal digits. Default: the \
+         id in the data folder.";
+    "member" = Varies(r#"1"#): "The id of the member that the data folder must belong to, from 1. Default: the id in the data \
+         folder, or 1 for a new folder.";
+    "log.level" = Fixed(r#""info""#): "The log level: error, warn, info, debug or trace. Reloaded on SIGHUP. Default info.";
+    "log.format" = Fixed(r#""text""#): "The log format: text, or json (one object per line). Default text.";
+    "limits.connections" = Fixed(r#"18000"#): "The maximum number of client connections, 1 to 18000. Default 18000, or fewer if the limit on \
+         open files is too low.";
+    "limits.commands" = Fixed(r#"65536"#): "The capacity of each of this member's request queues (extends, releases, acquires, claims), 1 to \
+         65536. Further requests are rejected at once as overloaded. Claims are also limited to what the \
+         member can process in half a second, but a bulk frame of 10000 is always admitted if it fits this \
+         capacity. Default 65536.";
+    "session.ping_every" = Fixed(r#""20s""#): "How long a session's client may be silent before it is pinged. If the client's machine does not \
+         respond at all, the connection is dropped after 0.8 of this time, but not before 4s or \
+         session.stall_after. Default 20s.";
+    "session.dead_after" = Fixed(r#""40s""#): "How long a session's client may be silent before the session is closed. At least twice \
+         session.ping_every. Default 40s.";
+    "session.stall_after" = Fixed(r#""10s""#): "How long a session's client may leave pending output unread before the session is closed. \
+         Default 10s.";
+    "start.within" = Fixed(r#""5m""#): "The timeout for reading the log and the snapshot at startup. It guards against a hung disk: a \
+         million leases take only seconds. Default 5m.";
+    "stop.within" = Fixed(r#""2s""#): "How long a graceful shutdown keeps delivering responses before it closes the remaining \
+         connections. Default 2s.";
+    "snapshot.log_bytes" = Fixed(r#""64MiB""#): "The amount of log after which a snapshot is taken. The first snapshot after a start comes \
+         earlier, at a different point on each member. 1MiB to 64GiB. Default 64MiB.";
+    "juju.enabled" = Fixed(r#"false"#): "If true, the client port also serves Juju agents as Juju 2.5 does, over WebSockets at \
+         /model/UUID/api, /api and /. Default false.";
+    "juju.agent_ratelimit_max" = Fixed(r#"10"#): "The burst size for logins of Juju agents, or 0 for no limit. Further agents are asked to try \
+         again; users are never limited. Reloaded on SIGHUP. Default 10, as in Juju.";
+    "juju.agent_ratelimit_rate" = Fixed(r#""250ms""#): "The interval at which juju.agent_ratelimit_max admits one more login, 1ms to 1m. Reloaded on \
+         SIGHUP. Default 250ms.";
+    "juju.agent_login_rate_limit" = Fixed(r#"0"#): "The maximum number of concurrent agent logins, or 0 for no limit. This is Juju 2.5's throttle, \
+         and applies in addition to juju.agent_ratelimit_max. Each login is delayed by a random time \
+         between juju.agent_login_min_pause and juju.agent_login_max_pause. Reloaded on SIGHUP. Default 0; \
+         Juju 2.5 used 10.";
+    "juju.agent_login_min_pause" = Fixed(r#""100ms""#): "The shortest delay of a login if juju.agent_login_rate_limit is set. Reloaded on SIGHUP. Default \
+         100ms.";
+    "juju.agent_login_max_pause" = Fixed(r#""1s""#): "The longest delay of a login if juju.agent_login_rate_limit is set. Reloaded on SIGHUP. Default \
+         1s.";
+    "juju.agent_login_retry_pause" = Fixed(r#""5s""#): "How long a login over juju.agent_login_rate_limit waits before it is asked to try again. \
+         Reloaded on SIGHUP. Default 5s.";
+    "juju.ping_timeout" = Fixed(r#""3m""#): "A Juju connection is closed if it does not log in, or its agent does not ping, for this long. \
+         Default 3m.";
+    "juju.load_test_any_holder" = Varies(r#"false"#): "If true, any Juju agent may claim for any holder. For load tests; requires --dev. Default false.";
+    "watch.bytes" = Fixed(r#""48MiB""#): "The approximate memory limit of the events retained for watches, 1MiB to 64GiB. Default 48MiB, \
+         about 350,000 events.";
 }
 
 impl Setting {
-    /// The setting's name in the environment.
+    /// The name of the setting's environment variable.
     pub fn env(&self) -> String {
         format!("TENURE_{}", self.key.replace('.', "_").to_uppercase())
     }
 }
 
-/// What this program reads from the environment beside the settings, or gives to a command that runs under a lease.
+/// Variables that are not settings. The program reads them, or sets them for a command that runs
+/// under a lease.
 const ENV_ELSE: [&str; 11] = [
     "TENURE_CA",
     "TENURE_CERT",
@@ -95,8 +149,9 @@ const ENV_ELSE: [&str; 11] = [
     "TENURE_TOKEN_FILE",
 ];
 
-/// The first of `names` that is most likely a misspelt variable of ours, and the one that was meant. Others that start with
-/// TENURE_ are not ours to judge: Kubernetes sets some for a service of that name.
+/// Returns the first of `names` that looks like a misspelling of a known variable, and that
+/// variable. Other `TENURE_` variables are ignored, because Kubernetes sets some for a service
+/// named `tenure`.
 pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, String)> {
     let settings: Vec<String> = KEYS.iter().map(Setting::env).collect();
     let known = || {
@@ -109,18 +164,18 @@ pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, Stri
     })
 }
 
-/// The known word that `word` is most likely meant to be, if any is near.
+/// The known word that is most similar to `word`, if one is close enough.
 pub(super) fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let near = known.map(|known| (distance(word, known), known)).min()?;
-    // Of a short word one letter: PORT is two from CERT, and means something else.
+    // Short words may differ by only one letter: PORT is two edits from CERT, and unrelated.
     (near.0 <= (near.1.len() / 3).max(1)).then_some(near.1)
 }
 
-/// How many letters to add, drop or change from one word to the other: Levenshtein's distance.
+/// The Levenshtein distance between two words.
 fn distance(from: &str, to: &str) -> usize {
     let to: Vec<char> = to.chars().collect();
     let mut row: Vec<usize> = (0..=to.len()).collect();
-    // A word far longer than any key is near none, and is not measured whole.
+    // A word much longer than any key matches none, so its first 64 characters are enough.
     for (above, letter) in from.chars().take(64).enumerate() {
         let mut diagonal = std::mem::replace(&mut row[0], above + 1);
         for (column, other) in to.iter().enumerate() {

@@ -1,12 +1,15 @@
-//! What an operator may set: from a file, the environment and flags into one checked [`Config`].
+//! Merges the configuration file, the environment and flags into a validated [`Config`].
 //!
 //! ```text
 //! tenure.toml ──▶ TENURE_* ──▶ flags ──▶ values ──▶ Config
-//!        (each wins over those before it)   (parsed, each relation checked)
+//!      (each overrides those before it)    (parsed, relations checked)
 //! ```
 //!
-//! A value that is wrong is refused with where it came from and what it overrides; nothing is guessed or left out. SIGHUP
-//! reads it all anew: `log.level`, how logins at the Juju door are throttled, and what the files with certificates hold change at once, everything else with the next start, and a bad file changes nothing.
+//! An invalid value is never ignored. The error says where it was set and what it overrides.
+//!
+//! SIGHUP reloads the configuration. `log.level`, the Juju login limits and the contents of
+//! certificate files take effect at once; everything else needs a restart. An invalid file changes
+//! nothing.
 
 mod check;
 mod error;
@@ -42,100 +45,100 @@ pub use voters::parse_voters;
 
 use crate::tls::TlsFiles;
 
-/// The client port, where none is named.
+/// The default address for clients.
 pub const LISTEN_DEFAULT: &str = api::ADDRESS_DEFAULT;
-/// The port for the other members, where none is named and there are others.
+/// The default address for other members, if the cluster has any.
 pub(crate) const PEER_LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);
 /// The settings that name a port's certificate, its key and its CAs.
 const CLIENT_TLS: [&str; 3] = ["tls.cert", "tls.key", "tls.client_ca"];
 const PEER_TLS: [&str; 3] = ["peer.tls.cert", "peer.tls.key", "peer.tls.ca"];
-/// The data folder of `--dev`, where none is named.
+/// The default data folder with `--dev`.
 const DEV_DATA: &str = "tenure-data";
 
-/// A checked configuration. [`KEYS`] says what each setting means, in which unit and with which default.
+/// A validated configuration. [`KEYS`] documents each setting's meaning, unit and default.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
-    /// For trying things: loopback only, no TLS, a torn tail is cut.
+    /// Development mode: loopback only, no TLS required, and a torn log tail is truncated.
     pub dev: bool,
     /// The data folder.
     pub data: PathBuf,
     /// Where clients connect.
     pub listen: SocketAddr,
-    /// What the client port is secured with; none is plain HTTP.
+    /// The client port's TLS files, or `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
-    /// Clusters before this one: certificates of clients that name one of them are good here too.
+    /// Predecessors of this cluster. Client certificates that name one of them are accepted.
     pub former_clusters: BTreeSet<u128>,
-    /// Clients and members may connect from other machines, without TLS or without identity.
+    /// Clients and members may connect from other machines without TLS.
     pub insecure_plain_listener: bool,
-    /// Nobody who comes by the client port is asked who they are.
+    /// The client port does not authenticate callers.
     pub insecure_no_authentication: bool,
-    /// The token that `tenure init` has made for the first operator, by its hash.
+    /// The hash of the token that `tenure init` created for the first operator.
     pub(crate) first_token: Option<FirstToken>,
-    /// Where the audit log is written; none writes none.
+    /// The path of the audit log, if enabled.
     pub audit: Option<PathBuf>,
-    /// At so many bytes it is put aside.
+    /// The size at which the audit log is rotated.
     pub audit_bytes_max: u64,
-    /// Where grants and their ends are written as Juju's `lease.log` has them; none writes none.
+    /// The path of the lease log (in the format of Juju's `lease.log`), if enabled.
     pub lease_log: Option<PathBuf>,
-    /// Where the other members connect; none where there are none.
+    /// Where the other members connect, or `None` if there are no others.
     pub peer_listen: Option<SocketAddr>,
-    /// What the port for the other members is secured with, and what is presented to them; none is plain TCP.
+    /// The TLS files for connections between members, or `None` for plain TCP.
     pub peer_tls: Option<TlsFiles>,
-    /// The first voters of a new cluster, and where each is reached by the others; none for a cluster of this member alone.
+    /// The ids and peer addresses of a new cluster's initial voters. Empty for a single member.
     pub peer_voters: BTreeMap<u64, String>,
     /// A new member waits until it is added to a cluster.
     pub peer_join: bool,
-    /// This is the member's first start, and it may begin the cluster that is named.
+    /// This is the member's first start, so it may bootstrap the configured cluster.
     pub first_start: bool,
-    /// The data folder may be on a file system that forgets, or that cannot promise to have synced.
+    /// The data folder may be on a file system that is volatile or has weak sync guarantees.
     pub allow_volatile_data: bool,
-    /// A single voter may cut an end of its log that it cannot prove.
+    /// A single voter may truncate a damaged log tail that it may have acknowledged.
     pub accept_torn_tail: bool,
-    /// The cluster that the data folder must belong to, where it is named.
+    /// The cluster that the data folder must belong to, if configured.
     pub cluster: Option<u128>,
-    /// The member that the data folder must belong to, where it is named.
+    /// The member that the data folder must belong to, if configured.
     pub member: Option<u64>,
-    /// How much is logged.
+    /// The log level.
     pub log_level: LogLevel,
-    /// How it is logged.
+    /// The log format.
     pub log_format: LogFormat,
-    /// Client connections at a time.
+    /// The maximum number of client connections.
     pub connections: usize,
-    /// Commands of a kind that may wait for their turn.
+    /// The capacity of each request queue.
     pub commands: usize,
-    /// A session's client that is silent for so long is pinged.
+    /// A session is pinged after its client has been silent for this long.
     pub ping_every: Duration,
-    /// A session's client that is silent for so long is gone.
+    /// A session is closed after its client has been silent for this long.
     pub dead_after: Duration,
-    /// A session's client that reads nothing for so long, while something is written to it, is closed.
+    /// A session is closed after its client has left pending output unread for this long.
     pub stall_after: Duration,
-    /// How long a start may take to read the log and the snapshot.
+    /// The timeout for reading the log and the snapshot at startup.
     pub start_within: Duration,
-    /// How long an orderly stop delivers answers before it closes what is left.
+    /// How long a graceful shutdown delivers responses before it closes the remaining connections.
     pub stop_within: Duration,
-    /// Bytes of log after which a snapshot is made.
+    /// The bytes of log after which a snapshot is taken.
     pub snapshot_log_bytes: u64,
-    /// About how much memory the events kept for watches may take.
+    /// The approximate memory limit of the events retained for watches.
     pub watch_bytes: usize,
-    /// The Juju door.
+    /// The settings of the Juju protocol.
     pub juju: Juju,
-    /// What it was read from, so that it can be read anew.
+    /// The flags that this configuration was loaded with, kept for reloads.
     pub(crate) source: Flags,
 }
 
-/// What the command line says: texts as they were typed, so that one place checks them and words what is wrong.
+/// The command-line flags. Values stay unparsed, so that this module validates all sources alike.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Flags {
     /// `--dev`.
     pub dev: bool,
-    /// `--config FILE`; without it, `TENURE_CONFIG`, and without that, no file.
+    /// `--config FILE`. Defaults to `TENURE_CONFIG`, and then to no file.
     pub config: Option<PathBuf>,
     /// `--data DIR`.
     pub data: Option<PathBuf>,
-    /// `--listen ADDRESS:PORT`; port 0 takes a free one.
+    /// `--listen ADDRESS:PORT`. Port 0 picks a free port.
     pub listen: Option<String>,
-    /// `--peer-listen ADDRESS:PORT`; port 0 takes a free one.
+    /// `--peer-listen ADDRESS:PORT`. Port 0 picks a free port.
     pub peer_listen: Option<String>,
     /// `--peer-voters ID=HOST:PORT,…`.
     pub peer_voters: Option<String>,
@@ -166,10 +169,10 @@ pub struct Flags {
 }
 
 impl Config {
-    /// Reads the file that `flags` or the environment name, the environment, and `flags`.
+    /// Merges the configuration file (if any), the environment and `flags`.
     ///
     /// # Errors
-    /// The first thing that is wrong, with where it came from and what to do.
+    /// The first mistake, with its origin and a remedy.
     pub fn load(flags: &Flags) -> Result<Config, ConfigError> {
         if let Some((name, meant)) =
             misspelt_env(std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()))
@@ -185,7 +188,7 @@ impl Config {
         Config::of(raws, flags)
     }
 
-    /// What a file of this text, and nothing else, would make of a configuration.
+    /// Parses the text of a configuration file, ignoring the environment.
     #[cfg(any(test, feature = "parsers"))]
     pub(crate) fn of_text(text: &str) -> Result<Config, ConfigError> {
         let (mut raws, flags) =
@@ -195,7 +198,7 @@ impl Config {
         Config::of(raws, &flags)
     }
 
-    /// The configuration, or the first mistake: a start says no more of it than that.
+    /// Returns the configuration, or the first mistake.
     fn of(raws: Raws, flags: &Flags) -> Result<Config, ConfigError> {
         let config = Config::checked(&raws, flags);
         match raws.into_mistakes().into_iter().next() {
@@ -204,19 +207,20 @@ impl Config {
         }
     }
 
-    /// What was set; every mistake is noted in `raws`, and then this is no configuration to serve with.
+    /// Parses and validates the settings, and records mistakes in `raws`. If there are any, the
+    /// result must not be used to serve.
     fn checked(raws: &Raws, flags: &Flags) -> Config {
         let config = Config::parse(raws, flags);
         config.check(raws);
-        // The last: what is there and wrong is said before what is missing.
+        // Checked last, so that invalid values are reported before missing ones.
         if config.data.as_os_str().is_empty() && !raws.is_mistaken("data") {
             raws.mistake(None, ConfigError::NoData);
         }
         config
     }
 
-    /// What was set, with the default for each value that is missing or wrong: the latter is noted in `raws`. Without a data folder its
-    /// path is empty.
+    /// Parses the settings. A missing or invalid value gets its default, and an invalid one is
+    /// recorded in `raws`. A missing data folder becomes an empty path.
     fn parse(raws: &Raws, flags: &Flags) -> Config {
         let dev = flags.dev;
         let listen = raws.get("listen", value::address);
@@ -265,13 +269,14 @@ impl Config {
         }
     }
 
-    /// Whether who comes by the client port is asked who they are: by default wherever there is TLS, or a token to come by.
+    /// Whether the client port authenticates callers. By default it does if TLS or a first token is
+    /// configured.
     pub(crate) fn authenticates(&self) -> bool {
         let has_means = self.tls.is_some() || self.first_token.is_some();
         has_means && !self.dev && !self.insecure_no_authentication
     }
 
-    /// Reads everything anew, as it was read at the start.
+    /// Loads the configuration again, with the original flags.
     ///
     /// # Errors
     /// As [`Config::load`].
@@ -279,7 +284,7 @@ impl Config {
         Config::load(&self.source)
     }
 
-    /// Whether something differs from `newer` that changes only with a new start.
+    /// Whether `newer` changes a setting that takes effect only after a restart.
     pub(crate) fn needs_restart(&self, newer: &Config) -> bool {
         let mut kept = Config { log_level: newer.log_level, ..self.clone() };
         kept.juju.throttle = newer.juju.throttle.clone();

@@ -1,4 +1,5 @@
-//! Prints settings as a file that [`Config::load`] reads: all defaults, or what a file, the environment and flags give together.
+//! `--print-config`: prints the default or effective settings as a file that [`Config::load`]
+//! accepts.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,19 +9,20 @@ use super::raw::Raws;
 use super::value::{self, Raw};
 use super::{CLIENT_TLS, Config, ConfigError, Flags, PEER_TLS};
 
-const HEAD: &str = "# Every setting of `tenure serve` with its default. Those behind a # have none, or another one with --dev.\n";
-/// Settings that are paths, beside those of TLS.
+const HEAD: &str =
+    "# All settings of `tenure serve`. A setting is commented out if it has no fixed default.\n";
+/// The settings that are paths, other than the TLS files.
 const PATHS: [&str; 3] = ["data", "audit.file", "audit.lease_log"];
 
-/// Every setting with what it means and its default, as a file that [`Config::load`] reads.
+/// Returns a configuration file with every setting's description and default.
 pub fn print_config() -> String {
     HEAD.to_owned() + &KEYS.iter().map(|setting| block(setting, &default(setting))).collect::<String>()
 }
 
-/// The same, with what `flags`, the environment and the file that they name set, and where. Secrets are left out.
+/// Like [`print_config`], but with the effective values and their origins. Secrets are omitted.
 ///
 /// # Errors
-/// The first mistake in them. A data folder need not be named.
+/// The first mistake in the configuration. A missing data folder is not an error.
 pub fn print_set(flags: &Flags) -> Result<String, ConfigError> {
     print_with(flags, &|name| std::env::var_os(name))
 }
@@ -36,7 +38,7 @@ pub(super) fn print_with(
     for setting in KEYS {
         let line = match raws.winner(setting.key) {
             Some((_, origin)) if value::is_secret(setting.key) => {
-                format!("# {} is set by {origin}, and left out here.", setting.key)
+                format!("# {} is set by {origin}; its value is not shown.", setting.key)
             }
             Some((raw, origin)) => {
                 format!("# Set by {origin}.\n{} = {}", setting.key, literal(setting, raw, &raws))
@@ -72,7 +74,8 @@ fn of_dev(setting: &Setting, config: &Config) -> Option<String> {
     Some(format!("# Set by --dev.\n{} = {value}", setting.key))
 }
 
-/// A value as TOML has it. Words of flags and the environment have no types, and the default shows the setting's.
+/// Formats a value as TOML. Flags and variables are untyped, so the type is taken from the
+/// setting's default.
 fn literal(setting: &Setting, raw: &Raw, raws: &Raws) -> String {
     let (Default::Fixed(example) | Default::Varies(example)) = setting.default;
     let is_path = |key| PATHS.contains(&key) || CLIENT_TLS.contains(&key) || PEER_TLS.contains(&key);
@@ -84,7 +87,7 @@ fn literal(setting: &Setting, raw: &Raw, raws: &Raws) -> String {
     }
 }
 
-/// A path from the root, which means the same wherever the file is put.
+/// Formats a path as an absolute one, so that the printed file works in any folder.
 fn quoted(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     toml::Value::from(path.display().to_string()).to_string()
@@ -97,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_printed_gives_the_same_configuration_anywhere() {
+    fn printed_configuration_loads_the_same_anywhere() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("tenure.toml");
         let token = format!("{}-{}-admin", "0".repeat(16), "ab".repeat(32));
@@ -119,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn without_anything_set_the_defaults_are_printed() {
+    fn defaults_are_printed_if_nothing_is_set() {
         assert_eq!(print_with(&Flags::default(), &|_| None), Ok(print_config()));
         let wrong = Flags { log_level: Some("loud".into()), ..Flags::default() };
         assert!(matches!(print_with(&wrong, &|_| None), Err(ConfigError::WrongValue { .. })));

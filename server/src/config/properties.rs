@@ -1,4 +1,4 @@
-//! Configurations of any text, and of settings drawn at random.
+//! Property tests of the configuration parser.
 
 use input::duration::GoDuration;
 use proptest::prelude::*;
@@ -61,20 +61,20 @@ const WORDS: &[&str] = &[
 
 proptest! {
     #[test]
-    fn a_file_that_was_changed_is_one_configuration_or_refused(edits in edits_of_text(WORDS)) {
+    fn mutated_file_is_parsed_or_rejected(edits in edits_of_text(WORDS)) {
         let text = edited_text(GOOD, &edits);
         within_bounds(text.len(), || parsers::config(&text));
     }
 
     #[test]
-    fn a_text_of_any_kind_is_one_configuration_or_refused(text in "\\PC{0,100}", words in proptest::collection::vec(proptest::sample::select(WORDS), 0..20)) {
+    fn arbitrary_text_is_parsed_or_rejected(text in "\\PC{0,100}", words in proptest::collection::vec(proptest::sample::select(WORDS), 0..20)) {
         within_bounds(text.len(), || parsers::config(&text));
         let text = words.concat();
         within_bounds(text.len(), || parsers::config(&text));
     }
 
     #[test]
-    fn a_duration_is_what_a_flag_takes_within_a_day(
+    fn durations_parse_like_flags_up_to_a_day(
         text in prop_oneof!["[0-9]{1,5}(ms|s|m|h|d|us|S| s|)", "[-+0-9.eEmsh _]{0,8}", "([0-9]{1,2}h)?([0-9]{1,2}m)?([0-9]{1,2}s)?"],
     ) {
         let read = duration(&Raw::Text(text.clone()));
@@ -84,7 +84,7 @@ proptest! {
     }
 
     #[test]
-    fn a_size_is_a_whole_number_of_a_unit_within_its_bounds(number in prop_oneof![0..70_000_000_u64, any::<u64>()], unit in "KiB|MiB|GiB|TiB|MB|B|") {
+    fn sizes_need_a_unit_and_are_bounded(number in prop_oneof![0..70_000_000_u64, any::<u64>()], unit in "KiB|MiB|GiB|TiB|MB|B|") {
         let read = bytes(&Raw::Word(format!("{number}{unit}")));
         let size = [("KiB", 1_u128 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)].iter().find(|(name, _)| *name == unit);
         let size = size.map(|(_, size)| u128::from(number) * size).filter(|size| (1 << 20..=64 << 30).contains(size));
@@ -93,13 +93,13 @@ proptest! {
 }
 
 #[test]
-fn the_good_file_is_accepted() {
+fn valid_file_is_accepted() {
     let config = Config::of_text(GOOD).unwrap();
     assert_eq!((config.peer_voters.len(), config.connections), (3, 100));
 }
 
 #[test]
-fn nesting_without_end_is_refused_and_ends_no_stack() {
+fn deep_nesting_is_rejected_without_stack_overflow() {
     for text in [
         "a = ".to_owned() + &"[".repeat(100_000),
         "a = ".to_owned() + &"{a=".repeat(100_000),
@@ -110,7 +110,7 @@ fn nesting_without_end_is_refused_and_ends_no_stack() {
 }
 
 #[test]
-fn numbers_with_a_sign_are_none() {
+fn signed_numbers_are_rejected() {
     for (key, value) in
         [("TENURE_MEMBER", "+1"), ("TENURE_PEER_VOTERS", "+1=a:7401"), ("TENURE_PEER_VOTERS", "1=a:+7401")]
     {

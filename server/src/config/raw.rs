@@ -1,4 +1,5 @@
-//! What was set where, before it is understood; and every mistake that is found on the way.
+//! Collects unparsed values from the file, the environment and flags, and the mistakes found in
+//! them.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,37 +13,38 @@ use super::keys::{KEYS, nearest};
 use super::value::{self, Raw};
 use super::{Flags, Origin};
 
-/// So many mistakes are kept: nobody reads more of them, and a file that is something else altogether has thousands.
+/// The maximum number of mistakes reported. A file that is not a configuration at all has
+/// thousands.
 const MISTAKES_MAX: usize = 100;
 
-/// Something that is wrong, and where.
+/// A configuration error and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// Where it was set; none where it was not, and for a file that cannot be read.
+    /// Where the value was set. `None` for a missing value or an unreadable file.
     pub at: Option<Origin>,
-    /// What is wrong.
+    /// The error.
     pub error: ConfigError,
 }
 
-/// Every value that was set, the one that wins last; and what is wrong with them.
+/// All values of each setting in ascending precedence, and the mistakes found so far.
 #[derive(Debug, Default)]
 pub(super) struct Raws {
     set: BTreeMap<&'static str, Vec<(Raw, Origin)>>,
-    /// In the order in which they were found, at most [`MISTAKES_MAX`].
+    /// In order of discovery; at most [`MISTAKES_MAX`].
     mistakes: RefCell<Vec<Mistake>>,
-    /// Whether to go on behind a mistake of syntax.
+    /// Whether to continue after a syntax error.
     recovers: bool,
-    /// Settings that such a mistake has hidden: nothing is said of how they go with others.
+    /// Settings that a syntax error made unreadable. Rules that involve them are skipped.
     lost: BTreeSet<&'static str>,
 }
 
 impl Raws {
-    /// Raws that look for every mistake, also behind one of syntax.
+    /// An empty collection that continues after syntax errors.
     pub(super) fn thorough() -> Raws {
         Raws { recovers: true, ..Raws::default() }
     }
 
-    /// Adds what the file that `flags` or the environment name sets, the environment, and `flags`.
+    /// Adds the configuration file (if any), the environment and `flags`, in this order.
     pub(super) fn add_all(&mut self, flags: &Flags, env: &dyn Fn(&str) -> Option<OsString>) {
         if let Some(path) = flags.config.clone().or_else(|| env("TENURE_CONFIG").map(PathBuf::from)) {
             self.add_file(&path);
@@ -51,12 +53,12 @@ impl Raws {
         self.add_flags(flags);
     }
 
-    /// Adds what a file sets.
+    /// Adds the values of a file.
     fn add_file(&mut self, path: &Path) {
         let read = std::fs::read(path).map_err(|error| error.to_string());
         let text = read.and_then(|bytes| match input::text::read(&bytes) {
             Ok(text) if text.trim().is_empty() => {
-                Err("it is empty: leave it out, or set something in it".to_owned())
+                Err("it is empty: omit the file, or add a setting to it".to_owned())
             }
             Ok(text) => Ok(text.to_owned()),
             Err(error) => Err(error.to_string()),
@@ -67,7 +69,7 @@ impl Raws {
         }
     }
 
-    /// Adds what the text of a file sets.
+    /// Adds the values in a file's text.
     pub(super) fn add_text(&mut self, path: &Path, text: &str) {
         let file = File { path, text };
         let error = match DeTable::parse(text) {
@@ -78,7 +80,8 @@ impl Raws {
             return file.syntax(&error).noted_in(self);
         }
         let (table, errors) = DeTable::parse_recoverable(text);
-        // The first of a line causes the others, and what the parser takes for the line's value is a guess.
+        // Keep only the first error of each line. It causes the others, and the value that the
+        // parser recovers for that line is a guess.
         let mut broken = BTreeMap::new();
         for mistake in errors.iter().map(|error| file.syntax(error)) {
             broken.entry(mistake.line()).or_insert(mistake);
@@ -120,7 +123,7 @@ impl Raws {
         }
     }
 
-    /// Adds what the environment sets.
+    /// Adds the values of environment variables.
     fn add_env(&mut self, env: &dyn Fn(&str) -> Option<OsString>) {
         for setting in KEYS {
             let name = setting.env();
@@ -134,7 +137,7 @@ impl Raws {
         }
     }
 
-    /// Adds what flags set.
+    /// Adds the values of flags.
     pub(super) fn add_flags(&mut self, flags: &Flags) {
         if let Some(data) = &flags.data {
             self.add("data", Raw::Path(data.clone()), Origin::Flag("--data"));
@@ -173,7 +176,7 @@ impl Raws {
         self.set.entry(key).or_default().push((raw, origin));
     }
 
-    /// Notes a mistake.
+    /// Records a mistake.
     pub(super) fn mistake(&self, at: Option<Origin>, error: ConfigError) {
         Mistake { at, error }.noted_in(self);
     }
@@ -183,7 +186,8 @@ impl Raws {
         self.mistakes.into_inner()
     }
 
-    /// Whether nothing can be said of `key`, because a value of it is a mistake, or what would set it may not have been read.
+    /// Whether the value of `key` is unknown, because it is invalid or its source could not be
+    /// read.
     pub(super) fn is_mistaken(&self, key: &str) -> bool {
         let in_it = |mistake: &Mistake| match &mistake.error {
             ConfigError::WrongValue { key: wrong, .. } => *wrong == key,
@@ -195,10 +199,12 @@ impl Raws {
         self.lost.contains(key) || self.mistakes.borrow().iter().any(in_it)
     }
 
-    /// The value of `key` that wins, understood by `parse`, which says what is wanted where it does not understand: then there is none,
-    /// and a mistake more. Those that it wins over must be understood too: a mistake that waits for a flag to go is found now.
+    /// Parses the values of `key`, and returns the valid one with the highest precedence.
+    ///
+    /// `parse` fails with a description of the valid values, which is recorded as a mistake.
+    /// Overridden values are validated too, so that a flag cannot hide a mistake in the file.
     pub(super) fn get<T>(&self, key: &'static str, parse: impl Fn(&Raw) -> Result<T, String>) -> Option<T> {
-        debug_assert!(KEYS.iter().any(|setting| setting.key == key), "{key} is no setting");
+        debug_assert!(KEYS.iter().any(|setting| setting.key == key), "{key} is not a setting");
         let mut winner = None;
         let mut beats = None;
         for (raw, origin) in self.set.get(key).into_iter().flatten() {
@@ -215,7 +221,8 @@ impl Raws {
         winner
     }
 
-    /// The path that `key` says. One that a file says begins at that file's folder, so that the two can be moved together.
+    /// The value of `key` as a path. A path in a file is relative to that file's folder, so that
+    /// the two can be moved together.
     pub(super) fn get_path(&self, key: &'static str) -> Option<PathBuf> {
         let path = self.get(key, value::path)?;
         Some(match self.winner(key) {
@@ -226,12 +233,12 @@ impl Raws {
         })
     }
 
-    /// The value of `key` that wins, as it was written, and where that was.
+    /// The unparsed value of `key` with the highest precedence, and its origin.
     pub(super) fn winner(&self, key: &str) -> Option<&(Raw, Origin)> {
         self.set.get(key)?.last()
     }
 
-    /// Where the value of `key` came from, in brackets.
+    /// The origin of the value of `key`, in parentheses.
     pub(super) fn from(&self, key: &str) -> String {
         self.winner(key).map_or(" (the default)".to_owned(), |(_, origin)| format!(" ({origin})"))
     }
@@ -280,15 +287,15 @@ impl File<'_> {
         Origin::File { path: PathBuf::from(self.path), line, column }
     }
 
-    /// Line and column of a byte, both from 1, the column in characters.
+    /// The line and column of a byte offset. Both count from 1, the column in characters.
     fn place(&self, at: usize) -> (usize, usize) {
         let before = self.text.get(..at).unwrap_or(self.text);
         let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
         (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
     }
 
-    /// What the parser says, and where. Its message repeats nothing of the file; its `Display` would quote the line, and that may hold a
-    /// secret.
+    /// Converts a TOML error. Uses its message and not its `Display`, which quotes the line and
+    /// could reveal a secret.
     fn syntax(&self, error: &toml::de::Error) -> Mistake {
         let at = error.span().map_or(self.text.len(), |span| span.start);
         let (line, column) = self.place(at);
@@ -301,7 +308,8 @@ impl File<'_> {
     }
 }
 
-/// Whether a mistake on a line leaves the others as they are: it sets one value, and begins no table, list or text of several lines.
+/// Whether a syntax error on this line cannot affect other lines: the line sets one value, and
+/// opens no table, array or multi-line string.
 fn stands_alone(line: &str) -> bool {
     let opens = ["[", "{", "\"\"\"", "'''"];
     let value = line.split_once('=').map(|(_, value)| value.trim_start());
@@ -310,27 +318,28 @@ fn stands_alone(line: &str) -> bool {
     })
 }
 
-/// What is wrong with a line where the parser's words do not say it: a space that is none, or a text without its quotes, of which the
-/// parser says that it is no number.
+/// A clearer message for common mistakes: an invisible space, or a string without straight quotes,
+/// which the parser reports as an invalid number.
 fn unquoted(line: &str) -> Option<&'static str> {
     if line.contains(['\u{a0}', '\u{3000}', '\u{200b}', '\u{feff}']) {
         return Some(
-            "it has a non-breaking or invisible space, as web pages have them: type an ordinary one",
+            "the line contains a non-breaking or invisible space, perhaps copied from a web page: \
+             replace it with an ordinary space",
         );
     }
     let (_, value) = line.split_once('=')?;
     let value = value.trim();
     match value.chars().next()? {
         '\u{201c}'..='\u{201f}' | '\u{2018}'..='\u{201b}' | '\u{ab}' | '\u{bb}' => {
-            Some("a text stands in straight quotes, as in \"info\", and these are typographic ones")
+            Some("a string needs straight quotes, as in \"info\", not typographic ones")
         }
         first if (first.is_alphabetic() || "/.~".contains(first)) && !["true", "false"].contains(&value) => {
-            Some("a text stands in quotes, as in \"info\"")
+            Some("a string needs quotes, as in \"info\"")
         }
         first
             if first.is_ascii_digit() && value.contains(|it: char| it.is_ascii_alphabetic() || it == ':') =>
         {
-            Some("a value with a unit or a port stands in quotes, as in \"20s\" or \"127.0.0.1:7400\"")
+            Some("a value with a unit or a port needs quotes, as in \"20s\" or \"127.0.0.1:7400\"")
         }
         _ => None,
     }

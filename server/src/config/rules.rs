@@ -1,5 +1,4 @@
-//! How settings must go together. Each rule names the settings that it looks at: where one of them is a mistake by itself, nothing is said
-//! of how they go together.
+//! Rules that relate several settings. A rule is skipped if one of its settings is itself invalid.
 
 use std::net::SocketAddr;
 
@@ -10,7 +9,7 @@ use crate::tls::TlsFiles;
 
 type Rule = fn(&Config, &Raws) -> Result<(), ConfigError>;
 
-/// Each rule, with its settings. The first of them that is set is where a mistake is shown.
+/// The rules and their settings. A violation is reported at the first of these that is set.
 const RULES: [(&[&str], Rule); 8] = [
     (&["session.dead_after", "session.ping_every"], pings),
     (&["audit.lease_log", "audit.file"], logs),
@@ -29,7 +28,7 @@ const RULES: [(&[&str], Rule); 8] = [
 ];
 
 impl Config {
-    /// Notes every rule that does not hold.
+    /// Records every violated rule.
     pub(super) fn check(&self, raws: &Raws) {
         for (keys, rule) in RULES {
             if keys.iter().any(|key| raws.is_mistaken(key)) {
@@ -48,15 +47,15 @@ fn pings(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         return Ok(());
     }
     Err(ConfigError::Broken {
-        rule: "session.dead_after >= 2 x session.ping_every".to_owned(),
+        rule: "session.dead_after must be at least twice session.ping_every".to_owned(),
         values: format!(
-            "session.dead_after is {:?}{}, session.ping_every is {:?}{}",
+            "session.dead_after is {:?}{} and session.ping_every is {:?}{}",
             config.dead_after,
             raws.from("session.dead_after"),
             config.ping_every,
             raws.from("session.ping_every"),
         ),
-        why: "a client must have time to answer a ping before it counts as gone",
+        why: "a client needs time to answer a ping before it is considered dead",
     })
 }
 
@@ -65,18 +64,18 @@ fn logs(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         return Ok(());
     };
     Err(ConfigError::Broken {
-        rule: "audit.lease_log is another file than audit.file".to_owned(),
+        rule: "audit.lease_log must differ from audit.file".to_owned(),
         values: format!(
-            "both are {}, by audit.file{} and audit.lease_log{}",
+            "both are {}: see audit.file{} and audit.lease_log{}",
             path.display(),
             raws.from("audit.file"),
             raws.from("audit.lease_log")
         ),
-        why: "each is put aside by itself, and would take the other's lines with it",
+        why: "rotating one log would take the other's lines with it",
     })
 }
 
-/// Who may reach a listener.
+/// Checks that a non-loopback listener has TLS, or is explicitly allowed without it.
 fn reach(
     config: &Config,
     key: &'static str,
@@ -93,7 +92,7 @@ fn reach(
     }
 }
 
-/// What the first voters of a cluster must have in common.
+/// Checks that an initial voter knows its cluster and its own id.
 fn voters(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
     if config.peer_voters.is_empty() {
         return Ok(());
@@ -108,20 +107,21 @@ fn voters(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         return broken(
             "peer.voters needs cluster",
             values("cluster", "not set".to_owned()),
-            "give all voters the same cluster, 32 hexadecimal digits drawn at random: a new one would draw one of its own",
+            "give all voters the same cluster, 32 random hexadecimal digits; otherwise each would \
+             generate its own id",
         );
     }
     match config.member {
         Some(member) if config.peer_voters.contains_key(&member) => Ok(()),
         member => broken(
-            "peer.voters has member among them",
+            "peer.voters must include member",
             values("member", member.map_or("not set".to_owned(), |member| member.to_string())),
-            "each first voter must know which of them it is",
+            "each initial voter must know its own id",
         ),
     }
 }
 
-/// What a member that is to be added must know.
+/// Checks that a joining member knows its cluster and its own id, and is not an initial voter.
 fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
     let missing = match () {
         () if !config.peer_join => return Ok(()),
@@ -129,13 +129,13 @@ fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         () if config.member.is_none() => "member",
         () if !config.peer_voters.is_empty() => {
             return Err(ConfigError::Broken {
-                rule: "peer.join without peer.voters".to_owned(),
+                rule: "peer.join and peer.voters exclude each other".to_owned(),
                 values: format!(
                     "peer.join is true{}, and peer.voters is set{}",
                     raws.from("peer.join"),
                     raws.from("peer.voters")
                 ),
-                why: "a member begins a cluster with others, or is added to one: leave one of the two away",
+                why: "a member either bootstraps a cluster or joins one: remove one of the two",
             });
         }
         () => return Ok(()),
@@ -143,12 +143,13 @@ fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
     Err(ConfigError::Broken {
         rule: format!("peer.join needs {missing}"),
         values: format!("peer.join is true{}, and {missing} is not set", raws.from("peer.join")),
-        why: "a new member must know which cluster it belongs to, and its id there, which no member has had",
+        why: "a new member needs its cluster's id, and a member id that has never been used",
     })
 }
 
-/// The files that secure one port: a certificate and its key, or neither; and CAs only with them. Members always ask each other who they
-/// are, so that theirs need CAs too. Anything else is noted as a mistake.
+/// Returns the TLS files of one port, or records a mistake if they are incomplete. A certificate
+/// and its key require each other, and CAs require both. The peer port also requires CAs, because
+/// members always authenticate each other.
 pub(super) fn tls_files(raws: &Raws, [cert, key, ca]: [&'static str; 3]) -> Option<TlsFiles> {
     let (cert_path, key_path, ca_path) = (raws.get_path(cert), raws.get_path(key), raws.get_path(ca));
     if [cert, key, ca].iter().any(|key| raws.is_mistaken(key)) {

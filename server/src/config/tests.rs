@@ -1,4 +1,4 @@
-//! What may be wrong in a configuration, a test each, and what is right.
+//! Tests of valid and invalid configurations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -132,13 +132,13 @@ fn every_setting_can_be_set_in_the_file() {
 }
 
 #[test]
-fn flags_win_over_the_environment_over_the_file() {
+fn flags_override_environment_overrides_file() {
     let folder = Folder::new();
     let path = folder.file("data = \"of-file\"\nlisten = \"127.0.0.1:1\"\nlog.level = \"error\"\n");
     let env = [("TENURE_LISTEN", "127.0.0.1:2"), ("TENURE_LOG_LEVEL", "warn"), ("TENURE_MEMBER", "4")];
     let flags = Flags { config: Some(path.clone()), log_level: Some("trace".into()), ..Flags::default() };
     let config = load(flags, &env).unwrap();
-    assert_eq!(config.data, folder.0.path().join("of-file"), "a path in the file begins at its folder");
+    assert_eq!(config.data, folder.0.path().join("of-file"), "relative to the file's folder");
     assert_eq!(config.listen.port(), 2);
     assert_eq!(config.log_level, LogLevel::Trace);
     assert_eq!(config.member, Some(4));
@@ -148,7 +148,7 @@ fn flags_win_over_the_environment_over_the_file() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_named_with_the_cause() {
+fn unreadable_file_is_reported_with_the_cause() {
     let folder = Folder::new();
     let error = |path: PathBuf| {
         let error = load(Flags { config: Some(path.clone()), ..dev() }, &[]).unwrap_err().to_string();
@@ -164,11 +164,13 @@ fn a_file_that_cannot_be_read_is_named_with_the_cause() {
 }
 
 #[test]
-fn what_is_no_toml_is_named_with_line_and_column() {
+fn syntax_error_names_line_and_column() {
     let folder = Folder::new();
-    for (text, place) in
-        [("data = \"d\"\n\nlisten == 3\n", ":3:9: no TOML"), ("data = \"d", ":1:10: no TOML"), ("é", ":1:")]
-    {
+    for (text, place) in [
+        ("data = \"d\"\n\nlisten == 3\n", ":3:9: invalid TOML"),
+        ("data = \"d", ":1:10: invalid TOML"),
+        ("é", ":1:"),
+    ] {
         let error = folder.load(text).unwrap_err().to_string();
         assert!(error.contains(place), "{error}");
     }
@@ -179,11 +181,11 @@ fn what_is_no_toml_is_named_with_line_and_column() {
     let error = folder.load("data\u{a0}= \"d\"").unwrap_err().to_string();
     assert!(error.contains(":1:") && error.contains("non-breaking"), "{error}");
     let error = folder.load("data = \"d\"\ndata = \"e\"\n").unwrap_err().to_string();
-    assert!(error.contains(":2:1: no TOML: duplicate key"), "{error}");
+    assert!(error.contains(":2:1: invalid TOML: duplicate key"), "{error}");
 }
 
 #[test]
-fn an_unknown_key_is_refused_and_the_nearest_is_named() {
+fn unknown_key_suggests_the_nearest() {
     let folder = Folder::new();
     let cases = [
         (
@@ -204,7 +206,7 @@ fn an_unknown_key_is_refused_and_the_nearest_is_named() {
 }
 
 #[test]
-fn a_wrong_type_or_unit_says_what_is_wanted() {
+fn invalid_value_names_what_is_expected() {
     let folder = Folder::new();
     let cases = [
         ("listen = 7400", "listen is 7400; give an IP address and a port"),
@@ -240,47 +242,40 @@ fn a_wrong_type_or_unit_says_what_is_wanted() {
 }
 
 #[test]
-fn a_wrong_value_that_wins_says_over_what() {
+fn invalid_value_names_what_it_overrides() {
     let folder = Folder::new();
     let path = folder.file("log.level = \"info\"\n");
     let flags = Flags { config: Some(path.clone()), log_level: Some("loud".into()), ..dev() };
     let error = load(flags, &[("TENURE_LOG_LEVEL", "warn")]).unwrap_err().to_string();
     assert!(error.starts_with("--log-level: log.level is \"loud\"; give error"), "{error}");
-    assert!(
-        error.ends_with("(it wins over TENURE_LOG_LEVEL: a flag over the environment over the file)"),
-        "{error}"
-    );
+    assert!(error.contains("overrides TENURE_LOG_LEVEL"), "{error}");
     let flags = Flags { config: Some(path), ..dev() };
     let error = load(flags, &[("TENURE_LOG_LEVEL", "loud")]).unwrap_err().to_string();
-    assert!(error.contains("it wins over") && error.contains("tenure.toml:1:5"), "{error}");
+    assert!(error.contains("overrides") && error.contains("tenure.toml:1:5"), "{error}");
 }
 
 #[test]
-fn a_broken_relation_shows_both_values() {
+fn conflict_shows_both_values() {
     let error = Folder::new().load("data = \"d\"\nsession.ping_every = \"30s\"\n").unwrap_err().to_string();
-    assert!(error.contains("session.dead_after >= 2 x session.ping_every does not hold"), "{error}");
+    assert!(error.contains("at least twice"), "{error}");
     assert!(error.contains("session.dead_after is 40s (the default)"), "{error}");
     assert!(error.contains("session.ping_every is 30s (") && error.contains("tenure.toml:2:9)"), "{error}");
 }
 
 #[test]
-fn the_audit_log_and_the_lease_log_are_two_files() {
+fn audit_log_and_lease_log_must_differ() {
     let logs =
         |lease_log: &str| format!("data = \"d\"\n[audit]\nfile = \"a\"\nlease_log = \"{lease_log}\"\n");
     let error = Folder::new().load(&logs("a")).unwrap_err().to_string();
-    for word in [
-        "audit.lease_log is another file than audit.file does not hold",
-        "tenure.toml:3:1)",
-        "tenure.toml:4:1)",
-    ] {
+    for word in ["must differ", "tenure.toml:3:1)", "tenure.toml:4:1)"] {
         assert!(error.contains(word), "{word}: {error}");
     }
     assert!(Folder::new().load(&logs("b")).is_ok());
 }
 
-/// Row 37, without TLS: whoever reached it would be nobody in particular.
+/// Row 37, without TLS: callers would be unauthenticated.
 #[test]
-fn a_plain_listener_beyond_loopback_must_be_asked_for() {
+fn plain_non_loopback_listener_needs_a_flag() {
     for listen in ["0.0.0.0:7400", "[::]:7400", "192.0.2.1:7400"] {
         let flags = Flags { data: Some("d".into()), listen: Some(listen.into()), ..Flags::default() };
         let error = load(flags.clone(), &[]).unwrap_err().to_string();
@@ -296,7 +291,7 @@ fn a_plain_listener_beyond_loopback_must_be_asked_for() {
 }
 
 #[test]
-fn the_first_voters_need_a_cluster_and_this_member_among_them() {
+fn initial_voters_need_cluster_and_member() {
     let voters = Some("1=a:7401,2=b:7401,3=c:7401".to_owned());
     let cluster = Some("0".repeat(32));
     let flags = |cluster: &Option<String>, member: Option<&str>| Flags {
@@ -308,29 +303,20 @@ fn the_first_voters_need_a_cluster_and_this_member_among_them() {
     let config = load(flags(&cluster, Some("2")), &[]).unwrap();
     assert_eq!(config.peer_listen, Some(PEER_LISTEN_DEFAULT));
     assert_eq!(config.peer_voters.len(), 3);
-    assert!(!config.accept_torn_tail, "others have what this one has lost");
+    assert!(!config.accept_torn_tail, "the other voters have the lost entries");
     let error = |flags| load(flags, &[]).unwrap_err().to_string();
     let said = error(flags(&None, Some("2")));
-    assert!(
-        said.contains("peer.voters needs cluster does not hold: peer.voters are 1, 2, 3 (--peer-voters)"),
-        "{said}"
-    );
+    assert!(said.contains("peer.voters are 1, 2, 3 (--peer-voters)"), "{said}");
     assert!(said.contains("cluster is not set (the default); give all voters the same cluster"), "{said}");
     let said = error(flags(&cluster, None));
-    assert!(
-        said.contains("peer.voters has member among them") && said.contains("member is not set"),
-        "{said}"
-    );
+    assert!(said.contains("must include member") && said.contains("member is not set"), "{said}");
     let said = error(flags(&cluster, Some("4")));
-    assert!(
-        said.contains("member is 4 (--member); each first voter must know which of them it is"),
-        "{said}"
-    );
-    assert_eq!(load(dev(), &[]).unwrap().peer_listen, None, "a member alone is called by nobody");
+    assert!(said.contains("member is 4 (--member)"), "{said}");
+    assert_eq!(load(dev(), &[]).unwrap().peer_listen, None, "a single member needs no peer port");
 }
 
 #[test]
-fn a_peer_listener_beyond_this_machine_must_be_asked_for() {
+fn plain_non_loopback_peer_listener_needs_a_flag() {
     let flags =
         Flags { data: Some("d".into()), peer_listen: Some("0.0.0.0:7401".into()), ..Flags::default() };
     let error = load(flags.clone(), &[]).unwrap_err().to_string();
@@ -340,11 +326,11 @@ fn a_peer_listener_beyond_this_machine_must_be_asked_for() {
     );
     assert!(load(Flags { insecure_plain_listener: true, ..flags.clone() }, &[]).is_ok());
     let error = load(Flags { dev: true, ..flags }, &[]).unwrap_err().to_string();
-    assert!(error.contains("--dev listens on loopback only, and peer.listen is"), "{error}");
+    assert!(error.contains("loopback only, but peer.listen is"), "{error}");
 }
 
 #[test]
-fn without_dev_the_data_folder_must_be_named() {
+fn data_folder_is_required_without_dev() {
     assert_eq!(load(Flags::default(), &[]), Err(ConfigError::NoData));
     assert!(load(Flags::default(), &[("TENURE_DATA", "")]).unwrap_err().to_string().contains("give a path"));
 }
@@ -369,7 +355,7 @@ fn every_setting_is_documented_with_its_default() {
 }
 
 #[test]
-fn a_misspelt_variable_is_found_and_a_strangers_is_not() {
+fn misspelt_variable_is_found_and_unrelated_one_ignored() {
     let misspelt =
         |name: &str| misspelt_env(["PATH".to_owned(), name.to_owned()].into_iter()).map(|(_, meant)| meant);
     assert_eq!(misspelt("TENURE_LISTN").as_deref(), Some("TENURE_LISTEN"));
@@ -388,7 +374,7 @@ fn a_misspelt_variable_is_found_and_a_strangers_is_not() {
 }
 
 #[test]
-fn the_printed_configuration_is_the_one_that_nobody_sets() {
+fn printed_defaults_match_the_real_defaults() {
     let folder = Folder::new();
     let printed = print_config();
     let config = Some(folder.file(&printed));
@@ -397,7 +383,7 @@ fn the_printed_configuration_is_the_one_that_nobody_sets() {
         let found = load(Flags { config: config.clone(), ..flags }, &[]).unwrap();
         assert_eq!(Config { source: unset.source.clone(), ..found }, unset);
     }
-    // What stands behind a # may be set as it stands there.
+    // The commented-out examples must be valid too.
     let all: String = printed
         .lines()
         .map(|line| {
@@ -410,7 +396,7 @@ fn the_printed_configuration_is_the_one_that_nobody_sets() {
 }
 
 #[test]
-fn a_wrong_type_is_refused_though_another_value_wins_and_before_what_is_missing() {
+fn invalid_value_is_reported_first_even_if_overridden() {
     let folder = Folder::new();
     let config = Some(folder.file("listen = 5\n"));
     let error =
@@ -419,7 +405,7 @@ fn a_wrong_type_is_refused_though_another_value_wins_and_before_what_is_missing(
     let error = folder.load("stop.within = 5\n").unwrap_err().to_string();
     assert!(
         error.contains("stop.within is 5; give a duration"),
-        "before the data folder that is missing: {error}"
+        "reported before the missing data folder: {error}"
     );
 }
 
@@ -436,29 +422,29 @@ fn a_certificate_needs_its_key_and_a_ca_needs_both() {
         [("TENURE_PEER_TLS_CERT", "p.crt"), ("TENURE_PEER_TLS_KEY", "p.key"), ("TENURE_PEER_TLS_CA", "p.ca")];
     assert!(load(dev(), &peer).unwrap().peer_tls.is_some());
     for (env, words) in [
-        (&peer[..2], "peer.tls.cert is set (TENURE_PEER_TLS_CERT), and peer.tls.ca is not"),
-        (&peer[..1], "peer.tls.cert is set (TENURE_PEER_TLS_CERT), and peer.tls.key is not"),
-        (&[cert][..], "tls.cert is set (TENURE_TLS_CERT), and tls.key is not"),
-        (&[key, ca], "tls.key is set (TENURE_TLS_KEY), and tls.cert is not"),
-        (&[ca], "tls.client_ca is set (TENURE_TLS_CLIENT_CA), and tls.cert is not"),
+        (&peer[..2], "peer.tls.cert is set (TENURE_PEER_TLS_CERT), but peer.tls.ca"),
+        (&peer[..1], "peer.tls.cert is set (TENURE_PEER_TLS_CERT), but peer.tls.key"),
+        (&[cert][..], "tls.cert is set (TENURE_TLS_CERT), but tls.key"),
+        (&[key, ca], "tls.key is set (TENURE_TLS_KEY), but tls.cert"),
+        (&[ca], "tls.client_ca is set (TENURE_TLS_CLIENT_CA), but tls.cert"),
     ] {
         let error = set(env).unwrap_err().to_string();
         assert!(error.contains(words) && error.contains("tenure init"), "{error}");
     }
 }
 
-/// Row 37, with TLS: nobody is let in unasked but by a flag that says so.
+/// Row 37, with TLS: only an explicit flag disables authentication.
 #[test]
-fn other_machines_are_let_in_by_tls_and_asked_who_they_are_unless_a_loud_flag_says_otherwise() {
+fn remote_clients_need_tls_and_authentication_by_default() {
     let anywhere = Flags { data: Some("d".into()), listen: Some("0.0.0.0:7400".into()), ..Flags::default() };
     let (cert, key) = (("TENURE_TLS_CERT", "a.crt"), ("TENURE_TLS_KEY", "a.key"));
     let error = load(anywhere.clone(), &[]).unwrap_err().to_string();
-    assert!(error.contains("no TLS and no identity") && error.contains("tenure init"), "{error}");
+    assert!(error.contains("no TLS") && error.contains("tenure init"), "{error}");
     let secured = |flags: Flags, env: &[(&str, &str)]| load(flags, env).map(|config| config.authenticates());
-    assert_eq!(secured(anywhere.clone(), &[cert, key]), Ok(true), "by tokens, also without tls.client_ca");
+    assert_eq!(secured(anywhere.clone(), &[cert, key]), Ok(true), "tokens work without tls.client_ca");
     let unasked = Flags { insecure_no_authentication: true, ..anywhere.clone() };
     assert_eq!(secured(unasked.clone(), &[cert, key]), Ok(false));
-    assert!(secured(unasked, &[]).is_err(), "to ask nobody is not to go without TLS");
+    assert!(secured(unasked, &[]).is_err(), "disabling authentication does not waive TLS");
     let plain = Flags { insecure_plain_listener: true, ..anywhere };
     assert_eq!(secured(plain.clone(), &[]), Ok(false));
     let first = format!("{}-{}-admin", "0".repeat(16), "ab".repeat(32));
@@ -469,7 +455,7 @@ fn other_machines_are_let_in_by_tls_and_asked_who_they_are_unless_a_loud_flag_sa
 }
 
 #[test]
-fn the_first_token_is_read_as_it_is_written() {
+fn first_token_round_trips() {
     let text = format!("{}-{}-alice-2", "0123456789abcdef", "ab".repeat(32));
     let load = |text: &str| {
         let flags = Flags { data: Some("d".into()), ..Flags::default() };

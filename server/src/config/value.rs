@@ -1,4 +1,4 @@
-//! One value: from what was written to what is meant. Each parser says what it wants where it does not understand.
+//! Parsers for single values. A parser's error describes the values that it accepts.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -7,20 +7,20 @@ use std::time::Duration;
 
 use input::duration::GoDuration;
 
-/// A value as it was written.
+/// An unparsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Raw {
     /// A string in the file.
     Text(String),
-    /// Words of the environment or the command line, which have no types.
+    /// Untyped text from the environment or the command line.
     Word(String),
-    /// A path of the command line, which need not be UTF-8.
+    /// A path from the command line, which need not be UTF-8.
     Path(PathBuf),
     /// A boolean.
     Bool(bool),
-    /// A whole number in the file.
+    /// An integer in the file.
     Integer(i64),
-    /// Something that no setting is.
+    /// A TOML value of a type that no setting has.
     Other(String),
 }
 
@@ -37,10 +37,10 @@ impl fmt::Display for Raw {
 }
 
 impl Raw {
-    /// The value as a message has it; of a secret only that there is one.
+    /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
         if is_secret(key) {
-            return "set, and not shown here".to_owned();
+            return "invalid (the value is not shown)".to_owned();
         }
         input::secret::hidden(&self.to_string()).into_owned()
     }
@@ -55,19 +55,19 @@ impl Raw {
     fn number(&self) -> Option<u64> {
         match self {
             Raw::Integer(number) => u64::try_from(*number).ok(),
-            // Rust would read a sign too.
+            // `str::parse` alone would accept a sign.
             Raw::Word(word) if word.bytes().all(|byte| byte.is_ascii_digit()) => word.parse().ok(),
             _ => None,
         }
     }
 }
 
-/// The token of the first operator, by its hash: `ID-HASH-NAME`.
+/// The hashed token of the first operator: `ID-HASH-NAME`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FirstToken {
     /// Its id.
     pub(crate) id: lease::CredentialId,
-    /// Of its secret.
+    /// The hash of its secret.
     pub(crate) hash: lease::SecretHash,
     /// The operator's name.
     pub(crate) name: lease::Holder,
@@ -90,21 +90,21 @@ pub(super) fn first_token(raw: &Raw) -> Result<FirstToken, String> {
     };
     raw.words()
         .and_then(read)
-        .ok_or_else(|| "ID-HASH-NAME as `tenure init` writes it, or leave it out".to_owned())
+        .ok_or_else(|| "ID-HASH-NAME as `tenure init` writes it, or omit the setting".to_owned())
 }
 
-/// How much is logged.
+/// The log level. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLevel {
-    /// Only what is broken.
+    /// Failures.
     Error,
-    /// And what may become so.
+    /// Conditions that may lead to a failure.
     Warn,
-    /// And what happens once in a while.
+    /// Infrequent events.
     Info,
-    /// And what happens to each connection.
+    /// Events of each connection.
     Debug,
-    /// And everything.
+    /// Everything.
     Trace,
 }
 
@@ -120,17 +120,17 @@ impl fmt::Display for LogLevel {
     }
 }
 
-/// How it is logged.
+/// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Lines for people.
+    /// Human-readable lines.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Whether the value of a setting stays out of messages and out of what is printed. It should be a hash, and some will put the token
-/// itself there.
+/// Whether a setting's value must never be printed. `auth.first_token` should hold a hash, but an
+/// operator may put the token itself there by mistake.
 pub(super) fn is_secret(key: &str) -> bool {
     key == "auth.first_token"
 }
@@ -140,7 +140,7 @@ type Parsed<T> = Result<T, String>;
 pub(super) fn path(raw: &Raw) -> Parsed<PathBuf> {
     match raw {
         Raw::Text(text) | Raw::Word(text) if input::secret::is_in(text) => {
-            Err("the path of the file, and not what is in it".to_owned())
+            Err("the path of the file, not its contents".to_owned())
         }
         Raw::Path(path) if !path.as_os_str().is_empty() => Ok(path.clone()),
         Raw::Text(text) | Raw::Word(text) if !text.is_empty() => Ok(PathBuf::from(text)),
@@ -208,7 +208,7 @@ fn up_to(most: usize, raw: &Raw) -> Parsed<usize> {
         .ok_or_else(|| format!("a whole number from 1 to {most}"))
 }
 
-/// A number of logins, of which 0 is any number.
+/// A limit on logins; 0 means unlimited.
 pub(super) fn logins(raw: &Raw) -> Parsed<u32> {
     const LOGINS_MAX: u32 = 1_000_000;
     let number = raw.number().and_then(|number| u32::try_from(number).ok());
@@ -217,14 +217,14 @@ pub(super) fn logins(raw: &Raw) -> Parsed<u32> {
         .ok_or_else(|| format!("a whole number from 0 to {LOGINS_MAX}"))
 }
 
-/// How often something may be: a duration from 1 ms to 1 m, as Juju bounds it.
+/// The refill interval of a rate limit: from 1 ms to 1 minute, as in Juju.
 pub(super) fn rate(raw: &Raw) -> Parsed<Duration> {
     let minute = Duration::from_secs(60);
     let wanted = || "a duration with its unit (ms, s or m) from 1ms to 1m, such as \"250ms\"".to_owned();
     duration(raw).ok().filter(|rate| *rate <= minute).ok_or_else(wanted)
 }
 
-/// A duration from 1 ms to 24 h, as flags have it: `20s`, `1m30s`.
+/// A duration from 1 ms to 24 h, written as in flags: `20s`, `1m30s`.
 pub(super) fn duration(raw: &Raw) -> Parsed<Duration> {
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     raw.words()

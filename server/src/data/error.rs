@@ -1,4 +1,4 @@
-//! What can be wrong with a data folder: which path, what was found, what is wanted, what to do.
+//! Errors of the data folder. Each names the path, the problem and a remedy.
 
 use std::fmt;
 use std::io;
@@ -6,104 +6,104 @@ use std::path::{Path, PathBuf};
 
 use crate::service::Echo;
 
-/// Why a data folder was not opened. It is as it was, but for the pid in `lock`.
+/// Why a data folder could not be opened. The folder is unchanged, except for the pid in `lock`.
 #[derive(Debug)]
 pub enum DataError {
-    /// The file system failed.
+    /// A file system operation failed.
     Io {
-        /// What was being done.
+        /// The operation.
         what: &'static str,
-        /// To which path.
+        /// Its path.
         path: PathBuf,
-        /// What it said.
+        /// The system's error.
         error: io::Error,
     },
-    /// There is something, and it is no folder.
+    /// The path exists, but is not a folder.
     NoFolder {
-        /// Where.
+        /// The path.
         path: PathBuf,
     },
-    /// It has no identity, and files that are no member's.
+    /// The folder has no identity, and contains unrelated files.
     Strange {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
         /// Those files.
         names: Vec<String>,
     },
-    /// It should be empty, and is not.
+    /// The folder must be empty, but is not.
     NotEmpty {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
-        /// What is in it.
+        /// Its entries.
         names: Vec<String>,
     },
-    /// Others may read it.
+    /// Other users have access to the folder.
     Loose {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
         /// Its mode.
         mode: u32,
     },
-    /// A living process has it.
+    /// A running process has locked the folder.
     Locked {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
-        /// That process, where it said.
+        /// The pid of that process, if it was recorded.
         pid: Option<u32>,
     },
-    /// A command that fills it was ended before it was done.
+    /// The command that was filling the folder was interrupted.
     Unfinished {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
-        /// The command; empty where that was not written yet.
+        /// The command, or empty if it had not recorded its name yet.
         command: String,
     },
-    /// It has no identity, and its member would begin a cluster that has a name already.
+    /// The folder has no identity, so the member would bootstrap a cluster that may already exist.
     Begins {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
-        /// That cluster.
+        /// The configured cluster.
         cluster: u128,
-        /// Whether it would have that cluster to itself.
+        /// Whether the member would be the only voter.
         is_alone: bool,
     },
-    /// It belongs to another cluster or member than the configuration says.
+    /// The folder belongs to a different cluster or member than the configured one.
     Foreign {
-        /// The file that says so.
+        /// The identity file.
         path: PathBuf,
-        /// Whose it is: cluster and member.
+        /// The cluster and member in that file.
         found: (u128, u64),
-        /// Whose it should be.
+        /// The configured cluster and member.
         wanted: (u128, u64),
     },
-    /// A newer program wrote it.
+    /// A newer version of the program wrote the folder.
     NewerFormat {
-        /// The file that says so.
+        /// The identity file.
         path: PathBuf,
         /// The version found.
         found: i64,
         /// The newest version that this program reads.
         supported: i64,
     },
-    /// Its identity cannot be read.
+    /// The identity file is invalid.
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         cause: String,
     },
-    /// There is a log, and nothing that says whose it is.
+    /// The folder has a log, but no identity.
     Nameless {
         /// The file that is missing.
         path: PathBuf,
     },
-    /// The file system cannot be trusted with promises.
+    /// The file system does not guarantee durability.
     Volatile {
-        /// Which folder.
+        /// The folder.
         path: PathBuf,
         /// The kind of file system.
         kind: &'static str,
-        /// What it does not promise.
+        /// The guarantee that it lacks.
         why: &'static str,
     },
 }
@@ -122,26 +122,27 @@ impl fmt::Display for DataError {
                 f.write_str(remedy(error.kind()))
             }
             DataError::NoFolder { path } => {
-                write!(f, "{} is no folder: name another, or move it away", path.display())
+                write!(f, "{} is not a folder: use another path, or move the file away", path.display())
             }
             DataError::Strange { path, names } => {
                 let names = some_of(names);
                 write!(
                     f,
-                    "{} has no identity.toml, and files that are no member's: {names}; name an empty folder, or one that is yet \
-                     to be made",
+                    "{} has no identity.toml, and contains unrelated files: {names}; use an empty or \
+                     new folder",
                     path.display()
                 )
             }
             DataError::NotEmpty { path, names } => write!(
                 f,
-                "{} is not empty: there is {}; nothing was changed: name an empty folder, or one that is yet to be made",
+                "{} is not empty: it contains {}; nothing was changed: use an empty or new folder",
                 path.display(),
                 some_of(names)
             ),
             DataError::Loose { path, mode } => write!(
                 f,
-                "{} has mode {mode:04o}, so that others may reach into it; mode 0700 is wanted: chmod 700 {}",
+                "{} has mode {mode:04o}, which gives other users access; it must have mode 0700: \
+                 chmod 700 {}",
                 path.display(),
                 path.display()
             ),
@@ -151,31 +152,33 @@ impl fmt::Display for DataError {
                     Some(pid) => write!(f, "the process with pid {pid}")?,
                     None => f.write_str("another process")?,
                 }
-                f.write_str(": stop that one, or name another folder")
+                f.write_str(": stop that process, or use another folder")
             }
             DataError::Unfinished { path, command } => {
                 let command = match command.is_empty() {
-                    true => "the command that makes it".to_owned(),
+                    true => "the command that created it".to_owned(),
                     false => format!("`tenure {command}`"),
                 };
                 write!(
                     f,
-                    "{} is half made: {command} was ended before it was done. Type that command again, which goes on or starts over; or \
-                     remove the folder",
+                    "{} is incomplete: {command} was interrupted. Run that command again to resume or \
+                     start over, or remove the folder",
                     path.display()
                 )
             }
             DataError::Begins { path, cluster, .. } => write!(
                 f,
-                "{} has no data, and the configuration names cluster {cluster:032x}; nothing was changed. If this member has run before, \
-                 its disk is missing: mount it, or put the folder back; if the data is lost, have a new member take its place, with \
-                 `tenure members invite`. Only if this cluster has never run, start each of its first members once with --first-start",
+                "{} has no data, but the configuration names cluster {cluster:032x}; nothing was \
+                 changed. If this member has run before, its disk is missing: mount it, or put the \
+                 folder back. If the data is lost, replace the member with `tenure members invite`. \
+                 Only if this cluster has never run, start each of its initial members once with \
+                 --first-start",
                 path.display()
             ),
             DataError::Foreign { path, found, wanted } => write!(
                 f,
-                "{} says that this is member {} of cluster {:032x}, and the configuration says member {} of cluster {:032x}: \
-                 name the right folder, or the right ids",
+                "{} says that this is member {} of cluster {:032x}, but the configuration says member \
+                 {} of cluster {:032x}: name the right folder, or correct the ids",
                 path.display(),
                 found.1,
                 found.0,
@@ -184,23 +187,24 @@ impl fmt::Display for DataError {
             ),
             DataError::NewerFormat { path, found, supported } => write!(
                 f,
-                "{} has format {found}, and this program reads up to {supported}; nothing was changed: upgrade this \
-                 program to the one that wrote it",
+                "{} has format {found}, but this program reads up to {supported}; nothing was \
+                 changed: upgrade this program to the version that wrote it",
                 path.display()
             ),
             DataError::Unreadable { path, cause } => write!(
                 f,
-                "{} cannot be read: {cause}; nothing was changed: put it back from a copy",
+                "{} cannot be read: {cause}; nothing was changed: restore it from a copy",
                 path.display()
             ),
             DataError::Nameless { path } => write!(
                 f,
-                "{} is missing, and there is a log: nothing says whose it is; put it back from a copy, or name an empty folder",
+                "{} is missing, so the log in this folder has no known owner: restore the file from a \
+                 copy, or use an empty folder",
                 path.display()
             ),
             DataError::Volatile { path, kind, why } => write!(
                 f,
-                "{} is on {kind}, {why}: name a folder on a local disk, or say --allow-volatile-data",
+                "{} is on {kind}, {why}: use a folder on a local disk, or pass --allow-volatile-data",
                 path.display()
             ),
         }

@@ -1,21 +1,21 @@
-//! Whether a member whose data folder is empty may begin its cluster: the one place with this rule.
+//! Decides whether a member with an empty data folder may bootstrap its cluster.
 //!
-//! An empty folder looks the same before a member's first start and after its disk was lost or not mounted. A cluster that
-//! began anew in the second case would grant leases that are still held, under tokens that were given before. So a cluster
-//! that has a name begins only where somebody has said that this is its first start:
+//! An empty folder looks the same before the first start and after a disk was lost or not mounted.
+//! In the second case, a new bootstrap would grant leases that are still held, and reuse their
+//! tokens. A cluster with a configured id therefore bootstraps only on request:
 //!
 //! ```text
-//!   the folder has an identity ────────────────────▶ goes on: `tenure init` made it, or an earlier start
+//!   the folder has an identity ───────────▶ continue (from `tenure init` or an earlier start)
 //!   it has none, and the configuration
-//!       has peer.join ─────────────────────────────▶ waits to be taken into a cluster, and begins none
-//!       names no cluster ──────────────────────────▶ begins a new one, under a random id
-//!       names one, and there is --first-start ─────▶ begins it; also with --dev, which is for trying things
-//!       names one ─────────────────────────────────▶ refused
+//!       has peer.join ────────────────────▶ wait to be added to a cluster
+//!       names no cluster ─────────────────▶ bootstrap with a random id
+//!       names one, --first-start or --dev ▶ bootstrap it
+//!       names one ────────────────────────▶ refuse to start
 //! ```
 //!
-//! The identity is written before a member says anything to the others, so a first start that was interrupted, or that still
-//! waits for the other first voters, goes on without the flag. Whether a single member lacks its folder while the others have
-//! theirs is for the members to find out: `replica/src/beginning.rs`.
+//! A member writes its identity before it contacts the others. So a first start that was
+//! interrupted, even while it waited for the other voters, resumes without the flag. If only one
+//! member has lost its folder, the members detect that together: see `replica/src/bootstrap.rs`.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ use super::DataError;
 use super::identity::{Identity, STORY, text_of};
 use crate::config::Config;
 
-/// Refuses to begin the cluster that `config` names where nobody has said that it is new.
+/// Refuses to bootstrap the configured cluster unless the operator has declared it new.
 pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
     let is_told = config.first_start || config.dev || config.peer_join;
     match config.cluster.filter(|_| !is_told) {
@@ -35,7 +35,7 @@ pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
     }
 }
 
-/// The identity that `tenure init` puts into the data folder of a first voter: it says that the first start is still to come.
+/// The identity file that `tenure init` writes for an initial voter. It permits the first start.
 pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
     Ok(format!("{STORY}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
 }

@@ -1,4 +1,5 @@
-//! Whose data folder this is, kept beside the log: made once, and written again when the member begins.
+//! `identity.toml`: the cluster and member that own a data folder. It is written when the folder is
+//! created, and again before the member first votes.
 
 use std::fs;
 use std::io;
@@ -10,27 +11,27 @@ use super::{DataError, first_start, mark};
 use crate::config::Config;
 use crate::files;
 
-/// Its name.
+/// The file's name.
 pub(super) const FILE: &str = "identity.toml";
-/// Its name until it is whole.
+/// Its temporary name while it is written.
 pub(super) const ASIDE: &str = "identity.toml.tmp";
-/// The newest format that is read: it says whether the member has joined a cluster.
+/// The newest supported format. It adds the field `joined`.
 const FORMAT: i64 = 2;
-/// What is written of a member that has not, so that older programs read it too.
+/// The format for members that did not join, which older programs can read too.
 const FORMAT_NOT_JOINED: i64 = 1;
-/// What it begins with.
+/// The comment at the top of the file. It is part of the stored format.
 pub(super) const STORY: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
 
-/// Who a member is.
+/// A member's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
     /// The cluster's id.
     pub(crate) cluster: u128,
-    /// The member's, within it.
+    /// The member's id in the cluster.
     pub(crate) member: u64,
-    /// Whether it may have voted, and so must have a log.
+    /// Whether the member may have voted, and therefore must have a log.
     pub(crate) begun: bool,
-    /// Whether it was made to join a cluster that there was: it begins none.
+    /// Whether the member was created to join an existing cluster. If so, it never bootstraps one.
     pub(crate) joined: bool,
 }
 
@@ -50,7 +51,7 @@ struct Format {
     format: i64,
 }
 
-/// Reads the folder's identity and checks it against `config`, or makes one for an empty folder.
+/// Reads the folder's identity and checks it against `config`, or creates one in an empty folder.
 pub(super) fn open(root: &Path, config: &Config) -> Result<Identity, DataError> {
     let path = root.join(FILE);
     match fs::read_to_string(&path) {
@@ -83,20 +84,21 @@ pub(super) fn read(root: &Path) -> Result<Identity, DataError> {
     parse(&path, &text)
 }
 
-/// Whose the folder is, where it has an identity; what cannot be read is said where it is opened.
+/// The folder's identity, if it is readable. Errors are reported later, when the folder is opened.
 pub(crate) fn identity_of(root: &Path) -> Option<Identity> {
     read(root).ok()
 }
 
-/// Whether the folder was made to join a cluster.
+/// Whether the folder was created to join a cluster.
 pub(crate) fn has_joined(root: &Path) -> bool {
     identity_of(root).is_some_and(|identity| identity.joined)
 }
 
-/// What may stand in a folder that is not yet anyone's: what a start or a command that was ended has left, and a new disk's own.
+/// The entries allowed in a folder without an identity: leftovers of an interrupted start or
+/// command, and the `lost+found` of a new disk.
 const OURS: [&str; 7] = ["lock", "log", "snapshots", ASIDE, mark::FILE, mark::ASIDE, "lost+found"];
 
-/// Refuses a folder that has no identity, but files that are not a member's: it is most likely a mistake.
+/// Rejects a folder that has unrelated files and no identity. Its path is probably a mistake.
 pub(super) fn check_nobody_elses(root: &Path) -> Result<(), DataError> {
     let unreadable = |error| DataError::io("reading", root, error);
     if root.join(FILE).exists() {
@@ -116,7 +118,7 @@ pub(super) fn check_nobody_elses(root: &Path) -> Result<(), DataError> {
     }
 }
 
-/// Puts it in its place whole.
+/// Writes the identity atomically.
 pub(super) fn write(root: &Path, identity: &Identity) -> Result<(), DataError> {
     let path = root.join(FILE);
     let text = text_of(identity)
@@ -137,26 +139,27 @@ pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
 pub(crate) fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
     let unreadable =
         |cause: &str| DataError::Unreadable { path: path.to_owned(), cause: cause.trim().to_owned() };
-    // The format alone first: a newer one may have other fields.
+    // Read only the format first, because a newer one may have other fields.
     let Format { format } = toml::from_str(text).map_err(|error| unreadable(error.message()))?;
     if format > FORMAT {
         return Err(DataError::NewerFormat { path: path.to_owned(), found: format, supported: FORMAT });
     }
     let text: Text = toml::from_str(text).map_err(|error| unreadable(error.message()))?;
-    // Rust would read a sign too.
+    // `from_str_radix` alone would accept a sign.
     let digits = text.cluster.bytes().filter(u8::is_ascii_hexdigit).count();
     let cluster =
         u128::from_str_radix(&text.cluster, 16).ok().filter(|_| (digits, text.cluster.len()) == (32, 32));
     let cluster = cluster.ok_or_else(|| unreadable("cluster is not 32 hexadecimal digits"))?;
     if format < FORMAT_NOT_JOINED || text.member == 0 {
-        return Err(unreadable("format or member is not a number from 1"));
+        return Err(unreadable("format and member must be at least 1"));
     }
-    // Cut behind `begun`, it would be that of a member which may begin a cluster of its own.
+    // Detects a file truncated after `begun`, which would let a joined member bootstrap its own
+    // cluster.
     match text.joined == (format == FORMAT) {
         true => Ok(Identity { cluster, member: text.member, begun: text.begun, joined: text.joined }),
-        false => Err(unreadable(
-            "its format is of a member that has joined a cluster, and joined says otherwise, or the other way round",
-        )),
+        false => {
+            Err(unreadable("the fields format and joined disagree on whether the member joined a cluster"))
+        }
     }
 }
 

@@ -1,7 +1,8 @@
-//! Who has a data folder: one process at a time, for as long as it lives, however it ends.
+//! The exclusive lock on a data folder. The system releases it however the process ends.
 //!
-//! The folder itself is locked, which leaves no trace in it, and then the file `lock`, which has that process's pid and is all
-//! that older programs look at. A file system that cannot lock a folder has the file alone.
+//! The folder itself is locked first, which changes nothing in it. Then the file `lock` is locked,
+//! and the pid is written to it. Older programs check only that file. On a file system that cannot
+//! lock folders, the file is the only lock.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, Write};
@@ -17,7 +18,7 @@ use crate::failpoints::step;
 /// The file with the pid.
 pub(super) const FILE: &str = "lock";
 
-/// A folder that is ours.
+/// The lock, held until it is dropped.
 #[derive(Debug)]
 pub(super) struct Lock {
     _folder: Option<Flock<File>>,
@@ -25,14 +26,14 @@ pub(super) struct Lock {
 }
 
 impl Lock {
-    /// Takes the folder, and writes our pid into it.
+    /// Locks the folder and records this process's pid.
     pub(super) fn take(root: &Path) -> Result<Lock, DataError> {
         let mut lock = Lock::take_folder(root)?;
         lock.write_pid(root)?;
         Ok(lock)
     }
 
-    /// Takes the folder, and changes nothing in it.
+    /// Locks the folder without changing it.
     pub(super) fn take_folder(root: &Path) -> Result<Lock, DataError> {
         let folder = File::open(root).map_err(|error| DataError::io("locking", root, error))?;
         match Flock::lock(folder, FlockArg::LockExclusiveNonblock) {
@@ -42,7 +43,7 @@ impl Lock {
         }
     }
 
-    /// Has others see who has it, older programs among them.
+    /// Locks the file `lock` and writes the pid to it, which also excludes older programs.
     pub(super) fn write_pid(&mut self, root: &Path) -> Result<(), DataError> {
         let path = root.join(FILE);
         let failed = |error| DataError::io("locking", &path, error);

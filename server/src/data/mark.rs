@@ -1,7 +1,8 @@
-//! The mark of a data folder that a command is still filling: the file `unfinished`, with that command's name.
+//! The file `unfinished`, which marks a data folder that a command is still filling.
 //!
-//! It is the first thing in the folder and the last to go. While it is there nothing starts from the folder. The same command
-//! may begin again: what the ended one has made is known to be nobody's.
+//! The mark contains the command's name. It is created first and removed last, and no server starts
+//! from a marked folder. The command may start over in it, because no member has used the partial
+//! data.
 
 use std::fmt;
 use std::fs;
@@ -11,14 +12,14 @@ use super::DataError;
 use super::identity::Identity;
 use crate::files;
 
-/// Its name.
+/// The file's name.
 pub(super) const FILE: &str = "unfinished";
-/// Its name until it is whole: it counts as a mark too.
+/// Its temporary name while it is written. This file also counts as a mark.
 pub(super) const ASIDE: &str = "unfinished.tmp";
-/// What follows the command's name where the folder had an identity before, of a member that has not begun.
+/// Follows the command's name if the folder already had an unused identity from `tenure init`.
 const FOUNDER: &str = "founder";
 
-/// Which command fills a data folder.
+/// A command that fills a data folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// `tenure restore`.
@@ -29,10 +30,10 @@ pub(crate) enum Command {
     Join,
 }
 
-/// What the file says.
+/// The contents of the mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Mark {
-    /// The command; empty where it was ended before it had written its name, and so before it had made anything else.
+    /// The command. Empty if it was interrupted before it wrote its name, and thus anything else.
     pub(super) command: String,
     /// Whether the folder had an identity before.
     pub(super) had_founder: bool,
@@ -48,7 +49,7 @@ impl fmt::Display for Command {
     }
 }
 
-/// Reads a folder's mark; none where it has none.
+/// Reads the folder's mark, if it has one.
 pub(super) fn read(root: &Path) -> Option<Mark> {
     [FILE, ASIDE].iter().find(|name| root.join(name).exists())?;
     let text = fs::read_to_string(root.join(FILE)).unwrap_or_default();
@@ -57,7 +58,7 @@ pub(super) fn read(root: &Path) -> Option<Mark> {
     Some(Mark { command, had_founder: words.next() == Some(FOUNDER) })
 }
 
-/// Marks a folder that is there.
+/// Marks an existing folder.
 pub(super) fn put(root: &Path, command: Command, founder: Option<&Identity>) -> Result<(), DataError> {
     let path = root.join(FILE);
     let text = match founder {
@@ -67,27 +68,28 @@ pub(super) fn put(root: &Path, command: Command, founder: Option<&Identity>) -> 
     files::replace(&path, &text).map_err(|error| DataError::io("writing", &path, error))
 }
 
-/// Makes a folder that bears the mark from its first moment.
+/// Atomically creates a folder that contains the mark.
 pub(super) fn make_folder(root: &Path, command: Command) -> Result<(), DataError> {
     let above = files::above(root);
     let make = || {
         files::make_folders(above)?;
         let name = root.file_name().unwrap_or_default().to_string_lossy();
         let aside = above.join(format!(".{name}.unfinished"));
-        // Of a command that was ended here.
+        // An interrupted command may have left this behind.
         files::remove(&aside)?;
         files::make_folder(&aside)?;
-        // In its place as soon as can be: a process that is killed before leaves no folder, from which a server would begin a cluster.
+        // Rename as early as possible, and sync afterwards. If the process is killed before the
+        // rename, the folder is missing, and a server could bootstrap a cluster there.
         files::create_unsynced(&aside.join(FILE), &format!("{command}\n"))?;
         files::rename(&aside, root)?;
         files::sync(&root.join(FILE))?;
         files::sync_folder(root)?;
         files::sync_folder(above)
     };
-    make().map_err(|error| DataError::io("making it", root, error))
+    make().map_err(|error| DataError::io("creating it", root, error))
 }
 
-/// Takes the mark away: from now on the folder is a member's.
+/// Removes the mark. A member can now start from the folder.
 pub(super) fn remove(root: &Path) -> Result<(), DataError> {
     let path = root.join(FILE);
     files::remove(&root.join(ASIDE))
@@ -96,7 +98,7 @@ pub(super) fn remove(root: &Path) -> Result<(), DataError> {
         .map_err(|error| DataError::io("removing", &path, error))
 }
 
-/// Refuses a folder that bears one.
+/// Rejects a marked folder.
 pub(super) fn check_none(root: &Path) -> Result<(), DataError> {
     match read(root) {
         None => Ok(()),

@@ -1,16 +1,17 @@
-//! The data folder: who it belongs to, who uses it, and whether it can be trusted with promises.
+//! The data folder: its identity, its lock, and the checks that it is safe to use.
 //!
 //! ```text
-//! DIR/                 0700
-//!   lock               the pid of the process that has it, and a lock that ends with that process
-//!   identity.toml      which cluster, which member, and whether it may have voted
-//!   unfinished         only while a command fills the folder: nothing starts from it
-//!   peer-listen        where this member listened for the others last
-//!   log/               replica::log's
-//!   snapshots/         the replica's
+//! DIR/                 mode 0700
+//!   lock               locked by the process that uses the folder; contains its pid
+//!   identity.toml      cluster id, member id, and whether the member may have voted
+//!   unfinished         exists while a command fills the folder; prevents a start
+//!   peer-listen        the most recent address of the peer listener
+//!   log/               managed by replica::log
+//!   snapshots/         managed by the replica
 //! ```
 //!
-//! It is checked before anything else is written, so that a folder that is refused is as it was, but for the pid in `lock`.
+//! The checks come before any write, so a rejected folder is unchanged, except for the pid in
+//! `lock`.
 
 mod error;
 mod first_start;
@@ -47,7 +48,7 @@ use crate::config::Config;
 use crate::files;
 use lock::Lock;
 
-/// An open data folder. It is ours for as long as this lives.
+/// An open data folder, locked until this is dropped.
 #[derive(Debug)]
 pub(crate) struct Data {
     root: PathBuf,
@@ -56,15 +57,16 @@ pub(crate) struct Data {
 }
 
 impl Data {
-    /// Opens the folder that `config` names, and makes it where it is missing.
+    /// Opens the configured folder, creating it if necessary.
     ///
     /// # Errors
-    /// [`DataError`]; the folder is as it was, but for the pid in `lock`.
+    /// [`DataError`]. The folder is unchanged, except for the pid in `lock`.
     pub(crate) fn open(config: &Config) -> Result<Data, DataError> {
         let root = config.data.clone();
         mount::check(&root, config.allow_volatile_data)?;
         if !root.exists() {
-            // Before the folder is made: where a disk is mounted later, nothing of ours lies below it.
+            // Check before creating the folder, so that nothing is left under an unmounted mount
+            // point.
             first_start::check(&root, config)?;
         }
         make_private(&root)?;
@@ -74,8 +76,8 @@ impl Data {
         let identity = identity::open(&root, config)?;
         if config.first_start && identity.begun {
             tracing::warn!(
-                "--first-start is for a member's first start, and this one has begun: leave it out, or a start without its disk begins \
-                 the cluster anew"
+                "--first-start is set, but this member has run before: remove the flag, or a start \
+                 without the disk will bootstrap the cluster again"
             );
         }
         for inner in ["log", "snapshots"] {
@@ -85,10 +87,10 @@ impl Data {
         Ok(Data { root, identity, _lock: lock })
     }
 
-    /// Takes the folder of a member that runs no more, to be read: it stays as it is, but for the pid in `lock`.
+    /// Locks the folder of a stopped member for reading. Only the pid in `lock` changes.
     ///
     /// # Errors
-    /// [`DataError`]: it is none, it has no identity, or a living process has it.
+    /// [`DataError`] if the folder is missing, has no identity, or is in use.
     pub(crate) fn of_stopped(root: &Path) -> Result<Data, DataError> {
         let identity = identity::read(root)?;
         let lock = Lock::take(root)?;
@@ -96,7 +98,7 @@ impl Data {
         Ok(Data { root: root.to_owned(), identity, _lock: lock })
     }
 
-    /// Who this member is.
+    /// This member's identity.
     pub(crate) fn identity(&self) -> Identity {
         self.identity
     }
@@ -111,7 +113,7 @@ impl Data {
         self.root.join("snapshots")
     }
 
-    /// Remembers where this member listens for the others.
+    /// Stores the address of the peer listener.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -119,7 +121,7 @@ impl Data {
         peer_listen::keep(&self.root, address)
     }
 
-    /// From now on the member is one that was taken into a cluster, whatever its configuration says.
+    /// Records that the member has joined a cluster. This overrides its configuration from now on.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -127,22 +129,22 @@ impl Data {
         identity::write(&self.root, &Identity { joined: true, ..self.identity })
     }
 
-    /// What remembers that this member may vote: from then on its log must be there. It writes once the folder is opened, and
-    /// while it is.
+    /// Returns a callback that records that this member may vote, after which its log must exist.
+    /// Call it only while the folder is open.
     pub(crate) fn on_begun(&self) -> OnBegun {
         let (root, identity) = (self.root.clone(), Identity { begun: true, ..self.identity });
         Arc::new(move || identity::write(&root, &identity).map_err(io::Error::other))
     }
 }
 
-/// Makes a folder that only we may read, or checks that it is one.
+/// Creates a folder with mode 0700, or checks that the existing one is private.
 fn make_private(folder: &Path) -> Result<(), DataError> {
     let failed = |what, error| DataError::io(what, folder, error);
     match fs::metadata(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            files::make_folders(folder).map_err(|error| failed("making it", error))
+            files::make_folders(folder).map_err(|error| failed("creating it", error))
         }
-        Err(error) => Err(failed("looking at it", error)),
+        Err(error) => Err(failed("reading its metadata", error)),
         Ok(found) if !found.is_dir() => Err(DataError::NoFolder { path: folder.to_owned() }),
         Ok(found) => match found.permissions().mode() & 0o777 {
             mode if mode & 0o077 != 0 => Err(DataError::Loose { path: folder.to_owned(), mode }),

@@ -1,4 +1,4 @@
-//! Which file system the data folder is on: some forget, and some promise a sync that they cannot keep.
+//! Detects file systems that are volatile or have weak sync guarantees.
 
 use std::path::Path;
 
@@ -6,10 +6,10 @@ use nix::sys::statfs::{FsType, NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, TMPFS_MAGIC, st
 
 use super::DataError;
 
-/// Refuses, or where that is allowed warns of, a file system that cannot be trusted. The folder need not be there yet.
+/// Rejects a folder on such a file system, or only warns if `allowed`. The folder need not exist.
 pub(super) fn check(folder: &Path, allowed: bool) -> Result<(), DataError> {
     let found = statfs(nearest(folder))
-        .map_err(|errno| DataError::io("asking for its file system", folder, errno.into()))?;
+        .map_err(|errno| DataError::io("determining its file system", folder, errno.into()))?;
     let Some((kind, why)) = doubt(found.filesystem_type()) else { return Ok(()) };
     if !allowed {
         return Err(DataError::Volatile { path: folder.to_owned(), kind, why });
@@ -18,7 +18,7 @@ pub(super) fn check(folder: &Path, allowed: bool) -> Result<(), DataError> {
     Ok(())
 }
 
-/// What there is of `path`: itself, or the nearest folder above it, where it will be made.
+/// `path` if it exists, otherwise its nearest existing ancestor.
 fn nearest(path: &Path) -> &Path {
     let there = path.ancestors().find(|above| above.exists());
     there.filter(|above| !above.as_os_str().is_empty()).unwrap_or(Path::new("."))
@@ -26,9 +26,9 @@ fn nearest(path: &Path) -> &Path {
 
 fn doubt(kind: FsType) -> Option<(&'static str, &'static str)> {
     match kind {
-        TMPFS_MAGIC => Some(("tmpfs", "which is gone at a reboot, with every grant")),
-        NFS_SUPER_MAGIC => Some(("NFS", "whose syncs and locks promise less than a local disk's")),
-        SMB_SUPER_MAGIC => Some(("SMB", "whose syncs and locks promise less than a local disk's")),
+        TMPFS_MAGIC => Some(("tmpfs", "which loses all grants on a reboot")),
+        NFS_SUPER_MAGIC => Some(("NFS", "which has weaker sync and lock guarantees than a local disk")),
+        SMB_SUPER_MAGIC => Some(("SMB", "which has weaker sync and lock guarantees than a local disk")),
         _ => None,
     }
 }
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_that_is_yet_to_be_made_is_judged_by_the_one_above_it() {
+    fn missing_folder_is_checked_by_its_ancestor() {
         let parent = tempfile::tempdir().unwrap();
         assert_eq!(nearest(&parent.path().join("a/b")), parent.path());
         assert_eq!(nearest(parent.path()), parent.path());
@@ -46,11 +46,11 @@ mod tests {
     }
 
     #[test]
-    fn what_forgets_is_doubted() {
+    fn volatile_file_systems_are_detected() {
         assert_eq!(doubt(TMPFS_MAGIC).map(|(kind, _)| kind), Some("tmpfs"));
         assert_eq!(doubt(NFS_SUPER_MAGIC).map(|(kind, _)| kind), Some("NFS"));
         assert_eq!(doubt(nix::sys::statfs::EXT4_SUPER_MAGIC), None);
-        // Every Linux has one; where it is no tmpfs, there is nothing to see.
+        // `/dev/shm` is usually tmpfs. Skip the rest if it is not.
         let shm = Path::new("/dev/shm");
         if statfs(shm).is_ok_and(|found| found.filesystem_type() == TMPFS_MAGIC) {
             let error = check(shm, false).unwrap_err().to_string();

@@ -1,14 +1,16 @@
-//! A data folder in the making: of a restore or a recovery, or of a member that asks to be taken in.
+//! A data folder that `restore`, `recover` or `join` is creating.
 //!
 //! ```text
-//!   begin ──▶ unfinished, log/, snapshots/ ──▶ filled by the caller ──▶ finish: identity.toml; unfinished goes
-//!     ▲                               └──▶ join: identity.toml ──▶ asked ──▶ settle: unfinished goes
-//!     └── again, where the process was killed               └─ dropped: all of it goes
+//!   begin: create the mark, log/ and snapshots/
+//!     ├─▶ the caller fills them ──▶ finish: write identity.toml, remove the mark
+//!     ├─▶ join: write identity.toml ──▶ the cluster accepts ──▶ settle: remove the mark
+//!     ├─▶ dropped: remove everything
+//!     └─▶ killed: begin again
 //! ```
 //!
-//! As long as the folder bears its [mark](super::mark), no server takes it, and the same command may start over in it. All that
-//! the mark stands before is synced when it goes. An identity that `tenure init` has left for a first start stays where it is
-//! until another takes its place.
+//! While the folder has its [mark](super::mark), no server starts from it, and the command may
+//! start over. Everything is synced before the mark is removed. An identity from `tenure init`
+//! stays in place until the new one replaces it.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -20,19 +22,19 @@ use super::mark::{self, Command};
 use super::{DataError, make_private, mount, peer_listen};
 use crate::files;
 
-/// A folder that is being filled. Dropped before it is finished, what was made in it is gone again.
+/// A folder that is being filled. Dropping it unfinished removes everything created in it.
 pub(crate) struct NewData {
     root: PathBuf,
-    /// Whether it was there before.
+    /// Whether the folder existed before.
     was_there: bool,
-    /// The identity that `tenure init` has left for whom it is made.
+    /// The identity that `tenure init` wrote for the same member, if any.
     founder: Option<Identity>,
-    /// None once it is decided what becomes of the folder.
+    /// `None` once the folder must be kept.
     lock: Option<Lock>,
 }
 
 const INNER: [&str; 2] = ["log", "snapshots"];
-/// What an ended command may have left.
+/// The entries that an interrupted command may leave.
 const MADE: [&str; 8] = [
     "log",
     "snapshots",
@@ -45,11 +47,11 @@ const MADE: [&str; 8] = [
 ];
 
 impl NewData {
-    /// Begins with a folder that is not there, is empty, or was left by a command that was ended. It may also hold what
-    /// `tenure init` has made for the first start of the member `whose`, of that cluster.
+    /// Prepares a folder that is missing, empty, or left by an interrupted command. The folder may
+    /// also contain an unused identity from `tenure init`, if its cluster and member match `whose`.
     ///
     /// # Errors
-    /// [`DataError`]; the folder is as it was.
+    /// [`DataError`]. The folder is unchanged.
     pub(crate) fn begin(
         root: &Path,
         command: Command,
@@ -66,7 +68,7 @@ impl NewData {
             mark::make_folder(root, command)?;
         }
         let mut lock = Lock::take_folder(root)?;
-        // Whoever had it until now may have begun in it.
+        // Check again under the lock: its previous holder may have used the folder.
         let founder = check_free(root, whose)?;
         if mark::read(root).is_none_or(|mark| mark.command.is_empty()) {
             mark::put(root, command, founder.as_ref())?;
@@ -80,11 +82,12 @@ impl NewData {
         Ok(new)
     }
 
-    /// Goes on with the folder of a member that has asked to be taken in, where the process ended before it knew the answer.
-    /// None where the folder is not left so. It stays, whatever comes of it: the cluster may have taken the member in.
+    /// Resumes a join that was interrupted before its outcome was known. Returns `None` if the
+    /// folder is not in that state. The folder is always kept, because the cluster may have added
+    /// the member.
     ///
     /// # Errors
-    /// [`DataError`]: it is another member's, or a living process has it.
+    /// [`DataError`] if the folder belongs to another member or is in use.
     pub(crate) fn join_again(root: &Path, whose: (u128, u64)) -> Result<Option<JoiningAgain>, DataError> {
         if mark::read(root).is_none() {
             return Ok(None);
@@ -110,7 +113,7 @@ impl NewData {
         self.root.join("snapshots")
     }
 
-    /// Has the member listen there for the others, unless its configuration says otherwise.
+    /// Stores the address of the peer listener, which the configuration can override.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -118,8 +121,8 @@ impl NewData {
         peer_listen::keep(&self.root, address)
     }
 
-    /// Makes it the folder of a member that asks to be taken in. Until it is [`NewData::settle`]d or [`NewData::leave`]d, it is
-    /// gone again where it is dropped.
+    /// Writes the identity of a joining member. Dropping `self` still removes it: call
+    /// [`NewData::settle`] or [`NewData::leave`] to keep it.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -127,24 +130,25 @@ impl NewData {
         identity::write(&self.root, &Identity { cluster, member, begun: false, joined: true })
     }
 
-    /// The member was taken in: the folder is complete.
+    /// Completes the folder after the cluster has added the member.
     ///
     /// # Errors
-    /// [`DataError::Io`]; the folder stays, and the same command goes on with it.
+    /// [`DataError::Io`]. The folder is kept, so that the command can resume.
     pub(crate) fn settle(mut self) -> Result<(), DataError> {
         let _lock = self.lock.take();
         mark::remove(&self.root)
     }
 
-    /// The member may have been taken in: the folder stays as it is, for the same command to go on with.
+    /// Keeps the marked folder after a join with an unknown outcome, so that the command can
+    /// resume.
     pub(crate) fn leave(mut self) {
         self.lock = None;
     }
 
-    /// Makes it the folder of this member, which from now on must have its log.
+    /// Completes the folder for this member. From now on its log must exist.
     ///
     /// # Errors
-    /// [`DataError::Io`]; the folder is gone again.
+    /// [`DataError::Io`]. The folder is cleaned up.
     pub(crate) fn finish(mut self, cluster: u128, member: u64) -> Result<(), DataError> {
         files::sync_folder(&self.root).map_err(|error| DataError::io("syncing", &self.root, error))?;
         identity::write(&self.root, &Identity { cluster, member, begun: true, joined: false })?;
@@ -153,7 +157,7 @@ impl NewData {
         Ok(())
     }
 
-    /// Removes what was made here, and puts back what there was.
+    /// Removes the created files and restores the original identity.
     fn clear(&self) -> std::io::Result<()> {
         for name in INNER.into_iter().chain([identity::ASIDE, peer_listen::FILE]) {
             files::remove(&self.root.join(name))?;
@@ -168,9 +172,9 @@ impl NewData {
 
 impl Drop for NewData {
     fn drop(&mut self) {
-        // Nobody else may take it before all of it is gone.
+        // Hold the lock until the cleanup is complete.
         let Some(_lock) = self.lock.take() else { return };
-        // The mark goes last: a folder that cannot be cleared is one that nothing starts from.
+        // Remove the mark last, so that no server starts from a folder that could not be cleared.
         if self.clear().is_err() || files::remove(&self.root.join(lock::FILE)).is_err() {
             return;
         }
@@ -181,14 +185,14 @@ impl Drop for NewData {
     }
 }
 
-/// The folder of a member that asks once more to be taken in.
+/// The folder of a member that is retrying its join.
 pub(crate) struct JoiningAgain {
     root: PathBuf,
     _lock: Lock,
 }
 
 impl JoiningAgain {
-    /// The member was taken in: the folder is complete.
+    /// Completes the folder after the cluster has added the member.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -197,8 +201,8 @@ impl JoiningAgain {
     }
 }
 
-/// Refuses a folder with anything in it that a new one may not take the place of. Gives the identity that `tenure init` has
-/// left in it for `whose` first start.
+/// Rejects a folder with anything that must not be overwritten. Returns the identity that
+/// `tenure init` wrote for `whose`, if the folder has one.
 fn check_free(root: &Path, whose: Option<Identity>) -> Result<Option<Identity>, DataError> {
     let mut names = names_in(root)?;
     let mark = mark::read(root);
@@ -209,11 +213,11 @@ fn check_free(root: &Path, whose: Option<Identity>) -> Result<Option<Identity>, 
         found.is_some_and(|it| is_theirs(it) && !it.joined && (!it.begun || had_founder))
     });
     match (&mark, found) {
-        // It may have been taken in: only `join` knows how to go on.
+        // The cluster may have added this member, so only `join` may continue.
         (Some(mark), Some(Identity { joined: true, .. })) => {
             return Err(DataError::Unfinished { path: root.to_owned(), command: mark.command.clone() });
         }
-        // The ended command has made all that is there, but for an identity that was there before.
+        // The interrupted command created everything, except an identity that was there before.
         (Some(_), found) => {
             let is_anothers = founder.is_none() && found.is_some_and(|it| !it.begun || had_founder);
             names.retain(|name| !MADE.contains(&name.as_str()) || (is_anothers && name == identity::FILE));
@@ -228,7 +232,7 @@ fn check_free(root: &Path, whose: Option<Identity>) -> Result<Option<Identity>, 
     }
 }
 
-/// What is in a folder; a new disk's own folder counts as nothing.
+/// The sorted entries of a folder, without `lost+found`.
 fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
     let unreadable = |error| DataError::io("reading", root, error);
     if !root.is_dir() {

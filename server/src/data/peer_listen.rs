@@ -1,7 +1,7 @@
-//! Where a member listened for the others last: the file `peer-listen`.
+//! The file `peer-listen`, which stores the most recent address of the peer listener.
 //!
-//! The others keep a member's address for good, and a command line is typed anew. So an address that was given once, as
-//! `--peer-listen`, holds until another is given.
+//! The other members store this member's address permanently, but a flag is easily forgotten at the
+//! next start. So an address given with `--peer-listen` stays in effect until another is given.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -11,21 +11,21 @@ use super::DataError;
 use crate::config::Config;
 use crate::files;
 
-/// Its name.
+/// The file's name.
 pub(super) const FILE: &str = "peer-listen";
 
-/// The address in a data folder; none where there is none that can be read.
+/// The address stored in a data folder, if it is readable.
 pub(crate) fn peer_listen_of(root: &Path) -> Option<SocketAddr> {
     fs::read_to_string(root.join(FILE)).ok()?.trim().parse().ok()
 }
 
-/// The address in the data folder of `config`, where that allows others to connect there.
+/// The stored address, if the security settings of `config` allow listening there.
 pub(crate) fn remembered(config: &Config) -> Option<SocketAddr> {
     let is_secured = !config.dev && (config.peer_tls.is_some() || config.insecure_plain_listener);
     peer_listen_of(&config.data).filter(|address| address.ip().is_loopback() || is_secured)
 }
 
-/// Remembers it.
+/// Stores the address.
 pub(super) fn keep(root: &Path, address: SocketAddr) -> Result<(), DataError> {
     let path = root.join(FILE);
     match peer_listen_of(root) == Some(address) {

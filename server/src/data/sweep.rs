@@ -1,5 +1,6 @@
-//! A member's own files, damaged at every byte. It is refused by name; or it is the same member still; or it is said to be another,
-//! and then the log says whose it is. The log and the snapshots are swept where they are written, in replica.
+//! Corrupts every byte of the identity and lock files. Each corruption must be harmless, be
+//! rejected with the file's name, or be caught by the identity in the log. `replica` has the same
+//! tests for the log and snapshots.
 
 use std::sync::Arc;
 use std::sync::mpsc::channel;
@@ -9,7 +10,7 @@ use replica::log::{self, Disk, Folder, Log, OpenError, Options, Record, Recovere
 use super::tests::config;
 use super::*;
 
-/// A folder of a member that has run: with a log in which it has voted.
+/// Creates the folder of a member that has a vote in its log.
 fn voted(root: &Path) -> Identity {
     let data = Data::open(&config(root)).unwrap();
     let (disk, identity, options) = log_of(&data);
@@ -24,7 +25,7 @@ fn voted(root: &Path) -> Identity {
     Identity { begun: true, ..data.identity() }
 }
 
-/// Where the log is, whose it is, and what a start asks of it.
+/// The arguments with which a starting member opens its log.
 fn log_of(data: &Data) -> (Arc<dyn Disk>, log::Identity, Options) {
     let Identity { cluster, member, begun, .. } = data.identity();
     let expect = if begun { log::Expect::Log } else { log::Expect::Any };
@@ -38,7 +39,8 @@ fn read_log(data: &Data) -> Result<Recovered, OpenError> {
     log::read(disk, identity, options)
 }
 
-/// Whether a start is refused: by the folder, which then names the file; or by the log, which then names both members.
+/// Whether a start is refused. An error of the folder must name the file; an error of the log must
+/// name both identities.
 fn is_refused(root: &Path, name: &str, truth: Identity, what: &str) -> bool {
     let data = match Data::open(&config(root)) {
         Ok(data) => data,
@@ -48,7 +50,7 @@ fn is_refused(root: &Path, name: &str, truth: Identity, what: &str) -> bool {
         }
     };
     let found = data.identity();
-    assert_eq!((found.begun, found.joined), (truth.begun, truth.joined), "{what}: whether it has a past");
+    assert_eq!((found.begun, found.joined), (truth.begun, truth.joined), "{what}: the flags changed");
     let Err(error) = read_log(&data) else {
         assert_eq!(found, truth, "{what}");
         return false;
@@ -60,7 +62,7 @@ fn is_refused(root: &Path, name: &str, truth: Identity, what: &str) -> bool {
 }
 
 #[test]
-fn every_byte_of_an_identity_and_a_lock_is_refused_by_name_or_harmless() {
+fn corrupt_identity_or_lock_is_rejected_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     let truth = voted(&root);
@@ -83,17 +85,17 @@ fn every_byte_of_an_identity_and_a_lock_is_refused_by_name_or_harmless() {
         println!("{name}: {refused} of {} are refused", 4 * bytes.len());
         assert_eq!(refused > 2 * bytes.len(), name == "identity.toml", "{refused} of {}", 4 * bytes.len());
     }
-    assert!(!is_refused(&root, "identity.toml", truth, "as it is"));
+    assert!(!is_refused(&root, "identity.toml", truth, "undamaged"));
 }
 
 #[test]
-fn each_of_them_missing_or_older_is_refused_by_name_or_harmless() {
+fn missing_or_stale_identity_or_lock_is_rejected_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     drop(Data::open(&config(&root)).unwrap());
     let older = fs::read(root.join("identity.toml")).unwrap();
     let truth = voted(&root);
-    // From before it had run: the log is there all the same, and is opened.
+    // With the identity from before the first vote, the existing log is still opened.
     fs::write(root.join("identity.toml"), older).unwrap();
     let data = Data::open(&config(&root)).unwrap();
     assert_eq!(data.identity(), Identity { begun: false, ..truth });

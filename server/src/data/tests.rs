@@ -1,4 +1,4 @@
-//! What may be wrong with a data folder, a test each.
+//! Tests of opening and creating data folders.
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, Permissions};
@@ -20,7 +20,7 @@ fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o777
 }
 
-/// Everything in a folder, to see that nothing was touched.
+/// A folder's contents, for checking that nothing changed.
 fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
@@ -47,7 +47,7 @@ fn a_new_folder_is_private_and_keeps_its_identity() {
 }
 
 #[test]
-fn a_folder_that_others_may_read_is_refused_with_the_mode_wanted() {
+fn folder_accessible_to_others_is_rejected() {
     let parent = tempfile::tempdir().unwrap();
     for loose in [0o755, 0o750, 0o701] {
         let root = parent.path().join(format!("{loose:o}"));
@@ -55,12 +55,12 @@ fn a_folder_that_others_may_read_is_refused_with_the_mode_wanted() {
         fs::set_permissions(&root, Permissions::from_mode(loose)).unwrap();
         let error = Data::open(&config(&root)).unwrap_err().to_string();
         assert!(error.contains(&format!("has mode 0{loose:o}")) && error.contains("chmod 700"), "{error}");
-        assert!(contents(&root).is_empty(), "nothing was made in it");
+        assert!(contents(&root).is_empty(), "nothing was created");
     }
 }
 
 #[test]
-fn a_folder_with_files_of_others_is_not_taken_over() {
+fn folder_with_unrelated_files_is_rejected() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("home");
     DirBuilder::new().mode(0o700).create(&root).unwrap();
@@ -69,11 +69,8 @@ fn a_folder_with_files_of_others_is_not_taken_over() {
     }
     let before = contents(&root);
     let error = Data::open(&config(&root)).unwrap_err().to_string();
-    assert!(
-        error.contains("files that are no member's: \"a\", \"b\", \"c\", …; name an empty folder"),
-        "{error}"
-    );
-    assert_eq!(contents(&root), before, "nothing was made in it");
+    assert!(error.contains("\"a\", \"b\", \"c\", …; use an empty"), "{error}");
+    assert_eq!(contents(&root), before, "nothing was created");
     let disk = parent.path().join("disk");
     DirBuilder::new().mode(0o700).create(&disk).unwrap();
     fs::create_dir(disk.join("lost+found")).unwrap();
@@ -81,21 +78,24 @@ fn a_folder_with_files_of_others_is_not_taken_over() {
 }
 
 #[test]
-fn what_is_no_folder_or_cannot_be_made_is_named() {
+fn unusable_path_is_reported() {
     let parent = tempfile::tempdir().unwrap();
     let file = parent.path().join("file");
     fs::write(&file, "").unwrap();
     let error = Data::open(&config(&file)).unwrap_err().to_string();
-    assert!(error.contains("is no folder"), "{error}");
+    assert!(error.contains("is not a folder"), "{error}");
     let error = Data::open(&config(&file.join("data"))).unwrap_err().to_string();
-    assert!(error.contains("file/data: looking at it: Not a directory"), "{error}");
+    assert!(error.contains("file/data: reading its metadata: Not a directory"), "{error}");
     let denied =
-        DataError::io("making it", Path::new("/d"), io::ErrorKind::PermissionDenied.into()).to_string();
-    assert!(denied.contains("/d: making it: permission denied") && denied.contains("mode 0700"), "{denied}");
+        DataError::io("creating it", Path::new("/d"), io::ErrorKind::PermissionDenied.into()).to_string();
+    assert!(
+        denied.contains("/d: creating it: permission denied") && denied.contains("mode 0700"),
+        "{denied}"
+    );
 }
 
 #[test]
-fn a_folder_in_use_names_the_pid_and_nothing_is_touched() {
+fn locked_folder_names_the_pid_and_is_unchanged() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     let data = Data::open(&config(&root)).unwrap();
@@ -115,7 +115,7 @@ fn another_cluster_or_member_is_refused_with_both_ids() {
     let wanted = Config { member: Some(2), ..config(&root) };
     let error = Data::open(&wanted).unwrap_err().to_string();
     let expected =
-        format!("this is member 1 of cluster {:032x}, and the configuration says member 2 of", ours.cluster);
+        format!("member 1 of cluster {:032x}, but the configuration says member 2 of", ours.cluster);
     assert!(error.contains(&expected), "{error}");
     let wanted = Config { cluster: Some(7), ..config(&root) };
     let error = Data::open(&wanted).unwrap_err().to_string();
@@ -123,7 +123,7 @@ fn another_cluster_or_member_is_refused_with_both_ids() {
     assert!(Data::open(&Config { cluster: Some(ours.cluster), member: Some(1), ..config(&root) }).is_ok());
 }
 
-/// A configuration that names cluster 7 and its member 1, beside these others.
+/// The configuration of member 1 of cluster 7, with `others` further voters.
 fn named(root: &Path, others: u64) -> Config {
     let voters = (1..=others + 1).map(|id| (id, format!("m{id}:7401"))).collect();
     let peer_voters = if others == 0 { BTreeMap::new() } else { voters };
@@ -131,7 +131,7 @@ fn named(root: &Path, others: u64) -> Config {
 }
 
 #[test]
-fn a_named_cluster_begins_only_by_an_explicit_first_start() {
+fn configured_cluster_bootstraps_only_with_first_start() {
     let parent = tempfile::tempdir().unwrap();
     for others in [0, 2] {
         let root = parent.path().join(others.to_string());
@@ -139,18 +139,18 @@ fn a_named_cluster_begins_only_by_an_explicit_first_start() {
         let refused = Data::open(&plain).unwrap_err();
         assert!(matches!(refused, DataError::Begins { cluster: 7, .. }), "{refused}");
         assert!(refused.to_string().contains("--first-start"), "{refused}");
-        assert!(!root.exists(), "nothing is made, also not below a disk that is mounted later");
+        assert!(!root.exists(), "nothing may be created under an unmounted mount point");
         // An empty mount point.
         files::make_folder(&root).unwrap();
         assert!(matches!(Data::open(&plain).unwrap_err(), DataError::Begins { .. }));
         drop(Data::open(&Config { first_start: true, ..plain.clone() }).unwrap());
         let again = Data::open(&plain).unwrap().identity();
-        assert_eq!((again.cluster, again.begun), (7, false), "an interrupted first start goes on");
+        assert_eq!((again.cluster, again.begun), (7, false), "an interrupted first start resumes");
     }
 }
 
 #[test]
-fn the_identity_that_init_leaves_allows_the_first_start() {
+fn identity_from_init_allows_the_first_start() {
     let parent = tempfile::tempdir().unwrap();
     for others in [0, 2] {
         let root = parent.path().join(others.to_string());
@@ -162,7 +162,7 @@ fn the_identity_that_init_leaves_allows_the_first_start() {
 }
 
 #[test]
-fn a_member_that_is_to_join_needs_no_first_start() {
+fn joining_member_needs_no_first_start() {
     let parent = tempfile::tempdir().unwrap();
     let joins = Config { peer_join: true, ..named(&parent.path().join("data"), 0) };
     assert!(!Data::open(&joins).unwrap().identity().begun);
@@ -176,12 +176,12 @@ fn a_newer_format_is_left_alone() {
     let newer = "format = 3\nanything = \"new\"\n";
     fs::write(root.join("identity.toml"), newer).unwrap();
     let error = Data::open(&config(&root)).unwrap_err().to_string();
-    assert!(error.contains("has format 3, and this program reads up to 2"), "{error}");
+    assert!(error.contains("has format 3, but this program reads up to 2"), "{error}");
     assert_eq!(fs::read_to_string(root.join("identity.toml")).unwrap(), newer);
 }
 
 #[test]
-fn an_identity_that_is_damaged_or_lost_is_not_made_anew() {
+fn damaged_or_lost_identity_is_not_recreated() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     drop(Data::open(&config(&root)).unwrap());
@@ -198,7 +198,7 @@ fn an_identity_that_is_damaged_or_lost_is_not_made_anew() {
     fs::remove_file(&path).unwrap();
     fs::write(root.join("log/segment"), "x").unwrap();
     let error = Data::open(&config(&root)).unwrap_err().to_string();
-    assert!(error.contains("identity.toml is missing, and there is a log"), "{error}");
+    assert!(error.contains("identity.toml is missing"), "{error}");
     assert!(!path.exists());
 }
 
@@ -206,19 +206,19 @@ const JOINED: &str =
     "format = 2\ncluster = \"000102030405060708090a0b0c0d0e0f\"\nmember = 12\nbegun = false\njoined = true\n";
 
 #[test]
-fn an_identity_of_a_member_that_joined_says_so_to_its_end() {
+fn truncated_identity_of_a_joined_member_is_rejected() {
     assert!(parsers::identity(JOINED));
-    // Where it is cut, it would be that of a member that begins a cluster of its own.
+    // Otherwise a truncated file would let the member bootstrap its own cluster.
     for length in 0..JOINED.len() - 1 {
         assert!(!parsers::identity(&JOINED[..length]), "{:?}", &JOINED[..length]);
     }
     assert!(!parsers::identity(&JOINED.replace("format = 2", "format = 1")));
-    assert!(!parsers::identity(&JOINED.replace("\"00", "\"+0")), "Rust would read a sign too");
+    assert!(!parsers::identity(&JOINED.replace("\"00", "\"+0")), "a sign is not a digit");
 }
 
 proptest! {
     #[test]
-    fn an_identity_that_was_changed_is_one_or_refused(
+    fn mutated_identity_is_parsed_or_rejected(
         edits in edits_of_text(&["format", "=", "1", "2", "\n", "\"", "true", "false", "joined = true\n", "-", "+", "0x1"]),
         text in "\\PC{0,80}",
     ) {
@@ -235,7 +235,7 @@ fn names(root: &Path) -> Vec<String> {
     names
 }
 
-/// A folder that `restore` was filling when its process ended.
+/// Creates the folder that an interrupted `restore` leaves.
 fn half_made(root: &Path, whose: (u128, u64)) {
     let new = NewData::begin(root, Command::Restore, Some(whose), true).unwrap();
     fs::write(new.log().join("segment"), "x").unwrap();
@@ -243,13 +243,13 @@ fn half_made(root: &Path, whose: (u128, u64)) {
 }
 
 #[test]
-fn a_half_made_folder_is_refused_and_taken_by_a_second_attempt() {
+fn incomplete_folder_blocks_a_start_but_not_a_retry() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     half_made(&root, (7, 1));
     let refused = Data::open(&config(&root)).unwrap_err();
     assert!(matches!(&refused, DataError::Unfinished { command, .. } if command == "restore"), "{refused}");
-    // Ended again, between its identity and its last step.
+    // Interrupted again, after it wrote the identity.
     let new = NewData::begin(&root, Command::Restore, Some((8, 1)), true).unwrap();
     assert_eq!(fs::read_dir(new.log()).unwrap().count(), 0, "it starts over");
     identity::write(&root, &Identity { cluster: 8, member: 1, begun: true, joined: false }).unwrap();
@@ -264,7 +264,7 @@ fn a_half_made_folder_is_refused_and_taken_by_a_second_attempt() {
 }
 
 #[test]
-fn a_failed_restore_leaves_the_folder_that_init_made_as_it_was() {
+fn failed_restore_keeps_the_identity_from_init() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     files::make_folder(&root).unwrap();
@@ -273,7 +273,7 @@ fn a_failed_restore_leaves_the_folder_that_init_made_as_it_was() {
     let left = fs::read_to_string(&identity).unwrap();
 
     let refused = NewData::begin(&root, Command::Restore, Some((7, 2)), true).map(drop).unwrap_err();
-    assert!(matches!(refused, DataError::NotEmpty { .. }), "it is another's: {refused}");
+    assert!(matches!(refused, DataError::NotEmpty { .. }), "it belongs to another member: {refused}");
     assert_eq!(names(&root), ["identity.toml"]);
 
     drop(NewData::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
@@ -282,7 +282,7 @@ fn a_failed_restore_leaves_the_folder_that_init_made_as_it_was() {
         (vec!["identity.toml".into()], left.clone())
     );
 
-    // The same after an attempt that was ended when it had written its own identity.
+    // The same holds after an attempt that was interrupted once it had written its own identity.
     half_made(&root, (7, 1));
     identity::write(&root, &Identity { cluster: 7, member: 1, begun: true, joined: false }).unwrap();
     drop(NewData::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());

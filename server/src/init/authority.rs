@@ -1,4 +1,4 @@
-//! A CA: made anew or opened again, and what it issues.
+//! Creates or opens a certificate authority (CA), and issues certificates.
 
 use std::path::Path;
 
@@ -14,18 +14,18 @@ use x509_parser::prelude::{FromDer, ParsedExtension, X509Certificate};
 use super::{Host, InitError};
 use crate::tls::{Leaf, Name, Role, wall_seconds};
 
-/// How long a CA may vouch.
+/// The validity period of a CA.
 const CA_DAYS: i64 = 3_653;
-/// How long what it issues is valid.
+/// The validity period of an issued certificate.
 const ISSUED_DAYS: i64 = 365;
-/// How far apart the certificates of two members end that were made together, less a day at most.
+/// The gap between the expiry dates of consecutive members. Jitter may reduce it by up to a day.
 const SPREAD: Duration = Duration::days(4);
-/// So many members are spread: as many as may vote, and one that takes another's place.
+/// The number of distinct expiry dates: one for each possible voter, and one for a replacement.
 const SPREAD_MEMBERS: u64 = 8;
-/// How long before it was made a certificate is valid: the next machine's clock may be behind.
+/// Certificates are backdated by this much, because another machine's clock may be behind.
 const BEFORE: Duration = Duration::hours(1);
 
-/// The name that Juju's Go clients ask every controller's certificate for, whatever its address.
+/// The host name that Juju's Go clients expect in every controller's certificate.
 pub(super) const JUJU_HOST: &str = "juju-apiserver";
 
 /// A certificate and its key, as PEM.
@@ -34,27 +34,27 @@ pub(crate) struct Issued {
     pub(super) key: String,
 }
 
-/// On which side of a connection a certificate is presented.
+/// The side of a connection on which a certificate may be presented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Client,
     Server,
-    /// A member calls and is called.
+    /// Members both open and accept connections.
     Both,
 }
 
-/// A CA that can issue.
+/// A CA with its private key.
 pub(super) struct Authority {
     cluster: u128,
     /// Its own certificate.
     cert: String,
-    /// What members and clients are to trust: its own certificate, and while the CA is changed the other one's too.
+    /// The certificates to trust: this CA's, and during a CA rotation also the other CA's.
     trusted: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl Authority {
-    /// A new one.
+    /// Creates a CA.
     pub(super) fn new(cluster: u128, role: Role) -> Result<Authority, InitError> {
         let name = Name { cluster, role };
         let mut params = params(&name, &[], CA_DAYS)?;
@@ -65,8 +65,8 @@ impl Authority {
         Ok(Authority { cluster, trusted: cert.clone(), cert, issuer: Issuer::new(params, key) })
     }
 
-    /// The one in `from`, at `name` with `.crt` and `.key` behind it, where it has the role that is wanted. Of several certificates in
-    /// the file, the one that the key belongs to.
+    /// Opens `NAME.crt` and `NAME.key` in `from`, and checks the CA's role. If the file has several
+    /// certificates, the key selects the signer.
     pub(super) fn open(from: &Path, name: &str, wanted: &Role) -> Result<Authority, InitError> {
         let (cert_path, key_path) = (from.join(format!("{name}.crt")), from.join(format!("{name}.key")));
         let wrong = |path: &Path, cause: String| InitError::Authority { path: path.to_owned(), cause };
@@ -76,11 +76,11 @@ impl Authority {
         let key = pem::private_key(&key).map_err(|fault| wrong(&key_path, fault.to_string()))?;
         let cluster = certs.iter().filter_map(|cert| name_in(cert.as_bytes()));
         let cluster = cluster.filter(|name| name.role == *wanted).map(|name| name.cluster).next();
-        let cluster =
-            cluster.ok_or_else(|| wrong(&cert_path, "it is not that CA's certificate".to_owned()))?;
-        // The library's error is left out: it may say what it read.
+        let cluster = cluster
+            .ok_or_else(|| wrong(&cert_path, "it is not the certificate of the expected CA".to_owned()))?;
+        // Omit the library's error, which may quote the key.
         let key = KeyPair::try_from(&key).map_err(|_| {
-            wrong(&key_path, "its kind of key cannot sign here: PKCS #8 is wanted".to_owned())
+            wrong(&key_path, "this type of key is not supported for signing: use PKCS #8".to_owned())
         })?;
         let cert = certs
             .iter()
@@ -91,7 +91,7 @@ impl Authority {
         Ok(Authority { cluster, cert: cert.clone(), trusted: certs.concat(), issuer })
     }
 
-    /// Of which cluster it is.
+    /// The CA's cluster.
     pub(super) fn cluster(&self) -> u128 {
         self.cluster
     }
@@ -101,12 +101,12 @@ impl Authority {
         Issued { cert: self.cert.clone(), key: self.issuer.key().serialize_pem() }
     }
 
-    /// The certificates that members and clients are to trust.
+    /// The certificates that members and clients should trust.
     pub(super) fn trusted(&self) -> &str {
         &self.trusted
     }
 
-    /// Issues a certificate, with a key of its own.
+    /// Issues a certificate with a new key.
     pub(super) fn issue(&self, name: &Name, hosts: &[Host], side: Side) -> Result<Issued, InitError> {
         let mut params = params(name, hosts, ISSUED_DAYS)?;
         if side == Side::Server {
@@ -127,18 +127,18 @@ impl Authority {
     }
 }
 
-/// Whose the certificate in a file is, where there is one of ours.
+/// The Tenure name in a certificate file, if any.
 pub(super) fn whose(path: &Path) -> Option<Name> {
     name_in(&input::file::read(path).ok()?)
 }
 
-/// Whose the first certificate of a PEM text is, where it is one of ours.
+/// The Tenure name in the first certificate of a PEM text, if any.
 pub(super) fn name_in(text: &[u8]) -> Option<Name> {
     Leaf::read(pem::certificates(text).ok()?.first()?).ok()?.name()
 }
 
-/// Whether the certificate in a file names one of `authorities` as its issuer, by the identifier of the CA's key: the CAs before and
-/// after a change have the same name.
+/// Whether a certificate file names one of `authorities` as its issuer. Compares key identifiers,
+/// because the CAs before and after a rotation have the same name.
 pub(super) fn is_issued_by(path: &Path, authorities: &[String]) -> bool {
     let read = |text: &[u8]| key_identifiers(pem::certificates(text).ok()?.first()?);
     let issuer = input::file::read(path).ok().and_then(|text| read(&text)?.issuer);
@@ -146,7 +146,7 @@ pub(super) fn is_issued_by(path: &Path, authorities: &[String]) -> bool {
     issuer.is_some_and(|issuer| keys.into_iter().any(|key| key == issuer))
 }
 
-/// The identifiers that a certificate has of its own key and of its issuer's (RFC 5280, 4.2.1.1 and 4.2.1.2).
+/// A certificate's subject and authority key identifiers (RFC 5280, 4.2.1.1 and 4.2.1.2).
 #[derive(Default)]
 struct KeyIdentifiers {
     own: Option<Vec<u8>>,
@@ -168,8 +168,9 @@ fn key_identifiers(der: &[u8]) -> Option<KeyIdentifiers> {
     Some(found)
 }
 
-/// How much sooner than after [`ISSUED_DAYS`] a certificate ends: one that is forgotten must stop one member, and not all of a cluster
-/// in the same minute. Members whose ids differ by less than [`SPREAD_MEMBERS`] end days apart, also where one command made them all.
+/// How much to shorten a certificate's [`ISSUED_DAYS`], so that a forgotten renewal stops one
+/// member and not the whole cluster. Members expire days apart if their ids differ by less than
+/// [`SPREAD_MEMBERS`], even if one command created them all.
 fn earlier(role: &Role) -> Duration {
     let slot = if let Role::Member(id) = role { (id % SPREAD_MEMBERS) as i32 } else { 0 };
     SPREAD * slot + Duration::seconds(rand::random_range(0..86_400))
@@ -177,7 +178,7 @@ fn earlier(role: &Role) -> Duration {
 
 fn params(name: &Name, hosts: &[Host], days: i64) -> Result<CertificateParams, InitError> {
     let mut params = CertificateParams::default();
-    // For people who look at a list of certificates; nothing reads it.
+    // The distinguished name is only for human readers.
     params.distinguished_name.remove(DnType::CommonName);
     params.distinguished_name.push(DnType::OrganizationName, format!("tenure {:032x}", name.cluster));
     params.distinguished_name.push(DnType::CommonName, name.role.to_string());
@@ -200,7 +201,7 @@ fn ia5(text: &str) -> Result<Ia5String, InitError> {
     Ok(Ia5String::try_from(text)?)
 }
 
-/// At random, so that no two are alike, whoever makes them and where. Positive, as a serial number must be.
+/// A random serial number, unique without coordination. Serial numbers must be positive.
 fn serial() -> SerialNumber {
     let mut bytes = rand::random::<[u8; 16]>();
     bytes[0] = bytes[0] & 0x7f | 0x40;

@@ -1,15 +1,16 @@
-//! A new pair of CAs in the place of the old one, in three steps, while the cluster serves.
+//! CA rotation: replaces both CAs in three steps, without downtime.
 //!
-//! | step | `ca/*.crt`: who is trusted | `ca/*.key`: who signs | then |
+//! | step | trusted (`ca/*.crt`) | signing (`ca/*.key`) | afterwards |
 //! |---|---|---|---|
-//! | `add` | old and new | old | every member and client gets `ca/*.crt` |
-//! | `switch` | old and new | new | every certificate is renewed |
-//! | `retire` | new | new | every member and client gets `ca/*.crt` |
+//! | `add` | old and new | old | copy `ca/*.crt` to every member and client |
+//! | `switch` | old and new | new | renew every certificate |
+//! | `retire` | new | new | copy `ca/*.crt` to every member and client |
 //!
-//! A certificate is accepted at each moment, because nobody signs with a CA that others may not know yet, and none is taken out that has
-//! signed something in use. Between `add` and `switch` the new CAs wait in `ca/next`.
+//! Certificates are accepted throughout. A CA signs only once everyone trusts it, and is removed
+//! only once its certificates are out of use. Between `add` and `switch`, the new CAs are kept in
+//! `ca/next`.
 //!
-//! Each file is replaced in one step, and a command that was cut short can be repeated: it goes on from what is there.
+//! Each file is replaced atomically. Repeating an interrupted command resumes it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -22,17 +23,17 @@ use super::authority::{Authority, is_issued_by, name_in};
 use super::{Folder, InitError};
 use crate::tls::Role;
 
-/// The CAs of a folder that vouches: the name of each one's files, and its role.
+/// The file stem and role of each CA.
 const AUTHORITIES: [(&str, Role); 2] = [("client", Role::ClientCa), ("peer", Role::PeerCa)];
-/// Where the new ones wait, below the folder that vouches.
+/// The subfolder for the new CAs.
 const NEXT: &str = "ca/next";
-/// Where that folder has certificates of its own.
+/// The subfolders with issued certificates.
 const ISSUED: [&str; 2] = ["node", "operator"];
 
-/// Makes new CAs, and has `ca/*.crt` in `folder` name them beside the old ones.
+/// Creates new CAs, and appends their certificates to `ca/*.crt` in `folder`.
 ///
 /// # Errors
-/// The folder has no CAs, or a change is under way that is past this step.
+/// The folder has no CAs, or a rotation is already past this step.
 pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
     let next = folder.join(NEXT);
     let mut new = Vec::new();
@@ -40,8 +41,9 @@ pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
         let path = folder.join(format!("ca/{name}.crt"));
         let trusted = trusted(&path)?;
         let known = name_in(trusted[0].as_bytes()).filter(|known| known.role == *role);
-        // Each is of the cluster of the one that it replaces: after a recovery, clients keep a CA of the cluster before.
-        let known = known.ok_or_else(|| wrong(&path, "it is not that CA's certificate"))?;
+        // Each new CA keeps the cluster id of its predecessor. The ids can differ, because clients
+        // keep the former cluster's CA after a recovery.
+        let known = known.ok_or_else(|| wrong(&path, "it is not the certificate of the expected CA"))?;
         if trusted.len() > 1 && !next.exists() {
             return Err(InitError::Changing { folder: folder.to_owned() });
         }
@@ -57,14 +59,14 @@ pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
     AUTHORITIES.iter().try_for_each(|(name, _)| trust_next(folder, name))
 }
 
-/// Has the new CAs sign from now on.
+/// Makes the new CAs the signers.
 ///
 /// # Errors
-/// None were added.
+/// No new CAs were added.
 pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
     let next = folder.join(NEXT);
     if !next.exists() {
-        // Cut short behind its last step, or repeated.
+        // An earlier run may have completed the switch.
         return match is_changing(folder)? {
             true => Ok(()),
             false => Err(InitError::NotChanging { folder: folder.to_owned() }),
@@ -79,10 +81,10 @@ pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
     fs::remove_dir_all(&next).map_err(|error| InitError::Io { path: next, error })
 }
 
-/// Takes the old CAs out of `ca/*.crt`, where nothing in `folder` depends on them any more.
+/// Removes the old CAs from `ca/*.crt`.
 ///
 /// # Errors
-/// The new ones do not sign yet, or a certificate in the folder is still an old one's.
+/// The new CAs do not sign yet, or `folder` still has a certificate from an old CA.
 pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
     if folder.join(NEXT).exists() {
         return Err(InitError::NotSwitched { folder: folder.to_owned() });
@@ -102,7 +104,7 @@ pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
     Ok(())
 }
 
-/// Whether a file of CAs names more than one.
+/// Whether a rotation is in progress: a CA file has more than one certificate.
 fn is_changing(folder: &Path) -> Result<bool, InitError> {
     for (name, _) in &AUTHORITIES {
         if trusted(&folder.join(format!("ca/{name}.crt")))?.len() > 1 {
@@ -112,14 +114,14 @@ fn is_changing(folder: &Path) -> Result<bool, InitError> {
     Ok(false)
 }
 
-/// Certificates that the folder has for its own member and its operators.
+/// The member and operator certificates in the folder.
 fn issued_in(folder: &Path) -> Vec<PathBuf> {
     let entries = ISSUED.iter().filter_map(|name| fs::read_dir(folder.join(name)).ok()).flatten();
     let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
     paths.filter(|path| path.extension().is_some_and(|end| end == "crt")).collect()
 }
 
-/// Has the file of CAs `name` hold the new one too.
+/// Appends the new certificate to the CA file `name`, unless it is already there.
 fn trust_next(folder: &Path, name: &str) -> Result<(), InitError> {
     let path = folder.join(format!("ca/{name}.crt"));
     let mut all = trusted(&path)?;
@@ -141,7 +143,7 @@ fn wrong(path: &Path, cause: impl ToString) -> InitError {
     InitError::Authority { path: path.to_owned(), cause: cause.to_string() }
 }
 
-/// Puts a file that only its owner may read in the place of another: whoever reads it meanwhile reads the old one or the new.
+/// Replaces a file atomically, with mode 0600.
 fn replace(path: &Path, text: &str) -> Result<(), InitError> {
     let aside = path.with_extension("tmp");
     let put = || -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! Why `tenure init` made nothing.
+//! Errors of `tenure init` and `tenure ca`. The *CA folder* is the folder with the CAs' keys.
 
 use std::fmt;
 use std::io;
@@ -7,100 +7,100 @@ use std::path::PathBuf;
 use crate::error::ExitKind;
 use crate::service::Echo;
 
-/// Why nothing was made. Nothing is left behind.
+/// Why a folder or certificate could not be created. Nothing is left behind.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum InitError {
-    /// There is something in the folder.
+    /// The target folder is not empty.
     NotEmpty {
-        /// Which folder.
+        /// The folder.
         folder: PathBuf,
-        /// Whether it is one of ours.
+        /// Whether it contains a `tenure.toml`.
         is_ours: bool,
     },
-    /// There is something, and it is no folder.
+    /// The path exists, but is not a folder.
     NoFolder {
-        /// Where.
+        /// The path.
         path: PathBuf,
     },
-    /// A file or folder could not be made.
+    /// A file or folder could not be created.
     Io {
-        /// Which.
+        /// Its path.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
-    /// A member by no name.
+    /// No host was given for the member.
     NoHost,
-    /// An operator's name cannot stand in a certificate.
+    /// An operator's name is not valid in a certificate.
     Operator {
         /// The name.
         name: String,
-        /// Why not.
+        /// The reason.
         why: String,
     },
-    /// A CA of the folder that vouches cannot be used.
+    /// A CA cannot be used.
     Authority {
         /// Its certificate or key.
         path: PathBuf,
-        /// Why not.
+        /// The reason.
         cause: String,
     },
-    /// The two CAs of the folder that vouches are of different clusters.
+    /// The two CAs belong to different clusters.
     TwoClusters {
-        /// Which folder.
+        /// The CA folder.
         folder: PathBuf,
     },
-    /// The folder that vouches is the very member's.
+    /// The requested member id is that of the CA folder's own member.
     TheirOwn {
-        /// Which folder.
+        /// The CA folder.
         folder: PathBuf,
         /// The member.
         member: u64,
     },
-    /// The folder that vouches is of a member alone.
+    /// The CA folder belongs to a single-member cluster.
     Alone {
-        /// Which folder.
+        /// The CA folder.
         folder: PathBuf,
-        /// The member that was asked for.
+        /// The requested member.
         member: u64,
     },
-    /// A member is not among the cluster's first voters.
+    /// A member is not among the cluster's initial voters.
     NoVoter {
         /// The member.
         member: u64,
-        /// They.
+        /// The initial voters.
         voters: String,
     },
-    /// The voters of the folder that vouches cannot be read.
+    /// The initial voters cannot be read from the CA folder.
     Voters {
         /// Its configuration.
         path: PathBuf,
-        /// Why not.
+        /// The reason.
         cause: String,
     },
-    /// The hosts that a member's certificates are for cannot be read from its old one.
+    /// A member's hosts cannot be read from its old certificate.
     OldHosts {
         /// The member.
         member: u64,
         /// The old certificate.
         path: PathBuf,
-        /// Why not.
+        /// The reason.
         cause: String,
     },
-    /// The CAs are being changed already.
+    /// A CA rotation is already in progress.
     Changing {
-        /// In which folder.
+        /// The CA folder.
         folder: PathBuf,
     },
-    /// The CAs are not being changed.
+    /// No CA rotation is in progress.
     NotChanging {
-        /// In which folder.
+        /// The CA folder.
         folder: PathBuf,
     },
     /// The new CAs do not sign yet.
     NotSwitched {
-        /// In which folder.
+        /// The CA folder.
         folder: PathBuf,
     },
     /// A certificate of an old CA is in use.
@@ -110,15 +110,15 @@ pub enum InitError {
         /// The folder with the CAs.
         folder: PathBuf,
     },
-    /// A certificate could not be made.
+    /// A certificate could not be created.
     Certificate {
-        /// Why not.
+        /// The reason.
         cause: String,
     },
 }
 
 impl InitError {
-    /// Which kind of exit it is.
+    /// The class of exit code for this error.
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             InitError::NotEmpty { .. }
@@ -139,90 +139,100 @@ impl fmt::Display for InitError {
                 let folder = folder.display();
                 write!(
                     f,
-                    "{folder} was made before, and nothing in it was changed: start its member with `tenure serve --config \
-                     {folder}/tenure.toml`, make another member's folder with `tenure init --node 2 --from {folder}`, or \
-                     name another folder"
+                    "{folder} is already initialized; nothing was changed: start its member with \
+                     `tenure serve --config {folder}/tenure.toml`, create another member's folder with \
+                     `tenure init --node 2 --from {folder}`, or use another folder"
                 )
             }
             InitError::NotEmpty { folder, is_ours: false } => write!(
                 f,
-                "{} has files in it, and nothing was changed: name an empty folder, or one that is yet to be made",
+                "{} is not empty; nothing was changed: use an empty or new folder",
                 folder.display()
             ),
             InitError::NoFolder { path } => {
-                write!(f, "{} is no folder: name another, or move it away", path.display())
+                write!(f, "{} is not a folder: use another path, or move the file away", path.display())
             }
             InitError::Io { path, error } => write!(
                 f,
-                "{} cannot be made: {error}; name a folder where this user may write, on a disk with room",
+                "{} cannot be created: {error}; use a folder that this user can write to, on a disk \
+                 with free space",
                 path.display()
             ),
-            InitError::NoHost => f.write_str("clients must know the member by some name: give --host"),
+            InitError::NoHost => {
+                f.write_str("the member needs a host name or address for its clients: give --host")
+            }
             InitError::Operator { name, why } => {
-                write!(f, "the operator's name {} cannot stand in a certificate: {why}", Echo(name))
+                write!(f, "the operator's name {} is not valid in a certificate: {why}", Echo(name))
             }
             InitError::Authority { path, cause } => write!(
                 f,
-                "{} cannot vouch for a further member: {cause}; give --from the folder that `tenure init` made first, with \
-                 its ca/ and the keys in it",
+                "{} cannot be used to issue certificates: {cause}; set --from to the first folder \
+                 that `tenure init` created, which has the keys in ca/",
                 path.display()
             ),
             InitError::TwoClusters { folder } => write!(
                 f,
-                "ca/client.crt and ca/peer.crt in {} are of different clusters: give the folder as it was made",
+                "ca/client.crt and ca/peer.crt in {} belong to different clusters: use the folder \
+                 with its original files",
                 folder.display()
             ),
             InitError::TheirOwn { folder, member } => write!(
                 f,
-                "{} is itself the folder of member {member}, and no two members may have one id: choose another --node, \
-                 or add --renew for new certificates of this one",
+                "{} is itself the folder of member {member}, and member ids must be unique: choose \
+                 another --node, or add --renew to renew this member's certificates",
                 folder.display()
             ),
             InitError::Alone { folder, member } => write!(
                 f,
-                "{} was made for a member alone, which would not know member {member}: make the cluster anew with --voters, as in \
-                 --voters 1=a:7401,2=b:7401,3=c:7401, or add --join, where it is to join one that runs",
+                "{} was created for a single-member cluster, which has no member {member}: create the \
+                 cluster again with --voters, as in --voters 1=a:7401,2=b:7401,3=c:7401, or add --join \
+                 to join the running cluster",
                 folder.display()
             ),
             InitError::NoVoter { member, voters } => write!(
                 f,
-                "member {member} is none of the cluster's first voters, {voters}: choose one of those, or add --join, where it is to join \
-                 the cluster that runs"
+                "member {member} is not among the initial voters ({voters}): choose one of those, or \
+                 add --join to join the running cluster"
             ),
             InitError::Voters { path, cause } => write!(
                 f,
-                "the cluster's voters cannot be read from {}: {cause}; give --from the folder that `tenure init` made first",
+                "the cluster's voters cannot be read from {}: {cause}; set --from to the first folder \
+                 that `tenure init` created",
                 path.display()
             ),
             InitError::OldHosts { member, path, cause } => write!(
                 f,
-                "the hosts of member {member} cannot be read from {}: {cause}; bring its own node/server.crt here, which is no secret, \
-                 and give it as --old, or give each --host again",
+                "the hosts of member {member} cannot be read from {}: {cause}; copy that member's \
+                 node/server.crt here (it is not secret) and pass it as --old, or give each --host \
+                 again",
                 path.display()
             ),
             InitError::Changing { folder } => write!(
                 f,
-                "the CAs in {0} are being changed already, and nothing was done: renew every certificate, then `tenure ca retire {0}`",
+                "a CA rotation is already in progress in {0}; nothing was done: renew every \
+                 certificate, then run `tenure ca retire {0}`",
                 folder.display()
             ),
             InitError::NotChanging { folder } => write!(
                 f,
-                "the CAs in {0} are not being changed, and nothing was done: begin with `tenure ca add {0}`",
+                "no CA rotation is in progress in {0}; nothing was done: start one with `tenure ca \
+                 add {0}`",
                 folder.display()
             ),
             InitError::NotSwitched { folder } => write!(
                 f,
-                "the new CAs in {0} do not sign yet, and nothing was done: first `tenure ca switch {0}`, and renew every certificate",
+                "the new CAs in {0} do not sign yet; nothing was done: first run `tenure ca switch \
+                 {0}` and renew every certificate",
                 folder.display()
             ),
             InitError::StillOld { path, folder } => write!(
                 f,
-                "{} was signed by an old CA, and nothing was done: put a new one in its place, which `tenure init --from {}` makes with \
-                 --node N --renew or --operator NAME, or remove it where nobody uses it",
+                "{} was signed by an old CA; nothing was done: replace it using `tenure init --from \
+                 {}` with --node N --renew or --operator NAME, or remove it if it is unused",
                 path.display(),
                 folder.display()
             ),
-            InitError::Certificate { cause } => write!(f, "a certificate cannot be made: {cause}"),
+            InitError::Certificate { cause } => write!(f, "a certificate cannot be created: {cause}"),
         }
     }
 }

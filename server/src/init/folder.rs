@@ -1,7 +1,7 @@
-//! The folder that is made: aside first, so that it is there whole or not at all.
+//! Creates a folder atomically, by filling a staging folder and renaming it.
 //!
-//! Where the process is killed, what it has made stays aside, under a name that nothing starts from. The next one that makes the same
-//! folder removes it.
+//! A killed process leaves only the staging folder, which no server uses. The next attempt to
+//! create the same target removes it.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -14,19 +14,19 @@ use nix::fcntl::{Flock, FlockArg};
 use super::{InitError, Issued};
 use crate::files;
 
-/// A folder that is being made. Dropped before it is done, it is gone.
+/// A folder under construction. It is removed if dropped before it is complete.
 pub(crate) struct Folder {
     target: PathBuf,
     aside: PathBuf,
-    /// Every folder in it, itself among them: they are synced before it is put in its place.
+    /// The staging folder and its subfolders, which are synced before the rename.
     folders: RefCell<BTreeSet<PathBuf>>,
     is_done: bool,
-    /// As long as it is made: a folder aside that nobody has locked is of a process that was killed.
+    /// Held during construction. An unlocked staging folder was left by a killed process.
     _lock: Flock<File>,
 }
 
 impl Folder {
-    /// Begins to make it, where nothing is in the way.
+    /// Creates the staging folder. `target` must be missing or empty.
     pub(crate) fn begin(target: &Path) -> Result<Folder, InitError> {
         check_free(target)?;
         let name = target.file_name().ok_or_else(|| InitError::NoFolder { path: target.to_owned() })?;
@@ -45,12 +45,12 @@ impl Folder {
         Ok(Folder { target: target.to_owned(), aside, folders, is_done: false, _lock })
     }
 
-    /// Where it is until it is done.
+    /// The path of the staging folder.
     pub(crate) fn aside(&self) -> &Path {
         &self.aside
     }
 
-    /// Writes a file that only its owner may read. `name` has at most one folder before it.
+    /// Writes a file with mode 0600. `name` may include one subfolder.
     pub(crate) fn write(&self, name: &str, text: &str) -> Result<(), InitError> {
         let path = self.aside.join(name);
         let put = || {
@@ -63,13 +63,13 @@ impl Folder {
         put().map_err(|error| io_error(&self.target.join(name), error))
     }
 
-    /// Writes a certificate and its key, at `name` with `.crt` and `.key` behind it.
+    /// Writes a certificate and its key to `NAME.crt` and `NAME.key`.
     pub(crate) fn write_pair(&self, name: &str, issued: &Issued) -> Result<(), InitError> {
         self.write(&format!("{name}.crt"), &issued.cert)?;
         self.write(&format!("{name}.key"), &issued.key)
     }
 
-    /// Puts it in its place. An empty folder that was there goes.
+    /// Renames the staging folder to the target, replacing an empty folder there.
     pub(crate) fn done(mut self) -> Result<(), InitError> {
         let put = || {
             self.folders.borrow().iter().try_for_each(|folder| files::sync_folder(folder))?;
@@ -81,7 +81,7 @@ impl Folder {
                 self.is_done = true;
                 Ok(())
             }
-            // Somebody was faster.
+            // Another process filled the target first.
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
                 Err(InitError::NotEmpty { folder: self.target.clone(), is_ours: is_ours(&self.target) })
             }
@@ -93,7 +93,7 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         if !self.is_done {
-            // It failed already, and that is what is told.
+            // The original error is the one to report.
             let _ = files::remove(&self.aside);
         }
     }
@@ -119,7 +119,7 @@ fn is_ours(folder: &Path) -> bool {
 
 fn lock(folder: &Path) -> io::Result<Flock<File>> {
     Flock::lock(File::open(folder)?, FlockArg::LockExclusiveNonblock).map_err(|(_, errno)| match errno {
-        nix::errno::Errno::EWOULDBLOCK => io::Error::other("another process is making it at this moment"),
+        nix::errno::Errno::EWOULDBLOCK => io::Error::other("another process is creating it"),
         errno => errno.into(),
     })
 }

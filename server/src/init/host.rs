@@ -1,4 +1,4 @@
-//! A name or an address by which clients know a member.
+//! Parses the hosts that a member's certificate is issued for.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -8,21 +8,21 @@ use rustls::pki_types::DnsName;
 
 use crate::service::Echo;
 
-/// A name or an address by which clients know a member.
+/// A DNS name or IP address at which clients reach a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Host {
-    /// A host's name.
+    /// A DNS name.
     Name(String),
-    /// An address.
+    /// An IP address.
     Address(IpAddr),
 }
 
-/// What is neither, and how one looks.
+/// A text that is neither a DNS name nor an IP address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidHost(String);
 
 impl Host {
-    /// As a URL has it.
+    /// Formats the host for a URL.
     pub(super) fn in_url(&self) -> String {
         match self {
             Host::Address(IpAddr::V6(address)) => format!("[{address}]"),
@@ -30,7 +30,7 @@ impl Host {
         }
     }
 
-    /// Whether it means whatever machine it is said on.
+    /// Whether this is `localhost` or a loopback address.
     pub(super) fn is_this_machine(&self) -> bool {
         match self {
             Host::Name(name) => name == "localhost",
@@ -52,7 +52,8 @@ impl fmt::Display for InvalidHost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the host {} is no name or address: write it without a port, as lease1.example, 10.0.0.7 or ::1",
+            "the host {} is not a DNS name or IP address: write it without a port, such as \
+             lease1.example, 10.0.0.7 or ::1",
             Echo(&self.0)
         )
     }
@@ -79,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_addresses_are_hosts_and_nothing_else_is() {
+    fn only_dns_names_and_ip_addresses_are_hosts() {
         for (text, in_url) in
             [("Lease1.example", "lease1.example"), ("10.0.0.7", "10.0.0.7"), ("::1", "[::1]")]
         {

@@ -1,24 +1,25 @@
-//! `tenure init`: a folder with all that a member needs to be secure from its first start.
+//! `tenure init`: creates a folder with everything that a member needs for a secure first start.
 //!
 //! ```text
-//! DIR/                        0700
-//!   tenure.toml               for `tenure serve --config`; its paths begin at DIR
-//!   ca/client.crt peer.crt    who vouches for clients, and who for members
-//!   ca/client.key peer.key    what vouches: for further members, and to be kept off the members' machines
-//!   node/server.crt .key      what the client port presents
-//!   node/peer.crt .key        what this member presents to the others
-//!   operator/NAME.crt .key    what the operator presents to the client port
-//!   operator/NAME.token       what the operator may show instead: good once the cluster has begun
-//!   operator.env              where the member is and as whom to come, for a shell
-//!   data/                     of a first voter: the identity that it begins with, without which it does not begin
+//! DIR/                        mode 0700
+//!   tenure.toml               for `tenure serve --config`; its paths are relative to DIR
+//!   ca/client.crt peer.crt    the CAs for clients and for members
+//!   ca/client.key peer.key    their keys, for adding members; keep them off members' machines
+//!   node/server.crt .key      the client port's certificate
+//!   node/peer.crt .key        the certificate for connections between members
+//!   operator/NAME.crt .key    the operator's client certificate
+//!   operator/NAME.token       the operator's token, valid once the cluster has bootstrapped
+//!   operator.env              shell variables with the endpoint and the credentials
+//!   data/                     initial voters only: the identity that permits the first start
 //! ```
 //!
-//! A further member's folder has its own `node/`, the CAs' certificates and neither their keys nor an operator's; a further
-//! operator's has `operator/`, `operator.env` and the client CA's certificate.
+//! The folder of an additional member has its own `node/` and the CA certificates, but no CA or
+//! operator keys. The folder of an additional operator has `operator/`, `operator.env` and the
+//! client CA's certificate.
 //!
-//! Promises:
-//! * Nothing that is there is written over: the folder is made aside, and put in its place whole.
-//! * The two CAs are strangers to each other: a client's certificate opens no member's port, nor the other way about.
+//! Guarantees:
+//! * The folder is created atomically, and existing files are never overwritten.
+//! * The two CAs are independent: a certificate for one port is not accepted on the other.
 
 mod authority;
 mod change;
@@ -50,53 +51,54 @@ use crate::tls::{Name, Role, operator};
 use authority::{Authority, Issued, Side};
 use texts::{First, Toml};
 
-/// The folder, where none is named.
+/// The default folder.
 pub const FOLDER_DEFAULT: &str = "tenure";
 
-/// What the data folder of a first voter holds before its first start.
+/// The only file in an initial voter's data folder before its first start.
 const FOUNDER: &str = "data/identity.toml";
 
-/// What to make.
+/// Options for creating a member's folder.
 #[derive(Clone, Debug)]
 pub struct Init {
-    /// Where.
+    /// The folder to create.
     pub folder: PathBuf,
-    /// By which names clients know this member, the first of them the one that is shown; at least one.
+    /// The hosts at which clients reach this member; at least one. The endpoint uses the first.
     pub hosts: Vec<Host>,
-    /// Where it listens for clients; none is loopback where all hosts are of this machine, and every address otherwise.
+    /// The client listener's address. Defaults to loopback if all hosts are loopback, and otherwise
+    /// to all interfaces.
     pub listen: Option<SocketAddr>,
 }
 
-/// A folder that was made for a member.
+/// A newly created member folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Made {
-    /// Where it is.
+    /// Its path.
     pub folder: PathBuf,
-    /// Of which cluster.
+    /// The cluster's id.
     pub cluster: u128,
-    /// For which member.
+    /// The member's id.
     pub member: u64,
     /// Where clients reach the member.
     pub endpoint: String,
-    /// The cluster's first voters, and where each is reached by the others; none for a member alone.
+    /// The ids and peer addresses of the initial voters. Empty for a single member.
     pub voters: BTreeMap<u64, String>,
 }
 
-/// How a further member begins. No folder was made for it yet.
+/// How an additional member enters the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Further {
-    /// As a first voter.
+    /// As an initial voter.
     New,
-    /// It is to join the cluster.
+    /// By joining the running cluster.
     Joins,
 }
 
 impl Init {
-    /// Makes a new cluster's first folder: its CAs, member 1, and the certificate of an operator of this name. Without voters
-    /// the cluster is member 1 alone.
+    /// Creates the first folder of a new cluster, with the CAs, member 1 and an operator. If
+    /// `voters` is empty, member 1 is the only member.
     ///
     /// # Errors
-    /// What is wrong with what was asked for, or what the file system refused; nothing is left behind.
+    /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<Made, InitError> {
         let operator = operator_name(operator)?;
         check_voter(1, &voters)?;
@@ -117,10 +119,11 @@ impl Init {
         Ok(made)
     }
 
-    /// Makes the folder of another member, vouched for by the CAs of the folder `from`.
+    /// Creates the folder of another member, with certificates from the CAs in `from`.
     ///
     /// # Errors
-    /// As [`Init::cluster`]; `from` has no CAs of one cluster, is that member's own, or knows no such voter.
+    /// As [`Init::cluster`]. Also fails if `from` lacks two CAs of one cluster, is that member's
+    /// own folder, or does not list it as a voter.
     pub fn member(&self, member: u64, from: &Path, further: Further) -> Result<Made, InitError> {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
@@ -145,7 +148,7 @@ impl Init {
         Ok(made)
     }
 
-    /// What belongs to one member: its certificates and its configuration.
+    /// Writes a member's certificates and configuration.
     fn node(
         &self,
         folder: &Folder,
@@ -188,7 +191,8 @@ impl Init {
     }
 }
 
-/// Makes the folder `target` of a further operator, or of one again, vouched for by the CA of the folder `from`.
+/// Creates the folder `target` for a new or existing operator, with a certificate from the CA in
+/// `from`.
 ///
 /// # Errors
 /// As [`Init::member`].
@@ -222,7 +226,8 @@ fn operator_name(name: &str) -> Result<String, InitError> {
     operator(name).map_err(|why| InitError::Operator { name: name.to_owned(), why: why.to_string() })
 }
 
-/// The CA of a new cluster's members, and what its first one presents to the others: where clients keep the CA that they have.
+/// Creates the peer CA of a restored cluster, and its first member's peer certificate. Clients keep
+/// their CA.
 ///
 /// # Errors
 /// [`InitError::Certificate`].
@@ -232,8 +237,8 @@ pub(crate) fn peer_authority(cluster: u128, member: u64) -> Result<(Issued, Issu
     Ok((authority.issued(), own))
 }
 
-/// Both CAs of the folder that vouches: the one for clients, and the one for members. The cluster is that of the latter: after a
-/// restore or a recovery clients keep the CA of the cluster before.
+/// Opens the client CA and the peer CA. The peer CA determines the cluster, because clients keep
+/// the former cluster's CA after a restore or recovery.
 fn authorities(from: &Path) -> Result<(Authority, Authority), InitError> {
     let (clients, peers) = (open_clients(from)?, Authority::open(from, "ca/peer", &Role::PeerCa)?);
     let is_former = || former_clusters_in(from).contains(&format!("{:032x}", clients.cluster()));
@@ -254,7 +259,7 @@ fn check_voter(member: u64, voters: &BTreeMap<u64, String>) -> Result<(), InitEr
     }
 }
 
-/// The first voters that a folder's configuration names; none where it has none.
+/// `peer.voters` from a folder's configuration, or empty.
 fn voters_in(folder: &Path) -> Result<BTreeMap<u64, String>, InitError> {
     let wrong = |cause| InitError::Voters { path: folder.join("tenure.toml"), cause };
     match config_in(folder)?.get("peer").and_then(|peer| peer.get("voters")) {
@@ -263,14 +268,15 @@ fn voters_in(folder: &Path) -> Result<BTreeMap<u64, String>, InitError> {
     }
 }
 
-/// The first operator's token, by its hash, that a folder's configuration names: each first voter may be the one that sets it up.
+/// `auth.first_token` from a folder's configuration. Every initial voter needs it, because any of
+/// them may install it.
 fn first_token_in(folder: &Path) -> Result<Option<String>, InitError> {
     let config = config_in(folder)?;
     let token = config.get("auth").and_then(|auth| auth.get("first_token"));
     Ok(token.and_then(|token| token.as_str()).map(str::to_owned))
 }
 
-/// The clusters before this one, as a folder's configuration names them; empty where it names none.
+/// `tls.former_clusters` from a folder's configuration, or empty.
 fn former_clusters_in(folder: &Path) -> String {
     let config = config_in(folder).ok();
     let named = config.as_ref().and_then(|config| config.get("tls")?.get("former_clusters")?.as_str());

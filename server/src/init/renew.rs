@@ -1,4 +1,4 @@
-//! New certificates of a member that has some, for the hosts that the old ones are for.
+//! Renews a member's certificates, by default for the same hosts.
 
 use std::path::{Path, PathBuf};
 
@@ -8,24 +8,24 @@ use super::authority::JUJU_HOST;
 use super::{Folder, Host, InitError, Side, authorities};
 use crate::tls::{Leaf, Name, Role};
 
-/// What to make again.
+/// Options for renewing certificates.
 #[derive(Clone, Debug)]
 pub struct Renew {
-    /// The folder to make: `ca/*.crt` and `node/`.
+    /// The folder to create, with `ca/*.crt` and `node/`.
     pub folder: PathBuf,
-    /// Whose certificates: any member's, one of the first voters or not.
+    /// The member, which need not be an initial voter.
     pub member: u64,
-    /// By which names clients know it; none for those of the old certificate.
+    /// The hosts at which clients reach it. If empty, those of the old certificate are used.
     pub hosts: Vec<Host>,
-    /// The old certificate, the member's own `node/server.crt`; none for the one in the folder that vouches.
+    /// The member's old `node/server.crt`. Defaults to the one in the folder with the CAs.
     pub old: Option<PathBuf>,
 }
 
 impl Renew {
-    /// Makes them, vouched for by the CAs of the folder `from`, and returns the hosts that they are for.
+    /// Issues the certificates with the CAs in `from`, and returns their hosts.
     ///
     /// # Errors
-    /// What is wrong with what was asked for, or what the file system refused; nothing is left behind.
+    /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn make(&self, from: &Path) -> Result<Vec<Host>, InitError> {
         let (clients, peers) = authorities(from)?;
         let whose = Name { cluster: peers.cluster(), role: Role::Member(self.member) };
@@ -42,7 +42,8 @@ impl Renew {
         Ok(hosts)
     }
 
-    /// The hosts of the old certificate. After a recovery it may still name the cluster before, as the clients' CA does.
+    /// The hosts of the old certificate. After a recovery, it may still name the former cluster, as
+    /// the client CA does.
     fn old_hosts(&self, from: &Path, whose: &Name, before: u128) -> Result<Vec<Host>, InitError> {
         let path = self.old.clone().unwrap_or_else(|| from.join("node/server.crt"));
         let unknown = |cause: String| InitError::OldHosts { member: self.member, path: path.clone(), cause };
@@ -54,11 +55,11 @@ impl Renew {
         if !leaf.name().is_some_and(is_theirs) {
             return Err(unknown(format!("it is {leaf}")));
         }
-        // Every certificate is for Juju's clients too.
+        // The Juju host is added to every server certificate anyway.
         let own = leaf.names.iter().filter(|name| *name != JUJU_HOST);
         let hosts: Vec<Host> = own.filter_map(|name| name.parse().ok()).collect();
         match hosts.is_empty() {
-            true => Err(unknown("it is for no host".to_owned())),
+            true => Err(unknown("it names no host".to_owned())),
             false => Ok(hosts),
         }
     }

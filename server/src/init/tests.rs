@@ -1,4 +1,4 @@
-//! What `init` makes, and what it refuses to touch.
+//! Tests of the folders that `init` creates, and of its errors.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -22,7 +22,7 @@ fn init(folder: PathBuf) -> Init {
     Init { folder, hosts, listen: None }
 }
 
-/// Each file below a folder with its mode, and each folder.
+/// The mode of every file and folder below `folder`.
 fn listed(folder: &Path) -> BTreeMap<String, u32> {
     let mut all = BTreeMap::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -41,7 +41,7 @@ fn names(path: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_new_clusters_folder_is_private_and_whole() {
+fn new_cluster_folder_is_private_and_complete() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("deep/tenure");
     let made = init(folder.clone()).cluster("alice", none()).unwrap();
@@ -52,11 +52,11 @@ fn a_new_clusters_folder_is_private_and_whole() {
     expected.extend(["ca", "data", "node", "operator"].map(|folder| (folder.to_owned(), 0o700)));
     assert_eq!(listed(&folder), expected);
     assert_eq!(fs::metadata(&folder).unwrap().permissions().mode() & 0o777, 0o700);
-    assert_eq!(fs::read_dir(folder.parent().unwrap()).unwrap().count(), 1, "nothing is left aside");
+    assert_eq!(fs::read_dir(folder.parent().unwrap()).unwrap().count(), 1, "no staging folder is left");
     let plain = parent.path().join("plain");
     fs::create_dir(&plain).unwrap();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode();
-    assert_eq!(mode(folder.parent().unwrap()), mode(&plain), "others may pass through what is above");
+    assert_eq!(mode(folder.parent().unwrap()), mode(&plain), "ancestors have the default mode");
 
     let uri = |role| format!("tenure://{:032x}/{role}", made.cluster);
     assert_eq!(
@@ -71,7 +71,7 @@ fn a_new_clusters_folder_is_private_and_whole() {
     let config =
         Config::load(&Flags { config: Some(folder.join("tenure.toml")), ..Flags::default() }).unwrap();
     assert_eq!((config.cluster, config.member), (Some(made.cluster), Some(1)));
-    assert_eq!(config.listen.to_string(), "0.0.0.0:7400", "others know it by a name of theirs");
+    assert_eq!(config.listen.to_string(), "0.0.0.0:7400", "the hosts are not loopback");
     assert_eq!(config.data, folder.join("data"));
     assert!(crate::tls::client_port(config.tls.unwrap()).is_ok());
     assert!(crate::tls::peer_port(config.peer_tls.unwrap(), config.cluster, config.member).is_ok());
@@ -82,7 +82,7 @@ fn a_new_clusters_folder_is_private_and_whole() {
 }
 
 #[test]
-fn validity_and_serial_numbers_are_as_they_should_be() {
+fn certificates_have_correct_validity_and_unique_serials() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("tenure");
     init(folder.clone()).cluster("alice", none()).unwrap();
@@ -98,7 +98,7 @@ fn validity_and_serial_numbers_are_as_they_should_be() {
         let (_, certificate) = X509Certificate::from_der(&der).unwrap();
         let validity = certificate.validity();
         let lasts = validity.not_after.timestamp() - validity.not_before.timestamp();
-        // Those of members end earlier, each its own time: 4 days and up to a day more, of member 1.
+        // Expiry is staggered: member 1 expires 4 to 5 days early.
         let earlier = if file.starts_with("ca/") { 0..=0 } else { 0..=5 * 86_400 };
         assert!(earlier.contains(&(days * 86_400 + 3_600 - lasts)), "{file}: {lasts}");
         assert_eq!(certificate.raw_serial().len(), 16, "{file}");
@@ -107,13 +107,13 @@ fn validity_and_serial_numbers_are_as_they_should_be() {
     }
     serials.sort();
     serials.dedup();
-    assert_eq!(serials.len(), 5, "no two are alike");
+    assert_eq!(serials.len(), 5, "serial numbers are unique");
 }
 
 const CA_DAYS: i64 = 3_653;
 
 #[test]
-fn members_certificates_end_on_different_days() {
+fn member_certificates_expire_on_different_days() {
     let parent = tempfile::tempdir().unwrap();
     let first = parent.path().join("1");
     init(first.clone()).cluster("alice", three()).unwrap();
@@ -131,7 +131,7 @@ fn members_certificates_end_on_different_days() {
 }
 
 #[test]
-fn a_further_member_is_vouched_for_by_the_same_cas() {
+fn additional_member_uses_the_same_cas() {
     let parent = tempfile::tempdir().unwrap();
     let (first, second) = (parent.path().join("tenure"), parent.path().join("tenure-2"));
     let cluster = init(first.clone()).cluster("alice", three()).unwrap().cluster;
@@ -155,12 +155,12 @@ fn a_further_member_is_vouched_for_by_the_same_cas() {
         let config = Config::load(&flags).unwrap();
         assert_eq!((config.cluster, config.member), (Some(cluster), Some(member)));
         assert_eq!(config.peer_voters, three());
-        assert_eq!(config.peer_listen.unwrap().to_string(), listens, "the second is reached by a name");
+        assert_eq!(config.peer_listen.unwrap().to_string(), listens, "a DNS name means all interfaces");
     }
 }
 
 #[test]
-fn certificates_that_end_are_made_again_and_only_where_that_is_said() {
+fn certificates_are_reissued_only_by_renew() {
     let parent = tempfile::tempdir().unwrap();
     let (first, again) = (parent.path().join("tenure"), parent.path().join("again"));
     init(first.clone()).cluster("alice", none()).unwrap();
@@ -172,7 +172,7 @@ fn certificates_that_end_are_made_again_and_only_where_that_is_said() {
         "ca ca/client.crt ca/peer.crt node node/peer.crt node/peer.key node/server.crt node/server.key";
     assert_eq!(listed(&again).into_keys().collect::<Vec<_>>(), files.split(' ').collect::<Vec<_>>());
     for file in ["node/peer.crt", "node/server.crt"] {
-        assert_eq!(names(&again.join(file)), names(&first.join(file)), "also the hosts");
+        assert_eq!(names(&again.join(file)), names(&first.join(file)), "the hosts are kept");
     }
     assert_ne!(
         fs::read(again.join("node/peer.key")).unwrap(),
@@ -181,7 +181,7 @@ fn certificates_that_end_are_made_again_and_only_where_that_is_said() {
 }
 
 #[test]
-fn certificates_of_a_member_that_has_joined_are_made_again_from_its_old_one() {
+fn renewal_of_a_joined_member_uses_its_old_certificate() {
     let parent = tempfile::tempdir().unwrap();
     let folder = |name: &str| parent.path().join(name);
     let (first, joined) = (folder("tenure"), folder("tenure-4"));
@@ -195,12 +195,12 @@ fn certificates_of_a_member_that_has_joined_are_made_again_from_its_old_one() {
     assert_eq!(names(&folder("again/node/server.crt")), names(&joined.join("node/server.crt")));
     let hosts = vec!["10.0.0.4".parse().unwrap()];
     let other = Renew { folder: folder("other"), hosts: hosts.clone(), ..renew };
-    assert_eq!(other.make(&first).unwrap(), hosts, "hosts that are given are the only ones");
+    assert_eq!(other.make(&first).unwrap(), hosts, "explicit hosts replace the old ones");
     assert!(names(&folder("other/node/server.crt")).contains(&"10.0.0.4".to_owned()));
 }
 
 #[test]
-fn a_further_operator_has_a_certificate_and_no_ca() {
+fn additional_operator_gets_a_certificate_but_no_ca_key() {
     let parent = tempfile::tempdir().unwrap();
     let (first, bob) = (parent.path().join("tenure"), parent.path().join("tenure-bob"));
     let cluster = init(first.clone()).cluster("alice", none()).unwrap().cluster;
@@ -214,25 +214,25 @@ fn a_further_operator_has_a_certificate_and_no_ca() {
 }
 
 #[test]
-fn a_voter_that_nobody_knows_is_refused() {
+fn unlisted_voter_is_rejected() {
     let parent = tempfile::tempdir().unwrap();
     let (alone, first) = (parent.path().join("alone"), parent.path().join("first"));
     init(alone.clone()).cluster("alice", none()).unwrap();
     init(first.clone()).cluster("alice", three()).unwrap();
     let second = init(parent.path().join("second"));
     let error = |from: &Path, member| second.member(member, from, Further::New).unwrap_err().to_string();
-    assert!(error(&alone, 2).contains("for a member alone, which would not know member 2"));
-    assert!(error(&first, 4).contains("member 4 is none of the cluster's first voters, 1=localhost:7401,2="));
+    assert!(error(&alone, 2).contains("single-member cluster, which has no member 2"));
+    assert!(error(&first, 4).contains("member 4 is not among the initial voters (1=localhost:7401,2="));
     let others = parse_voters("2=b:1,3=c:1,4=d:1").unwrap();
     let error = second.cluster("alice", others).unwrap_err().to_string();
-    assert!(error.contains("member 1 is none of"), "{error}");
+    assert!(error.contains("member 1 is not among"), "{error}");
     fs::remove_file(first.join("tenure.toml")).unwrap();
     let error = second.member(2, &first, Further::New).unwrap_err().to_string();
     assert!(error.contains("voters cannot be read from") && error.contains("tenure.toml"), "{error}");
 }
 
 #[test]
-fn a_folder_that_vouches_for_nobody_is_named_with_the_reason() {
+fn unusable_ca_folder_is_reported_with_the_reason() {
     let parent = tempfile::tempdir().unwrap();
     let (first, other) = (parent.path().join("tenure"), parent.path().join("other"));
     init(first.clone()).cluster("alice", none()).unwrap();
@@ -247,13 +247,13 @@ fn a_folder_that_vouches_for_nobody_is_named_with_the_reason() {
     fs::copy(other.join("ca/client.crt"), first.join("ca/client.crt")).unwrap();
     assert!(error(&first, 2).contains("different clusters"));
     fs::copy(other.join("ca/peer.crt"), first.join("ca/client.crt")).unwrap();
-    assert!(error(&first, 2).contains("not that CA's certificate"));
+    assert!(error(&first, 2).contains("the expected CA"));
     assert!(!second.folder.exists(), "nothing is left behind");
     assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 2);
 }
 
 #[test]
-fn what_is_there_is_not_touched() {
+fn existing_files_are_not_overwritten() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("tenure");
     init(folder.clone()).cluster("alice", none()).unwrap();
@@ -271,14 +271,14 @@ fn what_is_there_is_not_touched() {
     fs::create_dir(&full).unwrap();
     fs::write(full.join("notes"), "mine").unwrap();
     let error = init(full.clone()).cluster("alice", none()).unwrap_err().to_string();
-    assert!(error.contains("files in it, and nothing was changed"), "{error}");
+    assert!(error.contains("not empty; nothing was changed"), "{error}");
     assert_eq!(fs::read_dir(&full).unwrap().count(), 1);
     let error = init(full.join("notes")).cluster("alice", none()).unwrap_err().to_string();
-    assert!(error.contains("is no folder"), "{error}");
+    assert!(error.contains("is not a folder"), "{error}");
 }
 
 #[test]
-fn an_operator_who_cannot_stand_in_a_certificate_is_refused() {
+fn invalid_operator_name_is_rejected() {
     let parent = tempfile::tempdir().unwrap();
     for name in ["", "a/b", "../x", "a b", "é"] {
         let error = init(parent.path().join("tenure")).cluster(name, none()).unwrap_err().to_string();
@@ -287,7 +287,7 @@ fn an_operator_who_cannot_stand_in_a_certificate_is_refused() {
 }
 
 #[test]
-fn a_word_for_a_shell_means_itself() {
+fn shell_quoting_preserves_the_word() {
     for (word, shown) in [
         ("a/b-c_d.e:1", "a/b-c_d.e:1"),
         ("a b", "'a b'"),

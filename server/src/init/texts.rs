@@ -1,10 +1,10 @@
-//! What stands in the files that are no certificates.
+//! Templates for `tenure.toml` and `operator.env`.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-/// Where clients find a member, in `operator.env`.
+/// The start of the endpoints line in `operator.env`.
 const ENDPOINTS: &str = "export TENURE_ENDPOINTS=";
 
 /// A member's configuration.
@@ -12,18 +12,18 @@ pub(super) struct Toml<'a> {
     pub(super) cluster: u128,
     pub(super) member: u64,
     pub(super) listen: SocketAddr,
-    /// Where a member that joins listens for the others.
+    /// The peer listener's address for a joining member.
     pub(super) peers_at: SocketAddr,
     pub(super) begins: &'a First,
-    /// The first operator's token, by its hash.
+    /// The hashed token of the first operator.
     pub(super) first_token: Option<&'a str>,
-    /// Clusters before this one, whose clients keep their certificates; empty where there are none.
+    /// The value of `tls.former_clusters`, or empty.
     pub(super) former: &'a str,
 }
 
-/// How a member begins.
+/// How a member enters its cluster.
 pub(super) enum First {
-    /// With these voters; with none, alone.
+    /// By bootstrapping it with these voters, or alone if there are none.
     With(BTreeMap<u64, String>),
     /// By joining a cluster.
     Joins,
@@ -48,8 +48,8 @@ impl Toml<'_> {
             },
         };
         format!(
-            "# Made by `tenure init`. `tenure serve --print-config` says what else there is to set.\n\
-             # Paths begin at this file's own folder: it may be moved, whole.\n\
+            "# Made by `tenure init`. `tenure serve --print-config` lists all settings.\n\
+             # Paths are relative to the folder of this file, so the folder can be moved.\n\
              \n\
              cluster = \"{cluster:032x}\"\n\
              member = {member}\n\
@@ -73,13 +73,13 @@ impl Toml<'_> {
     }
 }
 
-/// Voters as the configuration has them.
+/// Formats voters as in `peer.voters`.
 pub(super) fn listed(voters: &BTreeMap<u64, String>) -> String {
     voters.iter().map(|(id, address)| format!("{id}={address}")).collect::<Vec<_>>().join(",")
 }
 
-/// Where a voter listens that the others reach at `address`: there, where that is an address, and at every one of the machine
-/// where it is a name.
+/// The listen address for a voter that is advertised at `address`: the same for an IP address, and
+/// all interfaces for a DNS name other than `localhost`.
 fn peer_listen(address: &str) -> String {
     let Some((host, port)) = address.rsplit_once(':') else { return address.to_owned() };
     let bare = host.trim_start_matches('[').trim_end_matches(']');
@@ -90,9 +90,9 @@ fn peer_listen(address: &str) -> String {
     }
 }
 
-/// What an operator's shell reads.
+/// The contents of `operator.env`.
 pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_token: bool) -> String {
-    // A shell may stand anywhere when it reads this.
+    // Use absolute paths, because the file may be sourced from any folder.
     let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let path = |rest: &str| shell_quoted(&folder.join(rest).display().to_string());
     let token = match has_token {
@@ -100,8 +100,8 @@ pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_t
         false => String::new(),
     };
     format!(
-        "# Where the cluster is, and as whom to come: `. operator.env`, and tenure needs no flags. Made by `tenure init`.\n\
-         # More members, with commas between: the next is asked where one does not answer.\n\
+        "# Endpoints and credentials. After `. operator.env`, tenure needs no flags. Made by `tenure init`.\n\
+         # Separate several endpoints with commas. If one does not respond, the next is tried.\n\
          {ENDPOINTS}{endpoints}\n\
          export TENURE_CA={}\n\
          export TENURE_CERT={}\n\
@@ -113,12 +113,12 @@ pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_t
     )
 }
 
-/// The endpoints in another operator's, as a shell reads them.
+/// The endpoints in an existing `operator.env`, still quoted for the shell.
 pub(super) fn endpoints_in(env: &str) -> Option<&str> {
     env.lines().find_map(|line| line.strip_prefix(ENDPOINTS))
 }
 
-/// A word that a shell takes for what it says.
+/// Quotes a word for a POSIX shell, if necessary.
 pub fn shell_quoted(word: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-.:@%+=,".contains(&byte);
     match word.bytes().all(plain) {

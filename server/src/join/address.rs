@@ -1,22 +1,23 @@
-//! Whether the address that the other members are told is one where this member will listen.
+//! Checks that a joining member will listen at the address that it advertises.
 //!
-//! Only what is certain is refused: an address of this machine is reached as it is written. One that belongs to another machine, or is
-//! a name, may be passed on to this one, by a port mapping or a proxy; then it is for the operator to see to it.
+//! Only a certain mismatch is rejected: a local address without a listener. A DNS name or another
+//! machine's address may be forwarded by a port mapping or a proxy, which the operator must set up.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use super::JoinError;
 
-/// What is known of an address.
+/// How an advertised address leads to the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reached {
-    /// The member listens there, as far as can be told.
+    /// The member appears to listen at the address.
     Here,
-    /// Only where something passes connections on.
+    /// The address works only if something forwards connections.
     PassedOn,
 }
 
-/// Compares the address that the others are told with the configured `listen`; none is for the operator to give at the start.
+/// Compares the advertised `address` with the configured `listen`. If `listen` is `None`, the
+/// operator sets it at startup.
 pub(super) fn check(address: &str, listen: Option<SocketAddr>) -> Result<Reached, JoinError> {
     let (Some(listen), Some((host, port))) = (listen, address.rsplit_once(':')) else {
         return Ok(Reached::Here);
@@ -37,12 +38,12 @@ pub(super) fn check(address: &str, listen: Option<SocketAddr>) -> Result<Reached
     }
 }
 
-/// Whether a listener at `listen` takes connections to `ip`.
+/// Whether a listener at `listen` accepts connections to `ip`.
 fn hears(listen: IpAddr, ip: IpAddr) -> bool {
     listen == ip || (listen.is_unspecified() && (listen.is_ipv6() || ip.is_ipv4()))
 }
 
-/// Only an address that this machine has can be bound; nothing is sent.
+/// Whether `ip` is local. Only local addresses can be bound; nothing is sent.
 fn is_this_machines(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
@@ -52,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_own_address_without_a_listener_is_refused() {
+    fn local_address_without_a_listener_is_rejected() {
         let cases = [
             ("127.0.0.1:7401", "127.0.0.1:7401", Some(Reached::Here)),
             ("127.0.0.1:7401", "0.0.0.0:7401", Some(Reached::Here)),
@@ -60,7 +61,7 @@ mod tests {
             ("d.example:7401", "0.0.0.0:7401", Some(Reached::Here)),
             ("d.example:17401", "0.0.0.0:7401", Some(Reached::PassedOn)),
             ("d.example:7401", "127.0.0.1:7401", Some(Reached::PassedOn)),
-            // For documentation only (RFC 5737): no machine has it.
+            // Reserved for documentation (RFC 5737), so never local.
             ("192.0.2.7:7401", "127.0.0.1:7401", Some(Reached::PassedOn)),
             ("127.0.0.1:7402", "127.0.0.1:7401", None),
             ("127.0.0.2:7401", "127.0.0.1:7401", None),

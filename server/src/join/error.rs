@@ -1,4 +1,4 @@
-//! Why a member was not taken in.
+//! Errors of `tenure join`.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,48 +10,48 @@ use replica::Unchanged;
 use crate::error::{ExitKind, ServeError};
 use crate::service::Echo;
 
-/// Why a member was not taken in.
+/// Why a member could not join.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum JoinError {
     /// The configuration, the certificates or the data folder cannot be used.
     Serve(ServeError),
-    /// The token is no longer good.
+    /// The token has expired.
     Expired {
-        /// For how long.
+        /// The time since it expired.
         ago: Duration,
     },
-    /// That is no address.
+    /// The advertised address is invalid.
     Address {
-        /// What was given.
+        /// The address.
         address: String,
     },
-    /// The configuration does not listen at an address of this machine.
+    /// The advertised address is local, but the member will not listen there.
     NotListening {
-        /// Where the others would look for it.
+        /// The advertised address.
         address: String,
-        /// Where it listens.
+        /// The configured listen address.
         listen: SocketAddr,
     },
-    /// The configuration is another member's, or another cluster's.
+    /// The configuration and the token name different members or clusters.
     Another {
-        /// Whose: cluster and member, as far as it says.
+        /// The configured cluster and member, if set.
         configured: (Option<u128>, Option<u64>),
-        /// The token's.
+        /// The token's cluster and member.
         token: (u128, u64),
     },
-    /// The configuration is of a first voter, which begins a cluster.
+    /// The configuration is for an initial voter, which bootstraps a cluster.
     Begins,
-    /// The members are known by certificates, and this one has none.
+    /// The cluster uses TLS between members, but this member has no certificate.
     NoCertificate {
         /// The new member.
         member: u64,
     },
-    /// This one has a certificate, and the members talk without.
+    /// This member has a certificate, but the cluster uses no TLS between members.
     PlainThere,
-    /// A CA here is none of the cluster's.
+    /// A configured CA does not belong to the cluster.
     Authority {
-        /// The file with it.
+        /// The CA file.
         path: PathBuf,
         /// Its SHA-256.
         found: String,
@@ -63,22 +63,22 @@ pub enum JoinError {
         /// The member of the token.
         member: u64,
     },
-    /// The cluster says no.
+    /// The cluster rejected the request.
     Refused(String),
-    /// Nobody who leads was reached.
+    /// No leader was reached.
     Unreached {
-        /// Why, of each that was asked.
+        /// The error from each member that was tried.
         why: Vec<String>,
     },
-    /// It may be a member, or may be yet.
+    /// The outcome is unknown: the member may have been added, or may still be.
     Unknown {
-        /// What each of them said last, or that it said nothing.
+        /// The last error or timeout from each member.
         why: Vec<String>,
     },
 }
 
 impl JoinError {
-    /// Which kind of exit it is; none where it may be done.
+    /// The class of exit code for this error, or `None` if the outcome is unknown.
     pub fn exit_kind(&self) -> Option<ExitKind> {
         Some(match self {
             JoinError::Serve(error) => error.exit_kind(),
@@ -105,59 +105,67 @@ impl fmt::Display for JoinError {
             JoinError::Serve(error) => error.fmt(f),
             JoinError::Expired { ago } => write!(
                 f,
-                "the token ended {ago:?} ago by this machine's clock: have a new one made, with `tenure members invite`, or set the \
-                 clock right"
+                "the token expired {ago:?} ago by this machine's clock: create a new one with `tenure \
+                 members invite`, or correct the clock"
             ),
             JoinError::Address { address } => write!(
                 f,
-                "{} is no address: give --address HOST:PORT, where the other members will reach this one",
+                "{} is not an address: set --address to the HOST:PORT at which the other members will \
+                 reach this one",
                 Echo(address)
             ),
             JoinError::NotListening { address, listen } => write!(
                 f,
-                "the others would look for this member at {address}, and its configuration listens at {listen}; nothing was changed: give \
-                 that as --address, or set peer.listen"
+                "the other members would connect to {address}, but this member listens at {listen}; \
+                 nothing was changed: give that as --address, or set peer.listen"
             ),
             JoinError::Another { configured: (cluster, member), token } => {
                 let cluster = cluster.map_or("any cluster".to_owned(), |id| format!("cluster {id:032x}"));
                 let member = member.map_or("any member".to_owned(), |id| format!("member {id}"));
                 write!(
                     f,
-                    "the token is for member {} of cluster {:032x}, and the configuration for {member} of {cluster}: use the token \
-                     that was made for this one, or the configuration of that one",
+                    "the token is for member {} of cluster {:032x}, but the configuration is for \
+                     {member} of {cluster}: use a token and a configuration for the same member",
                     token.1, token.0
                 )
             }
             JoinError::Begins => f.write_str(
-                "peer.voters is set, and a member begins a cluster with others or joins one: leave it out to join",
+                "peer.voters is set, but it is only for bootstrapping a new cluster: remove it to join",
             ),
             JoinError::NoCertificate { member } => write!(
                 f,
-                "the cluster's members are known by certificates, and this one has none: make its folder where the CAs' keys are, \
-                 with `tenure init --node {member} --join --from tenure`, and join with --config"
+                "the cluster's members use certificates, but this one has none: create its folder on \
+                 the machine with the CA keys, with `tenure init --node {member} --join --from \
+                 tenure`, and join with --config"
             ),
             JoinError::PlainThere => f.write_str(
-                "peer.tls is set, and the cluster's members talk without TLS: leave it out here, or set it in all of them",
+                "peer.tls is set, but the cluster's members communicate without TLS: remove it here, \
+                 or set it on all members",
             ),
             JoinError::Authority { path, found } => write!(
                 f,
-                "{} has a CA, SHA-256 {found}, that is none of the cluster's: take the CA's file from a member of the cluster that \
-                 the token is of",
+                "{} contains a CA (SHA-256 {found}) that does not belong to the cluster: copy the CA \
+                 file from a member of the token's cluster",
                 path.display()
             ),
             JoinError::Begun { path, member } => write!(
                 f,
-                "the token is used: {} is a member's that has run already. Start it with `tenure serve`; for another member name \
-                 another folder, and a token that is not member {member}'s",
+                "the token is used: {} belongs to a member that has run already. Start it with \
+                 `tenure serve`. To add another member, use another folder and a token for an id other \
+                 than {member}",
                 path.display()
             ),
             JoinError::Refused(why) => f.write_str(why),
             JoinError::Unreached { why } => {
-                write!(f, "{}; nothing was changed: see whether the cluster serves, and try again", why.join("; "))
+                write!(
+                    f,
+                    "{}; nothing was changed: check that the cluster is serving, and try again",
+                    why.join("; ")
+                )
             }
             JoinError::Unknown { why } => write!(
                 f,
-                "{}: repeat the same line, which does no harm ({})",
+                "{}: it is safe to repeat the same command ({})",
                 Unchanged::Unknown,
                 why.join("; ")
             ),

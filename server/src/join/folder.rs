@@ -1,12 +1,12 @@
-//! The data folder of a member that asks to be taken in, until the cluster has answered.
+//! The data folder of a joining member, until the cluster has responded.
 //!
-//! ```text
-//!   no identity ────────────────────────────▶ New      made, and gone again where the cluster refuses
-//!   marked, by a `join` that was ended ─────▶ Again    it may have been taken in already
-//!   never in step, and not marked ──────────▶ Waiting  a server was started first, or an older `join` had no answer
-//!     the same, and that server runs ───────▶ Served   it goes on as soon as the cluster has taken it in
-//!   in step once ───────────────────────────▶ refused  it is a member
-//! ```
+//! | state of the folder | variant | meaning |
+//! |---|---|---|
+//! | no identity | `New` | created now, and removed if the cluster rejects the join |
+//! | marked by an interrupted `join` | `Again` | the member may already have been added |
+//! | unmarked, never caught up | `Waiting` | a server ran first, or an older `join` timed out |
+//! | the same, and locked | `Served` | its server continues once the member is added |
+//! | has caught up before | error | it is already a member |
 
 use replica::Asks;
 
@@ -15,20 +15,20 @@ use crate::config::Config;
 use crate::data::{Command, Data, DataError, Identity, JoiningAgain, NewData, identity_of};
 use crate::error::ServeError;
 
-/// The folder, and what is known of it.
+/// The folder, by the state in which it was found.
 pub(super) enum Folder {
-    /// It was made for this.
+    /// Created by this command.
     New(NewData),
-    /// An earlier `join` made it, and ended before it knew the answer.
+    /// Created by an earlier `join` that did not learn its outcome.
     Again(JoiningAgain),
-    /// Its member waits to be taken in.
+    /// Belongs to a stopped member that is waiting to be added.
     Waiting(Data),
-    /// So does that of a server that runs.
+    /// Belongs to a running member that is waiting to be added.
     Served,
 }
 
 impl Folder {
-    /// Takes the folder that `config` names, for the member of `token`.
+    /// Opens the configured folder for the member of `token`.
     pub(super) fn open(config: &Config, token: &JoinToken) -> Result<Folder, JoinError> {
         let whose = (token.cluster, token.member);
         if let Some(again) = NewData::join_again(&config.data, whose)? {
@@ -51,7 +51,7 @@ impl Folder {
         }
     }
 
-    /// Whether the same folder may have asked before.
+    /// Whether a join request may already have been sent for this folder.
     pub(super) fn asks(&self) -> Asks {
         match self {
             Folder::New(_) => Asks::First,
@@ -59,12 +59,12 @@ impl Folder {
         }
     }
 
-    /// Whether its server runs.
+    /// Whether the member's server is running.
     pub(super) fn is_served(&self) -> bool {
         matches!(self, Folder::Served)
     }
 
-    /// The member was taken in.
+    /// Completes the folder after the cluster has added the member.
     pub(super) fn settle(self) -> Result<(), JoinError> {
         match self {
             Folder::New(new) => new.settle()?,
@@ -75,7 +75,7 @@ impl Folder {
         Ok(())
     }
 
-    /// It may have been: the folder stays, so that it can ask again.
+    /// Keeps the folder after an unknown outcome, so that the join can be retried.
     pub(super) fn leave(self) {
         if let Folder::New(new) = self {
             new.leave();

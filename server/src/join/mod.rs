@@ -1,20 +1,22 @@
-//! `tenure join`: a new member is taken into a cluster, before it runs.
+//! `tenure join`: adds a new member to a cluster before the member starts.
 //!
 //! ```text
-//!   an operator                        the new machine                         the cluster
-//!   members invite 4 ──token──▶ join: token, address, certificate, folder?
-//!                                 │ data folder: member 4 of CLUSTER, joined
-//!                                 └──── take me in, at HOST:PORT ────────────▶ whoever leads: is 4 new? ──▶ an observer more
-//!                               serve ◀────────────────────── the log ─────────┘
+//!   operator                    new machine                        leader
+//!   members invite 4 ──token──▶ join: check token, address, certificate
+//!                                 │ create the data folder of member 4
+//!                                 └── join request, HOST:PORT ───▶ is id 4 unused?
+//!                               serve ◀──────── the log ────────── add an observer
 //! ```
 //!
-//! * The data folder is made first: an answer that is lost may be asked for again, by the same folder and no other. Where the
-//!   cluster refuses, the folder is gone again.
-//! * One use: the token names the member that it makes, and an id is one member's for the whole of a cluster's life, as the
-//!   replicated log has it. Nothing else needs to be remembered, or forgotten, over a change of leader.
-//! * It goes over the peer port, and so by the same certificates as everything that members say to each other: a token opens
-//!   nothing to whoever has none. The CAs in it keep a newcomer from believing the members of another cluster.
-//! * When a token ends is judged here, by the wall clock that judges certificates too; it decides nothing about leases.
+//! * The data folder is created first. If the response is lost, only that folder may retry. If the
+//!   cluster rejects the request, the folder is removed.
+//! * A token works once, because it names the new member and the replicated log never accepts an id
+//!   twice. No other state has to survive a change of leader.
+//! * The request uses the peer port and its mutual TLS, so a token is useless without a
+//!   certificate. The CA fingerprints in the token keep the new member from trusting another
+//!   cluster.
+//! * The token's expiry is checked here, by the wall clock, as for certificates. It has no effect
+//!   on leases.
 
 mod address;
 mod error;
@@ -38,48 +40,48 @@ use crate::failpoints::step;
 use crate::peers::{Carrier, Security, Who};
 use crate::tls;
 
-/// How long one member may take to answer.
+/// The timeout for one member's response.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How long after all of them were asked in vain they are asked again.
+/// The delay before the next round, after every member was tried.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What to join, and as whom.
+/// Options for joining a cluster.
 #[derive(Clone, Debug)]
 pub struct Join {
-    /// By which token.
+    /// The token from `tenure members invite`.
     pub token: JoinToken,
     /// Where the others will reach the new member.
     pub address: String,
-    /// What it will be served with.
+    /// The new member's configuration.
     pub config: Config,
-    /// How long the cluster may take.
+    /// The overall timeout.
     pub patience: Duration,
 }
 
-/// A member that was taken in.
+/// The result of a successful join.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
     /// The cluster.
     pub cluster: u128,
-    /// Its id there.
+    /// The new member's id.
     pub member: u64,
     /// Its data folder.
     pub data: PathBuf,
-    /// Whether its server runs already, and has waited for this.
+    /// Whether its server is already running and was waiting for the join.
     pub is_served: bool,
-    /// Whether the others reach it only where something passes connections on to `peer.listen`.
+    /// Whether its address works only if something forwards connections to `peer.listen`.
     pub is_passed_on: bool,
 }
 
-/// Seconds since 1970 by this machine's wall clock: for a token's end, and for nothing else.
+/// The Unix time in seconds. Use it only for the expiry of tokens.
 pub fn wall_seconds() -> u64 {
     u64::try_from(tls::wall_seconds()).unwrap_or(0)
 }
 
-/// Has a member taken in.
+/// Asks the cluster to add a member, and prepares its data folder.
 ///
 /// # Errors
-/// [`JoinError`]; but for [`JoinError::Unknown`], nothing was changed.
+/// [`JoinError`]. Nothing was changed, except possibly after [`JoinError::Unknown`].
 pub fn join(join: Join) -> Result<Joined, JoinError> {
     let Join { token, address, mut config, patience } = join;
     check(&token, &address, &config)?;
@@ -91,7 +93,7 @@ pub fn join(join: Join) -> Result<Joined, JoinError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| ServeError::System { what: "making a runtime", error })?;
+        .map_err(|error| ServeError::System { what: "creating a runtime", error })?;
     let carrier = Carrier::new(me, security);
     step("ask", &[&config.data]);
     let asked = runtime.block_on(ask(&carrier, &token, &address, folder.asks(), patience));
@@ -132,7 +134,7 @@ fn check(token: &JoinToken, address: &str, config: &Config) -> Result<(), JoinEr
     }
 }
 
-/// What the others are called with; they must be the ones whose CAs the token names.
+/// Loads the TLS configuration for connecting to the members, and checks its CAs against the token.
 fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
     let Some(files) = &config.peer_tls else {
         return match token.authorities.is_empty() {
@@ -153,7 +155,7 @@ fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
     Ok(Security::Mutual(std::sync::Arc::new(kept)))
 }
 
-/// Asks the members in turn, until one leads and answers.
+/// Sends the join request to each member in turn, until the leader responds.
 async fn ask(
     carrier: &Carrier,
     token: &JoinToken,
@@ -175,7 +177,7 @@ async fn ask(
                 Ok(Ok(Err(Unchanged::Refused(why)))) => return Err(JoinError::Refused(why)),
                 Ok(Ok(Err(error @ Unchanged::NoLeader))) => why.push(format!("member {id}: {error}")),
                 Ok(Err(error)) if !error.may_have_arrived => why.push(error.why),
-                // It may be a member by now: whoever is asked next is asked again by the same folder.
+                // The request may have succeeded, so mark further requests as retries.
                 Ok(Err(error)) => {
                     asks = Asks::Again;
                     why.push(format!("member {id} at {at}: {}", error.why));

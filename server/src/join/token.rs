@@ -1,13 +1,16 @@
-//! The token by which a new member finds its cluster: who it will be there, who the others are, and until when it is good.
+//! The join token. It tells a new member its id and the addresses of the cluster's members.
+//!
+//! A token is `tenure-join-` followed by these little-endian fields in lower-case hexadecimal:
 //!
 //! ```text
-//! tenure-join- and hexadecimal digits, the letters small, of
-//!   version 1 u8 │ cluster u128 │ member u64 │ good until, seconds since 1970, u64
-//!   CAs u8, each: SHA-256, 32 bytes │ members u8, each: id u64, length u16, address │ crc32c u32 of all before
+//! version 1 u8 │ cluster u128 │ member u64 │ expiry in Unix seconds u64
+//! CA count u8, each: SHA-256 (32 bytes)
+//! member count u8, each: id u64, length u16, address
+//! crc32c u32 of all preceding bytes
 //! ```
 //!
-//! Little-endian. It is no secret: between members a certificate proves who one is, and the token only says where to go. Good once it
-//! is because it names the member that it makes, and an id is one member's for ever.
+//! The token is not secret, because members authenticate by certificate. It works only once,
+//! because a member id is never reused.
 
 use std::fmt::{self, Write as _};
 use std::str::FromStr;
@@ -18,34 +21,34 @@ use crate::tls::Fingerprint;
 
 const START: &str = "tenure-join-";
 const VERSION: u8 = 1;
-/// CAs that it names, at most: one, and while it is changed another.
+/// The maximum number of CAs in a token. Normally there is one, or two during a rotation.
 const AUTHORITIES_MAX: usize = 8;
 
-/// A token.
+/// A decoded join token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinToken {
     /// The cluster.
     pub cluster: u128,
-    /// The new member's id there.
+    /// The new member's id.
     pub member: u64,
-    /// Until when it is good, in seconds since 1970.
+    /// The expiry, in Unix seconds.
     pub until: u64,
-    /// The SHA-256 of each CA under which members' certificates are; none where they have none.
+    /// The SHA-256 of each peer CA. Empty if the members use no TLS.
     pub(super) authorities: Vec<Fingerprint>,
-    /// Members that may be asked, and where each is reached by the others.
+    /// The ids and peer addresses of the members to contact.
     pub members: Vec<(u64, String)>,
 }
 
-/// Why a text is no token.
+/// Why a join token is invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InvalidToken {
-    /// It does not begin as one does.
+    /// The prefix is missing.
     Start,
-    /// It was cut or altered on its way.
+    /// The token was truncated or altered.
     Damaged,
-    /// A newer program made it.
+    /// The token has this unsupported version.
     Newer(u8),
-    /// Something in it cannot be: what a program gave it.
+    /// An argument of [`JoinToken::new`] is invalid.
     Unfit(String),
 }
 
@@ -53,14 +56,19 @@ impl fmt::Display for InvalidToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             InvalidToken::Start => {
-                write!(f, "it is no token: one begins with {START}; copy the line that `tenure members invite` prints")
+                write!(
+                    f,
+                    "this is not a join token, which begins with {START}: copy the line that `tenure \
+                     members invite` prints"
+                )
             }
             InvalidToken::Damaged => f.write_str(
-                "the token was cut or altered on its way: copy it whole, as `tenure members invite` prints it",
+                "the token was cut or altered: copy all of it, as `tenure members invite` prints it",
             ),
             InvalidToken::Newer(found) => write!(
                 f,
-                "the token is of version {found}, and this program reads up to {VERSION}: upgrade this program to the cluster's"
+                "the token has version {found}, but this program reads up to {VERSION}: upgrade this \
+                 program to the cluster's version"
             ),
             InvalidToken::Unfit(what) => f.write_str(what),
         }
@@ -70,10 +78,10 @@ impl fmt::Display for InvalidToken {
 impl std::error::Error for InvalidToken {}
 
 impl JoinToken {
-    /// A token of these parts; `authorities` are SHA-256 in hexadecimal digits.
+    /// Creates a token. `authorities` are SHA-256 fingerprints in hexadecimal.
     ///
     /// # Errors
-    /// A part that cannot be: the digits, an address, or their number.
+    /// A fingerprint or address is invalid, or their number is out of range.
     pub fn new(
         cluster: u128,
         member: u64,
@@ -88,13 +96,14 @@ impl JoinToken {
         };
         if let Some((id, _)) = members.iter().find(|(_, address)| !is_address(address)) {
             return unfit(format!(
-                "member {id} has no address at which others reach it: restart it with --peer-listen, and tell its address with \
-                 `tenure members set-address {id} HOST:PORT`"
+                "member {id} has no peer address: restart it with --peer-listen, and set its address \
+                 with `tenure members set-address {id} HOST:PORT`"
             ));
         }
         if members.is_empty() || members.len() > VOTERS_MAX || authorities.len() > AUTHORITIES_MAX {
             return unfit(format!(
-                "a token has 1 to {VOTERS_MAX} members and at most {AUTHORITIES_MAX} CAs, and not {} and {}",
+                "a token needs 1 to {VOTERS_MAX} members and at most {AUTHORITIES_MAX} CAs, not {} \
+                 and {}",
                 members.len(),
                 authorities.len()
             ));
@@ -102,7 +111,7 @@ impl JoinToken {
         Ok(JoinToken { cluster, member, until, authorities, members })
     }
 
-    /// The text of a token of these bytes, whatever they are, with the checksum that it takes.
+    /// Encodes arbitrary bytes as a token with a correct checksum.
     #[cfg(any(test, feature = "parsers"))]
     pub(crate) fn sealed_text(bytes: &[u8]) -> String {
         let checksum = crc32c::crc32c(bytes).to_le_bytes();
@@ -204,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_comes_back_as_it_was_and_one_that_was_cut_or_altered_is_none() {
+    fn token_round_trips_and_damage_is_detected() {
         let text = token().to_string();
         assert_eq!(text.parse(), Ok(token()));
         assert_eq!(format!(" {text}\n").parse(), Ok(token()));
@@ -218,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_tomorrow_is_known_as_that() {
+    fn newer_token_version_is_recognized() {
         let mut bytes = token().bytes();
         bytes[0] = 2;
         let length = bytes.len() - 4;
@@ -229,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn who_cannot_be_reached_is_in_none() {
+    fn token_needs_valid_addresses_and_fingerprints() {
         let made = JoinToken::new(7, 2, 1, &[], vec![(1, String::new())]);
         let said = made.unwrap_err().to_string();
         assert!(said.contains("set-address 1 HOST:PORT"), "{said}");
@@ -238,7 +247,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_token_that_was_changed_is_none(edits in edits(), words in edits_of_text(&["tenure-join-", "00", "ff", "A", " "])) {
+        fn mutated_token_is_rejected(edits in edits(), words in edits_of_text(&["tenure-join-", "00", "ff", "A", " "])) {
             let text = token().to_string();
             for changed in [edited_text(&text, &words), edited_text(&text, &edits)] {
                 let is_token = within_bounds(changed.len(), || parsers::join_token(&changed));
@@ -247,7 +256,7 @@ mod tests {
         }
 
         #[test]
-        fn one_that_was_changed_before_it_was_sealed_says_what_one_may(edits in edits()) {
+        fn mutated_token_with_valid_checksum_is_parsed_or_rejected(edits in edits()) {
             let mut bytes = token().bytes();
             bytes.truncate(bytes.len() - 4);
             let bytes = edited(&bytes, &edits);
@@ -256,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn one_with_more_members_or_authorities_than_there_may_be_is_none() {
+    fn token_with_out_of_range_fields_is_rejected() {
         let sealed = |authorities: usize, members: usize, member: u64| {
             let members = vec![(1, "a:7401".to_owned()); members];
             let authorities = vec![Fingerprint([7; 32]); authorities];

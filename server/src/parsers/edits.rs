@@ -1,10 +1,11 @@
-//! Good texts and bytes, changed a little: what is drawn at random never comes near.
+//! Small mutations of valid input, for property tests. Purely random input is rejected too early to
+//! test much.
 
 use allocation_counter::measure;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-/// One change of a row of bytes: a few put in the place of a few.
+/// One mutation: replaces a few bytes with a few others.
 #[derive(Clone, Debug)]
 pub(crate) struct Edit {
     at: Index,
@@ -12,12 +13,12 @@ pub(crate) struct Edit {
     put: Vec<u8>,
 }
 
-/// Changes of bytes.
+/// Generates mutations of binary input.
 pub(crate) fn edits() -> impl Strategy<Value = Vec<Edit>> {
     of(proptest::collection::vec(prop_oneof![any::<u8>(), Just(0xff), 0..4_u8], 0..3))
 }
 
-/// Changes of a text, with words that its readers look for.
+/// Generates mutations of text, which often insert one of the parser's keywords.
 pub(crate) fn edits_of_text(words: &'static [&'static str]) -> impl Strategy<Value = Vec<Edit>> {
     let word = proptest::sample::select(words).prop_map(str::to_owned);
     let put = prop_oneof![3 => word, 2 => "[ -~]{0,3}", 1 => "\\PC{0,2}", 1 => "[\u{0}-\u{1f}]{0,2}"];
@@ -39,17 +40,17 @@ pub(crate) fn edited(bytes: &[u8], edits: &[Edit]) -> Vec<u8> {
     bytes
 }
 
-/// As [`edited`], made a text again.
+/// Like [`edited`], for text.
 pub(crate) fn edited_text(text: &str, edits: &[Edit]) -> String {
     String::from_utf8_lossy(&edited(text.as_bytes(), edits)).into_owned()
 }
 
-/// What reading takes of memory at most, for each byte that is read: what it makes, the same again, and their texts.
+/// The memory allowed per input byte: the parsed value, its round trip, and their encodings.
 const MEMORY_PER_BYTE: u64 = 32;
-/// And for what does not depend on it: messages, and the tables of what is known.
+/// The fixed memory allowance, for messages and lookup tables.
 const MEMORY: u64 = 64 * 1024;
 
-/// Reads, and fails where that took more memory than `length` bytes account for.
+/// Runs `read`, and panics if it used more memory than `length` bytes of input justify.
 pub(crate) fn within_bounds<T>(length: usize, read: impl FnOnce() -> T) -> T {
     let mut result = None;
     let taken = measure(|| result = Some(read())).bytes_max;
@@ -60,6 +61,6 @@ pub(crate) fn within_bounds<T>(length: usize, read: impl FnOnce() -> T) -> T {
 
 #[test]
 #[should_panic = "1 bytes took"]
-fn a_reader_that_believes_a_length_is_found_out() {
+fn excessive_allocation_is_detected() {
     within_bounds(1, || vec![0_u8; 1 << 20].len());
 }

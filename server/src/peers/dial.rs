@@ -1,11 +1,11 @@
-//! Calling another member: one connection, made when something is asked, and made anew after it has failed.
+//! The outbound connection to one member. It is opened on demand, and reopened after a failure.
 //!
 //! ```text
-//!            asked                 welcome
-//!   apart ─────────▶ connecting ───────────▶ connected: frames ▶, ◀ answers
-//!     ▲                  │ why not               │ why it ended
-//!     │   a pause        ▼                       ▼
-//!     └──────────── what is asked fails at once ◀┘   (no pause after a connection that worked for a while)
+//!          request                accepted
+//!   idle ──────────▶ connecting ───────────▶ connected: send requests, receive responses
+//!     ▲                  │ failed                │ closed
+//!     │                  ▼                       │
+//!     └── backoff: requests fail at once ◀───────┘  (no backoff after a stable connection)
 //! ```
 
 use std::collections::BTreeMap;
@@ -24,18 +24,19 @@ use super::said::Said;
 use super::socket::{self, Stream};
 use super::{HELLO_WITHIN, Security, UNANSWERED_MAX, Who};
 
-/// The first pause after a connection that could not be made, or did not last; each is twice the one before.
+/// The initial backoff after a failed or short-lived connection. It doubles each time.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
-/// The longest: so late at most is a member found that has returned.
+/// The maximum backoff, which bounds the delay in reconnecting to a restarted member.
 const PAUSE_MAX: Duration = Duration::from_millis(250);
-/// A connection that lasted so long worked: after it there is no pause.
+/// A connection that lasted this long counts as stable, and is reopened without backoff.
 const WORKED: Duration = Duration::from_secs(1);
-/// A member that has answered nothing for so long, though it was asked, is said to be silent: its process may be stopped.
+/// A member that leaves requests unanswered for this long is logged as unresponsive. Its process
+/// may be suspended.
 const SILENT_AFTER: Duration = Duration::from_secs(2);
-/// Bytes that are gathered before they go out.
+/// The size of the read and write buffers.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// Carries what is asked of one member.
+/// The task that sends requests to one member.
 pub(super) struct Dialer {
     me: Who,
     security: Security,
@@ -43,7 +44,7 @@ pub(super) struct Dialer {
     address: String,
     asked: UnboundedReceiver<Ask>,
     said: Said,
-    /// Whether it was said that the member is not reached.
+    /// Whether the member has been logged as unreachable.
     is_missed: bool,
 }
 
@@ -58,7 +59,7 @@ impl Dialer {
         Dialer { me, security, member, address, asked, said: Said::default(), is_missed: false }
     }
 
-    /// Until nobody is left who could ask.
+    /// Runs until all senders of requests are dropped.
     pub(super) async fn run(mut self) {
         let mut pause = Duration::ZERO;
         while let Some(first) = self.asked.recv().await {
@@ -96,7 +97,8 @@ impl Dialer {
         Ok(stream)
     }
 
-    /// Carries until the connection fails, and says why it did; everything that was asked over it has failed then.
+    /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
+    /// the reason.
     async fn carry(&mut self, first: Ask, stream: Stream) -> String {
         let (read, write) = tokio::io::split(stream);
         let (unanswered, silence) = (Unanswered::default(), self.silence());
@@ -109,7 +111,7 @@ impl Dialer {
         why
     }
 
-    /// Fails what is asked meanwhile, and what was asked before.
+    /// Waits for `pause`, and fails all queued and new requests meanwhile.
     async fn rest(&mut self, why: &str, pause: Duration) {
         let why = Unreached::never_left(self.worded(why));
         let pause = sleep(pause);
@@ -133,21 +135,23 @@ impl Dialer {
 
     fn tell(&mut self, why: &str) {
         if self.said.is_news(why, Instant::now()) {
-            tracing::warn!(member = self.member, address = self.address, why, "a member is not reached");
+            tracing::warn!(member = self.member, address = self.address, why, "a member is unreachable");
             self.is_missed = true;
         }
     }
 
     fn tell_connected(&mut self) {
         match std::mem::take(&mut self.is_missed) {
-            true => tracing::info!(member = self.member, address = self.address, "a member is reached again"),
+            true => {
+                tracing::info!(member = self.member, address = self.address, "a member is reachable again")
+            }
             false => tracing::debug!(member = self.member, address = self.address, "connected to a member"),
         }
     }
 }
 
 fn fail(ask: Ask, why: Unreached) {
-    // Nobody may be waiting any more.
+    // The requester may have given up.
     drop(ask.answer.send(Err(why)));
 }
 
@@ -172,7 +176,7 @@ async fn send(
                     }
                 },
             };
-            // Nobody is left who could ask.
+            // All senders were dropped.
             let Some(ask) = ask else { return Ok(()) };
             let Some((sending, answer)) = ask.take() else { continue };
             number += 1;
@@ -210,11 +214,11 @@ async fn receive(from: impl AsyncRead + Unpin, unanswered: &Unanswered, mut sile
     }
 }
 
-/// Whether a member that is connected answers.
+/// Logs when a connected member stops or resumes responding.
 struct Silence {
     member: u64,
     address: String,
-    /// Since the last look.
+    /// Whether a response arrived since the last check.
     has_answered: bool,
     is_told: bool,
 }
@@ -227,7 +231,7 @@ impl Silence {
             tracing::warn!(
                 member = self.member,
                 address = self.address,
-                "a member is connected, and answers nothing"
+                "a member is connected but does not respond"
             );
         }
     }
@@ -235,17 +239,17 @@ impl Silence {
     fn hear(&mut self) {
         self.has_answered = true;
         if std::mem::take(&mut self.is_told) {
-            tracing::info!(member = self.member, address = self.address, "a member answers again");
+            tracing::info!(member = self.member, address = self.address, "a member responds again");
         }
     }
 }
 
-/// What was sent over a connection and has no answer yet, by its number.
+/// The requests on a connection that await a response, by request id.
 #[derive(Default)]
 struct Unanswered(Mutex<BTreeMap<u64, (Instant, Waiting)>>);
 
 impl Unanswered {
-    /// Whether there was room for one more.
+    /// Registers a request. If the limit is reached, fails it and returns false.
     fn add(&self, number: u64, answer: Waiting) -> bool {
         let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if waiting.len() >= UNANSWERED_MAX {
@@ -255,20 +259,20 @@ impl Unanswered {
         match has_room {
             true => drop(waiting.insert(number, (Instant::now(), answer))),
             false => {
-                let why = format!("{UNANSWERED_MAX} frames are without an answer already, the limit");
+                let why = format!("the limit of {UNANSWERED_MAX} unanswered requests is reached");
                 drop(answer.send(Err(Unreached::never_left(why))));
             }
         }
         has_room
     }
 
-    /// How long the first of them has been without one.
+    /// The age of the oldest pending request.
     fn oldest(&self) -> Duration {
         let waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         waiting.values().next().map_or(Duration::ZERO, |(asked, _)| asked.elapsed())
     }
 
-    /// An answer to what nobody asked, or waits for any more, is of no use to anybody.
+    /// Delivers a response. It is dropped if its request is unknown or was abandoned.
     fn answer(&self, number: u64, bytes: Vec<u8>) {
         let waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
         let _: Option<Result<(), _>> = waiting.map(|(_, waiting)| waiting.send(Ok(bytes)));

@@ -1,4 +1,4 @@
-//! Frames on a connection: a length, the number of an ask, and bytes that are not ours to read.
+//! Framing between members: a length, a request id and an opaque payload.
 
 use std::fmt;
 use std::io;
@@ -7,19 +7,19 @@ use replica::PEER_FRAME_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 const HEAD_BYTES: usize = 12;
-/// A buffer that a long frame has made larger than this is given back.
+/// The read buffer shrinks to this size after a larger frame.
 const KEPT_BYTES: usize = 1024 * 1024;
 
 /// Why no frame could be read.
 #[derive(Debug)]
 pub(super) enum Broken {
-    /// The other side ended the connection, between two frames.
+    /// The peer closed the connection between two frames.
     Closed,
-    /// And this, within one.
+    /// The peer closed the connection in the middle of a frame.
     Cut,
-    /// A frame is longer than it may be.
+    /// A frame exceeds the size limit.
     TooLong(u32),
-    /// The system.
+    /// An I/O error.
     Io(io::Error),
 }
 
@@ -29,7 +29,7 @@ impl fmt::Display for Broken {
             Broken::Closed => f.write_str("it closed the connection"),
             Broken::Cut => f.write_str("the connection was cut in the middle of a frame"),
             Broken::TooLong(bytes) => {
-                write!(f, "a frame of {bytes} bytes was announced, and the limit is {PEER_FRAME_BYTES_MAX}")
+                write!(f, "a frame of {bytes} bytes was announced; the limit is {PEER_FRAME_BYTES_MAX}")
             }
             Broken::Io(error) => write!(f, "the connection failed: {error}"),
         }
@@ -42,7 +42,8 @@ impl From<io::Error> for Broken {
     }
 }
 
-/// Reads the next frame into `bytes`, and gives the number of its ask. Dropped halfway, it leaves the connection of no use.
+/// Reads the next frame into `bytes`, and returns its request id. Not cancel-safe: dropping the
+/// future leaves the connection unusable.
 pub(super) async fn read(from: &mut (impl AsyncRead + Unpin), bytes: &mut Vec<u8>) -> Result<u64, Broken> {
     let mut head = [0; HEAD_BYTES];
     let mut have = 0;
@@ -60,12 +61,12 @@ pub(super) async fn read(from: &mut (impl AsyncRead + Unpin), bytes: &mut Vec<u8
     }
     bytes.clear();
     bytes.shrink_to(KEPT_BYTES);
-    // It grows with what comes: a length alone takes no memory.
+    // Grow the buffer as data arrives, so that an announced length alone allocates nothing.
     let came = from.take(u64::from(length)).read_to_end(bytes).await?;
     if came < length as usize { Err(Broken::Cut) } else { Ok(u64::from_le_bytes(ask)) }
 }
 
-/// Writes a frame, which must not be too long. What is written may wait in a buffer of `to`.
+/// Writes a frame without flushing. The frame must be within the size limit.
 pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), ask: u64, bytes: &[u8]) -> io::Result<()> {
     debug_assert!(bytes.len() <= PEER_FRAME_BYTES_MAX, "a frame of {} bytes", bytes.len());
     let mut head = [0; HEAD_BYTES];

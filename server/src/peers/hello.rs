@@ -1,4 +1,6 @@
-//! Who calls, whom it means, and why they do not talk: the first words on a connection. The drawing is in the module above.
+//! The hello exchange, which opens a connection between members. Both sides state their identity
+//! and protocol versions, and the listener accepts or rejects the caller. The parent module shows
+//! the format.
 
 use std::fmt;
 use std::io;
@@ -10,18 +12,18 @@ use super::socket::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, Who};
 use crate::tls;
 
-/// The versions of frames that this program speaks.
+/// The protocol versions that this program supports.
 const OURS: Versions = Versions { oldest: 1, newest: 1 };
 
 const MAGIC: [u8; 6] = *b"TENURE";
 const CALLS: u8 = 1;
 const ANSWERS: u8 = 2;
-/// Both hellos begin alike: what they are, the versions, the cluster.
+/// The length of the prefix that both hellos share: magic, kind, versions and cluster.
 const START_BYTES: usize = MAGIC.len() + 1 + 2 + 16;
 const CALL_BYTES: usize = START_BYTES + 8 + 8;
 const ANSWER_BYTES: usize = START_BYTES + 8 + 1;
 
-/// Versions that a program speaks, both included.
+/// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Versions {
     pub(super) oldest: u8,
@@ -43,7 +45,7 @@ impl fmt::Display for Versions {
     }
 }
 
-/// What a caller says first.
+/// The caller's hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) versions: Versions,
@@ -51,7 +53,7 @@ pub(super) struct Call {
     pub(super) meant: u64,
 }
 
-/// What it is answered.
+/// The listener's hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) versions: Versions,
@@ -59,30 +61,30 @@ pub(super) struct Answer {
     pub(super) verdict: u8,
 }
 
-/// Why two members do not talk, as both of them say it. `ours` is of the one that speaks.
+/// Why a connection was not established. Both sides use this type; `ours` is the local value.
 #[derive(Debug)]
 pub(super) enum Refusal {
-    /// They have no version of frames in common.
+    /// The members have no protocol version in common.
     Version { theirs: Versions, ours: Versions },
-    /// They are of two clusters.
+    /// The members belong to different clusters.
     Cluster { theirs: u128, ours: u128 },
-    /// Another member listens than was meant.
+    /// The listener is not the member that the caller expected.
     Member { listens: u64, meant: u64 },
     /// A member called itself, or two have the same id.
     Itself(u64),
-    /// The other's certificate is not that of who it is, or was meant to be.
+    /// The peer's certificate does not match its claimed or expected identity.
     Certificate { found: Who, wanted: Who },
-    /// This member's certificate is not that of who it says it is: the listener says so.
+    /// The listener reports that this member's certificate does not match its hello.
     Disbelieved,
-    /// The listener has as many callers as it may have.
+    /// The listener has reached its connection limit.
     Full,
-    /// The other is no member of any cluster, or of one to come.
+    /// The peer is not a Tenure member, or sent a verdict that this version does not know.
     Strange(&'static str),
     /// No connection could be made.
     Unconnected(io::Error),
-    /// The other said nothing for as long as it may.
+    /// The peer sent no hello before the timeout.
     Silent,
-    /// The connection failed before both had spoken.
+    /// The connection failed during the exchange.
     Io(io::Error),
 }
 
@@ -105,40 +107,47 @@ impl fmt::Display for Refusal {
         match self {
             Refusal::Version { theirs, ours } => write!(
                 f,
-                "it speaks version {theirs} of the peers' protocol, and this member speaks {ours}: upgrade the older one"
+                "it speaks version {theirs} of the peer protocol, but this member speaks {ours}: \
+                 upgrade the older one"
             ),
             Refusal::Cluster { theirs, ours } => write!(
                 f,
-                "wrong cluster: it is of {theirs:032x}, and this member of {ours:032x}: correct the address, or give one of them \
-                 its own data folder"
+                "wrong cluster: it belongs to {theirs:032x}, and this member to {ours:032x}: correct \
+                 the address, or give one of them its own data folder"
             ),
             Refusal::Member { listens, meant } => write!(
                 f,
-                "wrong member: member {listens} listens there, and member {meant} was meant: correct the address"
+                "wrong member: expected member {meant}, but member {listens} listens there: correct \
+                 the address"
             ),
             Refusal::Itself(member) => write!(
                 f,
-                "wrong member: member {member} was called by itself, or by another with the same id: correct the address or the id"
+                "wrong member: member {member} connected to itself, or to another member with the \
+                 same id: correct the address or the id"
             ),
             Refusal::Certificate { found, wanted } => write!(
                 f,
-                "its certificate is of {found}, and {wanted} is wanted: correct the address, or give each its own certificate"
+                "its certificate is for {found}, not {wanted}: correct the address, or give each \
+                 member its own certificate"
             ),
             Refusal::Disbelieved => f.write_str(
-                "it says that this member's certificate is another's: give this one its own; the other's log says whose it is",
+                "it reports that this member uses another member's certificate: give this member its \
+                 own; the peer's log names the certificate",
             ),
             Refusal::Full => {
-                write!(f, "it has {INBOUND_MAX} connections of members, the limit: end some of them")
+                write!(f, "it has reached the limit of {INBOUND_MAX} peer connections: close some of them")
             }
             Refusal::Strange(what) => write!(f, "{what}: correct the address"),
             Refusal::Unconnected(error) => write!(f, "no connection: {}", said(error)),
-            Refusal::Silent => write!(f, "it did not say who it is within {HELLO_WITHIN:?}"),
-            Refusal::Io(error) => write!(f, "the connection ended before it said who it is: {}", said(error)),
+            Refusal::Silent => write!(f, "it did not identify itself within {HELLO_WITHIN:?}"),
+            Refusal::Io(error) => {
+                write!(f, "the connection ended before it identified itself: {}", said(error))
+            }
         }
     }
 }
 
-/// What failed; in our words where TLS did.
+/// Describes an I/O error, with a clearer message for TLS failures.
 fn said(error: &io::Error) -> String {
     tls::words(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
 }
@@ -149,14 +158,14 @@ impl From<io::Error> for Refusal {
     }
 }
 
-/// Says who calls, and hears whether it is welcome.
+/// Sends the caller's hello, and checks the listener's response.
 pub(super) async fn call(stream: &mut Stream, caller: Who, meant: u64) -> Result<(), Refusal> {
     stream.write_all(&Call { versions: OURS, caller, meant }.encode()).await?;
     stream.flush().await?;
     let mut bytes = [0; ANSWER_BYTES];
     stream.read_exact(&mut bytes).await?;
     let Answer { versions, listener, verdict } =
-        Answer::decode(&bytes).ok_or(Refusal::Strange("no peer listener of a member is there"))?;
+        Answer::decode(&bytes).ok_or(Refusal::Strange("this is not the peer port of a member"))?;
     let member = Refusal::Member { listens: listener.member, meant };
     match verdict {
         0 if listener.cluster != caller.cluster => {
@@ -170,12 +179,12 @@ pub(super) async fn call(stream: &mut Stream, caller: Who, meant: u64) -> Result
         4 => Err(Refusal::Itself(listener.member)),
         5 => Err(Refusal::Full),
         6 => Err(Refusal::Disbelieved),
-        _ => Err(Refusal::Strange("it refuses for a reason that this program does not know")),
+        _ => Err(Refusal::Strange("it rejected the connection for a reason that this version does not know")),
     }
 }
 
-/// Hears who calls, and says whether it is welcome, as it is with `room` for one more and where it is who it was proven to be.
-/// Gives the caller's id.
+/// Reads the caller's hello and sends the verdict. `proven` is the identity in the caller's
+/// certificate. `room` says whether another connection is allowed.
 pub(super) async fn answer(
     stream: &mut Stream,
     listener: Who,
@@ -184,7 +193,7 @@ pub(super) async fn answer(
 ) -> Result<Called, Refusal> {
     let mut bytes = [0; CALL_BYTES];
     stream.read_exact(&mut bytes).await?;
-    let call = Call::decode(&bytes).ok_or(Refusal::Strange("the caller is no member"))?;
+    let call = Call::decode(&bytes).ok_or(Refusal::Strange("the caller is not a member"))?;
     let judged = judge(call, listener, proven, room);
     let verdict = judged.as_ref().map_or_else(Refusal::verdict, |()| 0);
     stream.write_all(&Answer { versions: OURS, listener, verdict }.encode()).await?;
@@ -192,7 +201,7 @@ pub(super) async fn answer(
     Ok(Called { caller: call.caller.member, judged })
 }
 
-/// Who called, and whether it is welcome.
+/// The caller's id and the verdict.
 pub(super) struct Called {
     pub(super) caller: u64,
     pub(super) judged: Result<(), Refusal>,

@@ -1,4 +1,5 @@
-//! The ways to the other members, as the replica has them: what is asked waits here until [`dial`](super::dial) sends it.
+//! Implements `replica::Network`. Each member has a bounded queue of requests, which
+//! [`dial`](super::dial) sends.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -12,10 +13,10 @@ use tokio::sync::oneshot;
 use super::dial::Dialer;
 use super::{QUEUED_BYTES_MAX, Security, Who};
 
-/// What a frame costs beside its bytes, so that empty ones are bounded too.
+/// The fixed cost of a queued frame, so that the number of empty frames is bounded too.
 const FRAME_COST: usize = 128;
 
-/// The ways from this member to the others: one line to each, made when it is first wanted.
+/// This member's links to the other members, each created on first use.
 #[derive(Debug)]
 pub(crate) struct Carrier {
     me: Who,
@@ -23,7 +24,7 @@ pub(crate) struct Carrier {
     lines: Mutex<BTreeMap<u64, Line>>,
 }
 
-/// The way to one member.
+/// A handle to the request queue of one member.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     address: String,
@@ -31,20 +32,21 @@ pub(crate) struct Line {
     queued: Arc<AtomicUsize>,
 }
 
-/// Where an answer is wanted.
+/// The channel for a request's response.
 pub(super) type Waiting = oneshot::Sender<Result<Vec<u8>, Unreached>>;
 
-/// A frame that is to be sent, and where its answer is wanted.
+/// A queued frame and the channel for its response.
 #[derive(Debug)]
 pub(super) struct Ask {
     pub(super) frame: Vec<u8>,
     pub(super) answer: Waiting,
-    /// Its place in the queue, until it was sent.
+    /// The frame's share of the queue, held until it is sent.
     place: Place,
 }
 
 impl Ask {
-    /// Its frame and its place, to be dropped once it was sent; none where nobody waits for the answer any more.
+    /// Splits the request into frame and response channel. Returns `None` if the requester has
+    /// given up.
     pub(super) fn take(self) -> Option<(Sending, Waiting)> {
         (!self.answer.is_closed()).then_some((Sending { frame: self.frame, _place: self.place }, self.answer))
     }
@@ -57,7 +59,8 @@ pub(super) struct Sending {
 }
 
 impl Carrier {
-    /// The ways from this member to the others. They are used within the runtime that then carries them.
+    /// Creates a network without links. A link runs on the tokio runtime in which it is first
+    /// requested.
     pub(crate) fn new(me: Who, security: Security) -> Carrier {
         Carrier { me, security, lines: Mutex::default() }
     }
@@ -70,7 +73,8 @@ impl Network for Carrier {
         let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
         match lines.get(&member) {
             Some(line) if line.address == address => line.clone(),
-            // A member that has moved: the old line ends with the last link that has it.
+            // The member is new or has moved. An old connection closes when its last handle is
+            // dropped.
             _ => {
                 let line = Line::start(self.me, &self.security, member, address);
                 lines.insert(member, line.clone());
@@ -100,7 +104,7 @@ impl Line {
         match self.queued.fetch_update(Ordering::AcqRel, Ordering::Acquire, room) {
             Ok(_) => Ok(Place { queued: Arc::clone(&self.queued), cost }),
             Err(queued) => Err(Unreached::never_left(format!(
-                "{queued} bytes wait to be sent to {} already; the limit is {QUEUED_BYTES_MAX}",
+                "{queued} bytes are already queued for {}; the limit is {QUEUED_BYTES_MAX}",
                 self.address
             ))),
         }
@@ -114,18 +118,18 @@ impl Link for Line {
             Err(why) => return Box::pin(ready(Err(why))),
         };
         let (answer, answered) = oneshot::channel();
-        // Where the line has ended, the ask is dropped, and so is the answer's sender.
+        // If the dialer has ended, this drops the request and so closes its response channel.
         drop(self.asks.send(Ask { frame, answer, place }));
         let address = self.address.clone();
         Box::pin(async move {
-            answered
-                .await
-                .unwrap_or_else(|_| Err(Unreached::unanswered(format!("the way to {address} has ended"))))
+            answered.await.unwrap_or_else(|_| {
+                Err(Unreached::unanswered(format!("the connection to {address} was shut down")))
+            })
         })
     }
 }
 
-/// So many bytes of the queue.
+/// A reservation of bytes in the queue, released on drop.
 #[derive(Debug)]
 struct Place {
     queued: Arc<AtomicUsize>,

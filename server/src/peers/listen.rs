@@ -1,5 +1,5 @@
-//! Being called by the other members: who calls is asked first, then each frame is taken in its order, and answered when its
-//! answer has come about.
+//! Inbound connections from other members. After the hello exchange, requests are dispatched in
+//! order, and each response is sent as soon as it is ready.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -22,27 +22,27 @@ use super::said::Said;
 use super::socket::{self, Stream};
 use super::{HELLO_WITHIN, INBOUND_MAX, Security, UNANSWERED_MAX, Who};
 
-/// How long to leave the port alone where accepting failed, as with too many open files.
+/// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Callers that are being told that there is no room, or that they are not welcome.
+/// The maximum number of connections over the limit that are kept open to send them a rejection.
 const DOORSTEP_MAX: usize = 32;
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// What takes the frames of other members.
+/// Creates a request handler for each inbound connection.
 pub(crate) trait Answers: Send + Sync + 'static {
-    /// What takes those of one connection.
+    /// The handler's type.
     type Connection: Takes;
 
-    /// A new connection, of the member that calls.
+    /// Creates the handler for a connection from member `caller`.
     fn connection(&self, caller: u64) -> Self::Connection;
 }
 
-/// What takes the frames of one connection, in their order.
+/// Handles the requests of one connection, in order.
 pub(crate) trait Takes: Send + 'static {
-    /// Takes the next one; its answer comes about in its own time.
+    /// Dispatches a request, and returns a future of its response.
     ///
     /// # Errors
-    /// The connection is of no use.
+    /// The frame is invalid, and the connection must be closed.
     fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError>;
 }
 
@@ -60,19 +60,20 @@ impl<W: World> Takes for Connection<W> {
     }
 }
 
-/// What all connections share.
+/// The state that all inbound connections share.
 struct Listening<A> {
     me: Who,
     security: Security,
     answers: A,
     said: Said,
-    /// The newest connection of each caller, which a newer one ends.
+    /// For each caller, a sender that closes its current connection when dropped.
     newest: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     room: Arc<Semaphore>,
     connection_admission: Arc<Semaphore>,
 }
 
-/// Accepts the other members' connections, for as long as it is polled. To be called within the replica's runtime.
+/// Accepts connections from other members until the future is dropped. Must run on the replica's
+/// runtime.
 pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security: Security, answers: A) {
     let listening = Arc::new(Listening {
         me,
@@ -87,7 +88,7 @@ pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security:
         match listener.accept().await {
             Ok((tcp, from)) => listening.admit(tcp, from),
             Err(error) => {
-                listening.tell(format!("a connection of a member could not be accepted: {error}"));
+                listening.tell(format!("a peer connection could not be accepted: {error}"));
                 sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -95,7 +96,8 @@ pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security:
 }
 
 impl<A: Answers> Listening<A> {
-    /// Lets it in, or as far as the doorstep, where it is told that there is no room; beyond that it is closed without a word.
+    /// Spawns a task for a connection. Over the connection limit, the task only sends a rejection.
+    /// If too many rejections are in progress too, the connection is closed at once.
     fn admit(self: &Arc<Self>, tcp: TcpStream, from: SocketAddr) {
         let room = Arc::clone(&self.room).try_acquire_owned().ok();
         let connection_admission = match room {
@@ -121,11 +123,11 @@ impl<A: Answers> Listening<A> {
         let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(Refusal::Silent));
         let (stream, Called { caller, judged }) = match greeted {
             Ok(greeted) => greeted,
-            // It was stopped, or thought better of it.
+            // The caller was stopped or gave up.
             Err(Refusal::Io(error)) if is_gone(&error) => {
-                return tracing::debug!(%from, %error, "a caller went away before it said who it is");
+                return tracing::debug!(%from, %error, "a caller disconnected before it identified itself");
             }
-            Err(why) => return self.tell(format!("a caller from {from} was not let in: {why}")),
+            Err(why) => return self.tell(format!("a caller from {from} was rejected: {why}")),
         };
         if let Err(why) = judged {
             return self.tell(format!("member {caller}, calling from {from}, was refused: {why}"));
@@ -133,7 +135,7 @@ impl<A: Answers> Listening<A> {
         tracing::debug!(member = caller, %from, "a member has connected");
         let why = tokio::select! {
             why = carry(stream, self.answers.connection(caller)) => why,
-            () = self.newer(caller) => Some("it has made a newer one".to_owned()),
+            () = self.newer(caller) => Some("it opened a newer connection".to_owned()),
         };
         tracing::debug!(member = caller, %from, why, "a member's connection has ended");
         if let Some(why) = why {
@@ -141,12 +143,13 @@ impl<A: Answers> Listening<A> {
         }
     }
 
-    /// Once the caller has made a newer connection.
+    /// Registers the caller's connection, and returns a future that resolves when a newer one
+    /// replaces it.
     fn newer(&self, caller: u64) -> impl Future<Output = ()> + use<A> {
         let (replaces, replaced) = oneshot::channel();
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
         newest.retain(|_, replaces| !replaces.is_closed());
-        // The older one's end of it is dropped, and that tells.
+        // This drops the older connection's sender, which closes that connection.
         newest.insert(caller, replaces);
         async move { drop(replaced.await) }
     }
@@ -158,7 +161,8 @@ impl<A: Answers> Listening<A> {
     }
 }
 
-/// Takes and answers until the connection ends, and says why, or nothing where the caller closed it.
+/// Serves requests until the connection ends. Returns the reason, or `None` if the caller closed it
+/// cleanly.
 async fn carry(stream: Stream, connection: impl Takes) -> Option<String> {
     let (read, write) = tokio::io::split(stream);
     let (taken, answering) = unbounded_channel();
@@ -169,7 +173,7 @@ async fn carry(stream: Stream, connection: impl Takes) -> Option<String> {
     }
 }
 
-/// A frame that was taken: the number of its ask, what becomes its answer, and its place among those without one.
+/// A dispatched request: its id, its future response, and its in-flight permit.
 type Taken = (u64, Answering, OwnedSemaphorePermit);
 
 async fn take(
@@ -181,7 +185,7 @@ async fn take(
     let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
     let mut bytes = Vec::new();
     loop {
-        // Beyond these the caller's frames wait where they are.
+        // Backpressure: stop reading while too many requests are in flight.
         let place = Arc::clone(room).acquire_owned().await.ok()?;
         let number = match frame::read(&mut from, &mut bytes).await {
             Ok(number) => number,
@@ -195,7 +199,7 @@ async fn take(
     }
 }
 
-/// Writes answers in the order in which they come about.
+/// Writes responses in the order in which they complete.
 async fn answer(to: impl AsyncWrite + Unpin, mut taken: UnboundedReceiver<Taken>) -> std::io::Error {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     let mut answering = FuturesUnordered::new();
@@ -208,7 +212,7 @@ async fn answer(to: impl AsyncWrite + Unpin, mut taken: UnboundedReceiver<Taken>
                 continue;
             }
             Some(answered) = answering.next() => answered,
-            // Nothing else is ready: what was written must not wait for what is yet to come.
+            // No other response is ready, so do not hold back the buffered ones.
             flushed = to.flush(), if !is_flushed => match flushed {
                 Ok(()) => { is_flushed = true; continue }
                 Err(error) => return error,

@@ -1,31 +1,34 @@
-//! The peer port: members' frames over TCP. It carries, and decides nothing; what the frames say is `replica`'s.
+//! The TCP transport between members. The contents of the frames belong to `replica`.
+//!
+//! The *caller* opens a connection and sends requests. The *listener* accepts it and responds.
 //!
 //! ```text
-//!   replica::Link ──ask──▶ Line ══════ one connection ══════▶ listen ──take──▶ replica::Connection
-//!         ▲                  │  frames, as they were asked ▶     │                    │
-//!         └──── answer ◀─────┘ ◀ answers, as they come about ◀───┘◀───────────────────┘
+//! replica::Link ──▶ link ──▶ dial ═══ requests, in order ═══▶ listen ──▶ replica::Connection
+//!                                 ◀══ responses, any order ══
 //!
-//!   caller    hello    "TENURE" │ 1 u8 │ oldest u8 │ newest u8 │ cluster u128 │ caller u64 │ meant u64
-//!   listener  answer   "TENURE" │ 2 u8 │ oldest u8 │ newest u8 │ cluster u128 │ member u64 │ verdict u8
-//!   then both frames   length u32 │ ask u64 │ so many bytes
+//! caller    "TENURE" │ 1 u8 │ oldest u8 │ newest u8 │ cluster u128 │ caller u64 │ target u64
+//! listener  "TENURE" │ 2 u8 │ oldest u8 │ newest u8 │ cluster u128 │ member u64 │ verdict u8
+//! frames    length u32 │ request id u64 │ payload
 //!
-//!   verdict   0 welcome   1 unknown version   2 wrong cluster   3 wrong member   4 called by itself   5 full
-//!             6 another's certificate
+//! verdict   0 accepted   1 unknown version   2 wrong cluster   3 wrong member
+//!           4 connected to itself   5 full   6 certificate of another member
 //! ```
 //!
-//! Little-endian. The two hellos keep their form in every version, so that any two programs can tell each other why they do
-//! not talk: `oldest` to `newest` are the versions of what follows that each speaks, and they talk in the newest that both do.
-//! An answer has the number of the ask that it answers; answers come in any order.
+//! Integers are little-endian. The format of the two hellos never changes, so any two versions can
+//! report why they are incompatible. Each side supports the protocol versions `oldest` to `newest`,
+//! and the newest common one is used. A response carries the id of its request.
 //!
-//! * A member calls each other member over one connection, which all its links to that member share, and is called over
-//!   another. A newer connection of a caller ends its older one.
-//! * A connection that fails fails all that was asked over it. The next ask connects anew: at once after a connection that
-//!   worked, and otherwise after a pause of at most 250 ms, within which asks fail at once: a member that is down costs nothing.
-//! * Everything is bounded: bytes on their way to a member, frames without an answer, the length of a frame, connections that
-//!   call this member, the time for a connection and its hellos.
-//! * Why a member is not reached, and why a caller is refused, is logged when it is new, and not each time.
-//! * All of it runs on the replica's thread, behind no client. [`socket`] is the one place where connections are made, and
-//!   [`secure`] where they become TLS: each side then knows the other by its certificate, and believes no hello against that.
+//! * A member has one outbound connection to each other member, which all its links to that member
+//!   share. A caller's new connection replaces its old one.
+//! * A failed connection fails all its pending requests, and the next request reconnects. Unless
+//!   the connection was stable, there is a backoff of at most 250 ms, during which requests fail at
+//!   once. A member that is down therefore causes no delay.
+//! * Queued bytes, pending requests, frame size, inbound connections, and the time for connecting
+//!   and for the hellos are all bounded.
+//! * Repeated connection errors are logged once.
+//! * Everything runs on the replica's thread, so clients cannot delay it.
+//! * [`socket`] opens all connections, and [`secure`] adds TLS. With TLS, a hello must match the
+//!   sender's certificate.
 
 mod dial;
 mod frame;
@@ -49,14 +52,14 @@ pub(crate) use listen::accept;
 pub(crate) use secure::Security;
 pub(crate) use socket::bind;
 
-/// How long a connection may take, and then its hellos.
+/// The timeouts for connecting and for the hello exchange.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 const HELLO_WITHIN: Duration = Duration::from_secs(1);
-/// Frames without an answer, of one connection.
+/// The maximum number of pending requests on a connection.
 const UNANSWERED_MAX: usize = 4_096;
-/// Bytes of frames that wait to be sent to one member.
+/// The maximum number of bytes queued for one member.
 const QUEUED_BYTES_MAX: usize = 2 * replica::PEER_FRAME_BYTES_MAX;
-/// Connections that call this member: one of each other, with room for those that were lost and are not yet missed.
+/// The maximum number of inbound connections: one per member, plus dead ones not yet detected.
 const INBOUND_MAX: usize = 64;
 
 const _: () = assert!(
@@ -64,12 +67,12 @@ const _: () = assert!(
     "the longest frame must fit into an empty queue"
 );
 
-/// Who calls, or is called.
+/// The identity of one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Who {
     /// The cluster's id.
     pub(crate) cluster: u128,
-    /// The member's, within it.
+    /// The member's id in the cluster.
     pub(crate) member: u64,
 }
 

@@ -1,8 +1,8 @@
-//! What must hold of hellos of any bytes; see [`crate::parsers`].
+//! Properties of the hello and frame parsers; see [`crate::parsers`].
 
 use super::hello::{Answer, Call};
 
-/// A hello of either side: read as what its bytes say, or refused.
+/// Parses a hello of either side, and checks that it round-trips.
 pub fn hello(bytes: &[u8]) -> bool {
     let call = bytes.first_chunk().and_then(|bytes| Some((Call::decode(bytes)?.encode(), &bytes[..])));
     let answer = bytes.first_chunk().and_then(|bytes| Some((Answer::decode(bytes)?.encode(), &bytes[..])));
@@ -27,7 +27,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_hello_that_was_changed_is_what_it_says_then_or_none(edits in edits(), which in any::<bool>()) {
+        fn mutated_hello_is_parsed_or_rejected(edits in edits(), which in any::<bool>()) {
             let call = Call { versions: VERSIONS, caller: ME, meant: 2 }.encode();
             let answer = Answer { versions: VERSIONS, listener: ME, verdict: 6 }.encode();
             assert!(hello(&call) && hello(&answer));
@@ -36,7 +36,7 @@ mod tests {
         }
 
         #[test]
-        fn frames_take_no_more_memory_than_has_come_of_them(edits in edits(), more in any::<u8>()) {
+        fn frame_memory_is_bounded_by_received_bytes(edits in edits(), more in any::<u8>()) {
             let mut bytes = Vec::new();
             for body in [&b"an ask"[..], &[more; 300]] {
                 bytes.extend((body.len() as u32).to_le_bytes());
@@ -48,13 +48,13 @@ mod tests {
         }
     }
 
-    /// Reads frames until there are no more, and how that ended.
+    /// Reads frames until the first error, and returns it.
     fn read_all(bytes: &[u8]) -> Broken {
         use futures_util::FutureExt as _;
         let (mut from, mut frame) = (bytes, Vec::new());
         loop {
             let read = frame::read(&mut from, &mut frame).now_or_never();
-            if let Err(broken) = read.expect("a slice never makes one wait") {
+            if let Err(broken) = read.expect("reading a slice never blocks") {
                 return broken;
             }
             assert!(bytes.windows(frame.len().max(1)).any(|window| window == frame) || frame.is_empty());
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_that_promises_gigabytes_is_refused_before_memory_is_taken() {
+    fn huge_frame_length_is_rejected_without_allocation() {
         let head = |length: u32| [&length.to_le_bytes()[..], &[0; 8], b"and a few bytes"].concat();
         let most = replica::PEER_FRAME_BYTES_MAX as u32;
         for (length, what) in

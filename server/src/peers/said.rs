@@ -1,20 +1,21 @@
-//! What was said already: troubles between members come back many times a second, and are worth a line when they are new.
+//! Suppresses repeated log lines. Connection errors between members recur many times a second.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long a line is not said again.
+/// How long repetitions of a line are suppressed.
 const SILENT_FOR: Duration = Duration::from_secs(600);
-/// Lines that are remembered. With so many, none is new: whoever makes up new ones must not fill a disk.
+/// The maximum number of remembered lines. At this limit all lines are suppressed, so that varying
+/// errors cannot fill the disk.
 const REMEMBERED_MAX: usize = 32;
 
-/// The lines that were said lately.
+/// The recently logged lines.
 #[derive(Debug, Default)]
 pub(super) struct Said(Mutex<VecDeque<(Instant, String)>>);
 
 impl Said {
-    /// Whether a line is to be said now. Asked, it counts as said.
+    /// Whether `line` should be logged now. If so, it is recorded as logged.
     pub(super) fn is_news(&self, line: &str, now: Instant) -> bool {
         let mut said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         while said.front().is_some_and(|(at, _)| now >= *at + SILENT_FOR) {
@@ -27,7 +28,7 @@ impl Said {
         true
     }
 
-    /// What was said is over: the next time, it is news.
+    /// Forgets all lines, so that their next occurrence is logged.
     pub(super) fn forget(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
@@ -38,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_said_once_in_a_while_and_again_when_it_was_over() {
+    fn repeated_line_is_suppressed_until_expiry_or_reset() {
         let (said, start) = (Said::default(), Instant::now());
         assert!(said.is_news("a", start) && !said.is_news("a", start) && said.is_news("b", start));
         assert!(!said.is_news("a", start + SILENT_FOR - Duration::from_millis(1)));
@@ -48,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_makes_up_new_lines_is_not_heard_for_ever() {
+    fn distinct_lines_are_limited() {
         let (said, start) = (Said::default(), Instant::now());
         let heard = (0..1_000).filter(|line| said.is_news(&line.to_string(), start)).count();
         assert_eq!(heard, REMEMBERED_MAX);

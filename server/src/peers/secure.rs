@@ -1,4 +1,5 @@
-//! Mutual TLS between members: whoever is on the other side is who its certificate says, before a word of his is read.
+//! Mutual TLS between members. A peer is identified by its certificate before any of its data is
+//! read.
 
 #[cfg(test)]
 mod tests;
@@ -20,19 +21,19 @@ use super::secured::Secured;
 use super::socket::Stream;
 use crate::tls::{Kept, PeerSides, member_of};
 
-/// How long a caller that was refused may take to read why.
+/// How long a rejected caller has to read the TLS alert.
 const FAREWELL: Duration = Duration::from_millis(500);
 
 /// How connections between members are secured.
 #[derive(Clone)]
 pub(crate) enum Security {
-    /// Not at all: who is on the other side is what it says.
+    /// No TLS: the peer's hello is trusted.
     Plain,
-    /// By mutual TLS.
+    /// Mutual TLS.
     Mutual(Arc<Kept<PeerSides>>),
 }
 
-/// Who is on the other side, where that was proven.
+/// The identity in the peer's certificate, or `None` without TLS.
 pub(super) type Proven = Option<Who>;
 
 impl Security {
@@ -54,12 +55,13 @@ impl Security {
                 Ok((Box::new(Secured(stream)), Some(who)))
             }
             Err((error, mut tcp)) => {
-                // What the caller sent must be read, or closing would reset the connection before it sees why.
+                // Drain the input. Closing with unread data would reset the connection before the
+                // caller reads the alert.
                 let goodbye = async {
                     tcp.shutdown().await?;
                     tokio::io::copy(&mut tcp.take(64 * 1024), &mut tokio::io::sink()).await
                 };
-                // It is over either way.
+                // The connection is closed in any case.
                 let _ = timeout(FAREWELL, goodbye).await;
                 Err(error)
             }
@@ -81,19 +83,19 @@ fn proven(presented: Option<&[CertificateDer<'_>]>) -> io::Result<Who> {
     Ok(Who { cluster, member })
 }
 
-/// A listener that speaks no TLS closes the connection as it would a stranger's.
+/// Adds a hint to the error that results from connecting to a listener without TLS.
 fn cut_short(error: io::Error) -> io::Error {
     match error.kind() {
         kind @ (io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof) => {
-            let why = "it closed the connection in the TLS handshake: where it does not speak TLS, give both members \
-                       peer.tls.*, or neither";
+            let why = "it closed the connection during the TLS handshake: if it does not speak TLS, set \
+                 peer.tls.* on both members or on neither";
             io::Error::new(kind, why)
         }
         _ => error,
     }
 }
 
-/// Who is called is known by its member's name, and by no host: this one is not looked at, and not sent.
+/// A placeholder server name, neither sent nor verified. Members are identified by their URI name.
 fn no_host() -> ServerName<'static> {
     IpAddr::V4(Ipv4Addr::UNSPECIFIED).into()
 }

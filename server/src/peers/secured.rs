@@ -1,4 +1,4 @@
-//! A connection inside TLS that ends as a plain one does.
+//! Adapts a TLS stream so that it reports the end of input like a plain one.
 
 use std::io;
 use std::pin::Pin;
@@ -6,8 +6,8 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A TLS stream of which an end without a farewell is an end, and no error: members are killed, and frames have lengths, so that
-/// nobody can pass half of one off as a whole.
+/// Treats an end of input without `close_notify` as a normal end, because members may be killed.
+/// This is safe: frames carry their length, so truncation is detected.
 pub(super) struct Secured<T>(pub(super) T);
 
 impl<T: AsyncRead + Unpin> AsyncRead for Secured<T> {

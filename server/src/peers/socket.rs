@@ -1,4 +1,4 @@
-//! Where connections between members come into being: whatever else carries a frame sees only a [`Stream`].
+//! Opens and configures the sockets between members. Other modules see only a [`Stream`].
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,16 +12,16 @@ use tokio::time::timeout;
 use super::CONNECT_WITHIN;
 use super::secure::{Proven, Security};
 
-/// What was sent and is not acknowledged for so long ends its connection: the other machine is gone, or the way to it.
+/// `TCP_USER_TIMEOUT`: a connection is dropped if sent data stays unacknowledged for this long.
 const UNACKNOWLEDGED_FOR: Duration = Duration::from_secs(2);
-/// A connection on which nothing is sent is tried so often, and ends after so many tries without an answer.
+/// The interval and the number of TCP keepalive probes.
 const TRY_AFTER: Duration = Duration::from_secs(1);
 const TRIES: u32 = 2;
 
 /// A connection between members.
 pub(super) type Stream = Box<dyn Carries>;
 
-/// What reads and writes bytes.
+/// A bidirectional byte stream.
 pub(super) trait Carries: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Carries for T {}
@@ -29,19 +29,20 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Carries for T {}
 /// Binds the peer listener.
 ///
 /// # Errors
-/// The system's own.
+/// The system's error.
 pub(crate) fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
-    // On Unix this sets SO_REUSEADDR: a restart does not wait for the connections of the life before to be forgotten.
+    // On Unix this sets `SO_REUSEADDR`, so a restart need not wait for old connections in
+    // `TIME_WAIT`.
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;
     Ok(listener)
 }
 
-/// Connects to the peer listener at `HOST:PORT`, at each of its addresses, until one answers; and says who that is, where it was
-/// proven.
+/// Connects to `HOST:PORT`, trying each resolved address in turn. With TLS, also returns the peer's
+/// identity.
 ///
 /// # Errors
-/// The last address's. It takes no longer than [`CONNECT_WITHIN`].
+/// The error of the last address, or a timeout after [`CONNECT_WITHIN`].
 pub(super) async fn connect(address: &str, security: &Security) -> io::Result<(Stream, Proven)> {
     let whole = async {
         let addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
@@ -51,7 +52,7 @@ pub(super) async fn connect(address: &str, security: &Security) -> io::Result<(S
             match timeout(within, TcpStream::connect(address)).await {
                 Ok(Ok(tcp)) => return outbound(tcp, security).await,
                 Ok(Err(error)) => why = error,
-                Err(_) => why = late("nobody answered"),
+                Err(_) => why = late("no response"),
             }
         }
         Err(why)
@@ -63,16 +64,17 @@ fn late(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, format!("{what} within {CONNECT_WITHIN:?}"))
 }
 
-/// Makes a connection that we opened ready for hellos.
+/// Prepares an outbound connection for the hello exchange.
 async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Proven)> {
     tune(&tcp)?;
     security.call(tcp).await
 }
 
-/// Makes a connection that we accepted ready for hellos, and says who called, where it was proven.
+/// Prepares an inbound connection for the hello exchange. With TLS, also returns the caller's
+/// identity.
 ///
 /// # Errors
-/// The system's own, or why the caller has no place here.
+/// An I/O error, or the reason why the caller's certificate was rejected.
 pub(super) async fn inbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Proven)> {
     tune(&tcp)?;
     security.called(tcp).await

@@ -1,4 +1,4 @@
-//! The carrier over real sockets on loopback.
+//! Tests of the peer transport, over loopback sockets.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -18,10 +18,11 @@ const CLUSTER: u128 = 0xabc;
 const ME: Who = Who { cluster: CLUSTER, member: 1 };
 const OTHER: Who = Who { cluster: CLUSTER, member: 2 };
 const V1: Versions = Versions { oldest: 1, newest: 1 };
-/// No test waits longer for what must come.
+/// The timeout for anything that a test expects to happen.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Answers each frame with its own bytes and the number of its connection; `wait` only once the gate is open, `no` never.
+/// Echoes each frame, followed by its connection's number. Responds to `wait` only once the gate is
+/// open, and never to `no`.
 struct Echo {
     connections: watch::Sender<u8>,
     gate: watch::Receiver<bool>,
@@ -109,20 +110,20 @@ fn link(me: Who, member: u64, address: SocketAddr) -> Line {
 
 pub(super) async fn ask(link: &Line, frame: &[u8]) -> Result<Vec<u8>, String> {
     let answer = link.ask(frame.to_vec());
-    let answer = tokio::time::timeout(PATIENCE, answer).await.expect("an answer, or why there is none");
+    let answer = tokio::time::timeout(PATIENCE, answer).await.expect("a response or an error");
     answer.map_err(|unreached| unreached.why)
 }
 
-/// What the connection still says, until it is closed.
+/// Reads until the connection is closed.
 async fn rest(stream: &mut TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
     let read = stream.read_to_end(&mut bytes);
-    // It may be reset, where what we sent was not read to its end.
+    // The connection may be reset if the peer did not read everything.
     drop(tokio::time::timeout(PATIENCE, read).await.expect("it is closed"));
     bytes
 }
 
-/// A listener that is what the test makes of it: after the caller's hello it says `answer`.
+/// A fake listener that responds to the caller's hello with `answer`.
 async fn false_member(answer: Vec<u8>) -> (Line, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let link = link(ME, 2, listener.local_addr().unwrap());
@@ -144,7 +145,7 @@ fn frame(ask: u64, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn answers_come_in_any_order_each_to_its_ask() {
+async fn out_of_order_responses_match_their_requests() {
     let member = Member::start();
     let link = member.link();
     let late = link.ask(b"wait".to_vec());
@@ -169,7 +170,7 @@ async fn links_to_one_member_share_a_connection() {
         assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
     }
     assert_eq!(*member.connections.borrow(), 1);
-    // A member that has moved is called where it is now.
+    // A member that has moved is reached at its new address.
     let moved = Member::start();
     let link = carrier.link(2, &moved.address.to_string());
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
@@ -181,32 +182,29 @@ async fn another_cluster_is_refused_with_both_ids() {
     let member = Member::start();
     let why = ask(&link(Who { cluster: 0xdef, member: 1 }, 2, member.address), b"a").await.unwrap_err();
     assert!(why.starts_with(&format!("member 2 at {}: wrong cluster: ", member.address)), "{why}");
-    let both = format!("it is of {:032x}, and this member of {:032x}", CLUSTER, 0xdef);
+    let both = format!("belongs to {:032x}, and this member to {:032x}", CLUSTER, 0xdef);
     assert!(why.contains(&both) && why.contains("correct the address"), "{why}");
     assert_eq!(*member.connections.borrow(), 0);
 }
 
 #[tokio::test]
-async fn another_member_than_was_meant_is_refused_and_so_is_oneself() {
+async fn wrong_member_and_self_connection_are_rejected() {
     let member = Member::start();
     let why = ask(&link(ME, 3, member.address), b"a").await.unwrap_err();
-    assert!(why.contains("wrong member: member 2 listens there, and member 3 was meant"), "{why}");
+    assert!(why.contains("expected member 3, but member 2"), "{why}");
     let why = ask(&link(OTHER, 2, member.address), b"a").await.unwrap_err();
-    assert!(
-        why.contains("wrong member: member 2 was called by itself, or by another with the same id"),
-        "{why}"
-    );
+    assert!(why.contains("member 2 connected to itself"), "{why}");
 }
 
 #[tokio::test]
-async fn versions_that_have_none_in_common_are_named_on_both_sides() {
+async fn incompatible_versions_are_reported_on_both_sides() {
     let member = Member::start();
     let newer = Versions { oldest: 8, newest: 9 };
     let mut stream = member.raw().await;
     stream.write_all(&Call { versions: newer, caller: ME, meant: 2 }.encode()).await.unwrap();
     let refused = Answer { versions: V1, listener: OTHER, verdict: 1 }.encode();
     assert_eq!(rest(&mut stream).await, refused);
-    // One that speaks more than this program is talked to in what both speak.
+    // A newer caller is served with the common version.
     let mut stream = member.raw().await;
     let call = Call { versions: Versions { oldest: 1, newest: 9 }, caller: ME, meant: 2 }.encode();
     stream.write_all(&[call, frame(5, b"a")].concat()).await.unwrap();
@@ -217,18 +215,17 @@ async fn versions_that_have_none_in_common_are_named_on_both_sides() {
     let refused = Answer { versions: newer, listener: OTHER, verdict: 1 }.encode();
     let (link, _stream) = false_member(refused).await;
     let why = ask(&link, b"a").await.unwrap_err();
-    let expected =
-        "it speaks version 8 to 9 of the peers' protocol, and this member speaks 1: upgrade the older one";
+    let expected = "version 8 to 9 of the peer protocol, but this member speaks 1: upgrade";
     assert!(why.contains(expected), "{why}");
 }
 
 #[tokio::test]
-async fn a_connection_that_is_cut_fails_what_was_asked_over_it() {
+async fn broken_connection_fails_its_pending_requests() {
     let (link, mut stream) = false_member(welcome()).await;
     let asked = link.ask(b"a".to_vec());
     let mut sent = [0; 12 + 1];
     stream.read_exact(&mut sent).await.unwrap();
-    assert_eq!(sent.as_slice(), frame(1, b"a"), "nobody waits for the first any more: it was not sent");
+    assert_eq!(sent.as_slice(), frame(1, b"a"), "the abandoned first request is not sent");
     stream.write_all(&frame(1, b"answer")[..14]).await.unwrap();
     drop(stream);
     let why = asked.await.unwrap_err().why;
@@ -238,7 +235,7 @@ async fn a_connection_that_is_cut_fails_what_was_asked_over_it() {
 }
 
 #[tokio::test]
-async fn a_caller_that_breaks_off_or_talks_nonsense_hurts_nobody() {
+async fn malformed_input_does_not_affect_other_connections() {
     let member = Member::start();
     let link = member.link();
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
@@ -262,7 +259,7 @@ async fn a_caller_that_breaks_off_or_talks_nonsense_hurts_nobody() {
 }
 
 #[tokio::test]
-async fn a_frame_that_is_too_long_is_not_sent() {
+async fn oversized_frame_is_rejected() {
     let member = Member::start();
     let link = member.link();
     let why = ask(&link, &vec![0; PEER_FRAME_BYTES_MAX + 1]).await.unwrap_err();
@@ -271,11 +268,11 @@ async fn a_frame_that_is_too_long_is_not_sent() {
     let asked = link.ask(b"a".to_vec());
     stream.write_all(&[&u32::MAX.to_le_bytes()[..], &[0; 8]].concat()).await.unwrap();
     let why = asked.await.unwrap_err().why;
-    assert!(why.contains("a frame of 4294967295 bytes was announced, and the limit is 67108864"), "{why}");
+    assert!(why.contains("4294967295 bytes was announced; the limit is 67108864"), "{why}");
 }
 
 #[test]
-fn a_member_that_returns_is_found_again() {
+fn link_reconnects_to_a_restarted_member() {
     let runtime =
         || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let ours = runtime();
@@ -289,17 +286,17 @@ fn a_member_that_returns_is_found_again() {
             let link = link.get_or_insert_with(|| member.link());
             let began = Instant::now();
             while ask(link, b"a").await.is_err() {
-                assert!(began.elapsed() < PATIENCE, "it is not found");
+                assert!(began.elapsed() < PATIENCE, "the link did not reconnect");
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
             let unanswered = link.ask(b"no".to_vec());
-            assert_eq!(ask(link, b"b").await.unwrap(), b"b\x01", "what was asked before has arrived too");
-            // Everything of the other ends, as with its process.
+            assert_eq!(ask(link, b"b").await.unwrap(), b"b\x01", "the earlier request has arrived too");
+            // Simulate the end of the other process.
             drop(member);
             theirs.shutdown_background();
             assert!(tokio::time::timeout(PATIENCE, unanswered).await.unwrap().is_err());
         });
-        // Until nobody has the port any more.
+        // Wait until the port is free.
         let began = Instant::now();
         while bind(address).is_err() {
             assert!(began.elapsed() < PATIENCE, "the port stays taken");
@@ -308,7 +305,7 @@ fn a_member_that_returns_is_found_again() {
 }
 
 #[tokio::test]
-async fn a_newer_connection_of_a_caller_ends_its_older_one() {
+async fn new_connection_replaces_the_callers_old_one() {
     let member = Member::start();
     let link = member.link();
     let unanswered = link.ask(b"no".to_vec());
@@ -320,41 +317,41 @@ async fn a_newer_connection_of_a_caller_ends_its_older_one() {
 }
 
 #[tokio::test]
-async fn a_member_that_accepts_and_says_nothing_is_given_up() {
+async fn silent_listener_times_out() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let link = link(ME, 2, listener.local_addr().unwrap());
     let why = ask(&link, b"a").await.unwrap_err();
-    assert!(why.contains("it did not say who it is within 1s"), "{why}");
+    assert!(why.contains("identify itself within 1s"), "{why}");
     drop(listener);
 }
 
 #[tokio::test]
-async fn what_a_member_does_not_read_is_bounded() {
+async fn send_queue_is_bounded() {
     let (link, stream) = false_member(welcome()).await;
     let part = PEER_FRAME_BYTES_MAX / 4;
     let asked: Vec<_> = (0..12).map(|_| link.ask(vec![0; part])).collect();
     let why = asked.into_iter().last().unwrap().await.unwrap_err().why;
-    assert!(why.contains("bytes wait to be sent to") && why.contains("the limit is 134217728"), "{why}");
+    assert!(why.contains("already queued") && why.contains("the limit is 134217728"), "{why}");
     drop(stream);
     let began = Instant::now();
-    // All were dropped with the connection: there is room again.
-    while ask(&link, b"a").await.unwrap_err().contains("wait to be sent") {
-        assert!(began.elapsed() < PATIENCE, "what failed keeps its place");
+    // The queued requests fail with the connection, which frees the queue.
+    while ask(&link, b"a").await.unwrap_err().contains("already queued") {
+        assert!(began.elapsed() < PATIENCE, "failed requests still occupy the queue");
     }
 }
 
 #[tokio::test]
-async fn answers_that_never_come_are_bounded() {
+async fn pending_requests_are_bounded() {
     let member = Member::start();
     let link = member.link();
     let asked: Vec<_> = (0..UNANSWERED_MAX).map(|_| link.ask(b"no".to_vec())).collect();
     let why = ask(&link, b"a").await.unwrap_err();
-    assert!(why.contains("4096 frames are without an answer already, the limit"), "{why}");
+    assert!(why.contains("4096 unanswered requests"), "{why}");
     drop(asked);
 }
 
 #[tokio::test]
-async fn a_member_that_is_down_costs_an_ask_no_time() {
+async fn requests_to_a_down_member_fail_at_once() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let link = link(ME, 2, listener.local_addr().unwrap());
     drop(listener);

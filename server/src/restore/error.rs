@@ -1,4 +1,4 @@
-//! Why nothing was restored or recovered.
+//! Errors of `tenure restore` and `tenure recover`.
 
 use std::fmt;
 use std::io;
@@ -15,19 +15,19 @@ use crate::init::InitError;
 pub enum RestoreError {
     /// The file cannot be opened.
     Open {
-        /// Which.
+        /// Its path.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
-    /// What is to be recovered from is no member's data folder.
+    /// The survivor's path is not a member's data folder.
     NoMember {
         /// The folder.
         path: PathBuf,
-        /// What it lacks.
+        /// The missing entry.
         lacks: &'static str,
     },
-    /// The member was never in step with its cluster.
+    /// The survivor never caught up with its cluster.
     NeverInStep {
         /// The folder.
         path: PathBuf,
@@ -37,35 +37,35 @@ pub enum RestoreError {
         /// That id.
         cluster: u128,
     },
-    /// The configuration is of a member that does not begin a cluster alone.
+    /// The configuration is not for a single-member cluster.
     NotAlone {
-        /// The setting that says so.
+        /// The conflicting setting.
         setting: &'static str,
     },
-    /// The configuration of the member whose place is taken, or a file that it names, cannot be read.
+    /// The old member's configuration, or a file that it names, cannot be read.
     Old {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         cause: String,
     },
-    /// The member's folder could not be made.
+    /// The member's folder could not be created.
     Folder(InitError),
-    /// The backup is no good, or what it becomes could not be written.
+    /// The backup is invalid, or the restored state could not be written.
     Backup(BackupError),
-    /// What the member has that is left cannot be read.
+    /// The survivor's log or snapshot cannot be read.
     Survivor(StartError),
     /// The data folder cannot be used.
     Data(DataError),
-    /// The wall clock cannot be right.
+    /// The wall clock is implausible.
     Clock {
-        /// The seconds since 1970 that it shows; 0 where it shows less.
+        /// Its Unix time, or 0 if that is negative.
         seconds: u64,
     },
 }
 
 impl RestoreError {
-    /// Which kind of exit it is.
+    /// The class of exit code for this error.
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             RestoreError::Open { error, .. } => match error.kind() {
@@ -95,29 +95,32 @@ impl fmt::Display for RestoreError {
             }
             RestoreError::NoMember { path, lacks } => write!(
                 f,
-                "{} has no {lacks}, and so is no member's data folder: name that of a stopped member, with identity.toml, log and \
-                 snapshots in it",
+                "{} has no {lacks}, so it is not a data folder: give the folder of a stopped member, \
+                 which contains identity.toml, log and snapshots",
                 path.display()
             ),
             RestoreError::NeverInStep { path } => write!(
                 f,
-                "the member of {} was never in step with its cluster, and may lack most of what that had: recover from a member that \
-                 was, or restore a backup",
+                "the member in {} never caught up with its cluster, and may lack most of its data: \
+                 recover from another member, or restore a backup",
                 path.display()
             ),
             RestoreError::SameCluster { cluster } => write!(
                 f,
-                "the configuration names {cluster:032x}, the old cluster, whose members a new one of that name could be taken for: make a \
-                 folder with a new id, CAs and certificates, with `tenure init`, and give its tenure.toml"
+                "the configuration names {cluster:032x}, the old cluster, so old and new members \
+                 could be confused: run `tenure init` to create a folder with a new id, CAs and \
+                 certificates, and give its tenure.toml"
             ),
             RestoreError::NotAlone { setting } => write!(
                 f,
-                "the configuration has {setting}, and what is restored begins with one member, which the others join: give that of a \
-                 member alone, as `tenure init` without --voters makes it"
+                "the configuration has {setting}, but a restored cluster starts with one member, \
+                 which the others join: use a single-member configuration, such as `tenure init` \
+                 creates without --voters"
             ),
             RestoreError::Old { path, cause } => write!(
                 f,
-                "{} cannot be taken over: {cause}; name the folder of a member of the old cluster, with its tenure.toml and certificates",
+                "{} cannot be reused: {cause}; give the folder of a member of the old cluster, with \
+                 its tenure.toml and certificates",
                 path.display()
             ),
             RestoreError::Folder(error) => error.fmt(f),
@@ -126,8 +129,9 @@ impl fmt::Display for RestoreError {
             RestoreError::Data(error) => error.fmt(f),
             RestoreError::Clock { seconds } => write!(
                 f,
-                "this machine's wall clock is at {seconds} s since 1970, years before this program was written: set it, since tokens \
-                 of a restore lie above those of an earlier one by it"
+                "this machine's wall clock is at {seconds} s since 1970, before this program was \
+                 written: set the clock. A restore relies on it to issue higher tokens than any \
+                 earlier restore"
             ),
         }
     }

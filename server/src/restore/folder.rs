@@ -1,17 +1,17 @@
-//! The folder of a member that takes the place of an old cluster's: complete, so that `tenure serve` is all that is left to do, and
-//! its clients notice nothing.
+//! Creates a complete folder for a member that replaces one of the old cluster. `tenure serve` can
+//! start from it, and clients need no changes.
 //!
 //! ```text
-//!   tenure.toml      the old member's settings; the new cluster's id, the data folder, where the other members connect
-//!   node/server.*    the old ones: clients know this member by them
-//!   ca/client.*      the old ones: clients keep their CA, certificates and tokens; the key where it is there
-//!   ca/peer.*        new, as node/peer.* is: no member of the old cluster can take part in the new one
-//!   operator*        the old ones, where they are there
-//!   data/            filled by the restore or the recovery
+//!   tenure.toml      the old settings, with the new cluster id, data folder and peer address
+//!   node/server.*    copied, because clients trust this certificate
+//!   ca/client.*      copied (the key if present), so clients keep their credentials
+//!   ca/peer.*        new, like node/peer.*, so old members cannot reach the new cluster
+//!   operator*        copied if present
+//!   data/            filled by the restore or recovery
 //! ```
 //!
-//! It is made aside, and put in its place as the last step. Files that the old configuration names outside of its own folder stay
-//! where they are.
+//! The folder is staged, and renamed as the last step. Files outside the old configuration's folder
+//! are not copied.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -23,27 +23,27 @@ use super::RestoreError;
 use crate::config::{Config, Flags, PEER_LISTEN_DEFAULT};
 use crate::init::{Folder, peer_authority};
 
-/// Which member's place is taken, and where.
+/// The member to replace, and the folder of its replacement.
 #[derive(Clone, Debug)]
 pub struct Replacement {
     /// The old member's configuration, its `tenure.toml`.
     pub old: PathBuf,
-    /// The folder to make.
+    /// The folder to create.
     pub folder: PathBuf,
 }
 
-/// A folder that is being made.
+/// The replacement's folder, under construction.
 pub(super) struct NewFolder {
     folder: Folder,
     target: PathBuf,
-    /// The old configuration's folder, in which its paths begin.
+    /// The old configuration's folder, the base of its relative paths.
     old: PathBuf,
     settings: Table,
     pub(super) config: Config,
 }
 
 impl Replacement {
-    /// Reads the old configuration, and begins.
+    /// Reads the old configuration and creates the staging folder.
     pub(super) fn begin(&self) -> Result<NewFolder, RestoreError> {
         let unreadable = |cause: String| RestoreError::Old { path: self.old.clone(), cause };
         let flags = Flags { config: Some(self.old.clone()), ..Flags::default() };
@@ -61,12 +61,13 @@ impl Replacement {
 }
 
 impl NewFolder {
-    /// The data folder, as long as all of it is made aside.
+    /// The data folder inside the staging folder.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.aside().join("data")
     }
 
-    /// The first operator's token becomes good again in a cluster that knows no token: not where it was revoked.
+    /// Removes `auth.first_token` if that token was revoked. A cluster without tokens would
+    /// otherwise install it again.
     pub(super) fn forget_first_token_if(&mut self, is_revoked: impl Fn(lease::CredentialId) -> bool) {
         let is_over = self.config.first_token.as_ref().is_some_and(|token| is_revoked(token.id));
         if let Some(Value::Table(auth)) = self.settings.get_mut("auth").filter(|_| is_over) {
@@ -74,7 +75,8 @@ impl NewFolder {
         }
     }
 
-    /// Writes what is left, and puts the folder in its place. Says whether it has what signs further members' certificates.
+    /// Writes the remaining files and renames the folder. Returns whether it has the client CA's
+    /// key.
     pub(super) fn finish(
         mut self,
         old_cluster: u128,
@@ -103,13 +105,14 @@ impl NewFolder {
         self.settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
         let text = toml::to_string(&self.settings)
             .map_err(|error| RestoreError::Old { path: self.old.clone(), cause: error.to_string() })?;
-        let head = "# Made by `tenure recover` or `tenure restore`, from the old member's. Paths begin at this file's own folder.\n\n";
+        let head = "# Created by `tenure recover` or `tenure restore` from the old member's settings. Paths are \
+             relative to this file's folder.\n\n";
         self.folder.write("tenure.toml", &format!("{head}{text}"))?;
         self.folder.done()?;
         Ok(has_ca)
     }
 
-    /// What clients know this member by, and are known by.
+    /// Copies the client port's certificate, key and CA.
     fn keep_client_side(&mut self, old_cluster: u128) -> Result<HasCa, RestoreError> {
         let Some(tls) = self.config.tls.clone() else { return Ok(HasCa::NotNeeded) };
         let mut has_ca = HasCa::NotNeeded;
@@ -160,7 +163,7 @@ impl NewFolder {
         }
         match tls {
             Value::Table(table) => table,
-            _ => unreachable!("it was made a table"),
+            _ => unreachable!("just replaced by a table"),
         }
     }
 
@@ -171,13 +174,14 @@ impl NewFolder {
     }
 }
 
-/// Whether a folder has the CA's key that signs further members' certificates for their client ports.
+/// Whether a folder has the client CA's key, which signs the client port certificates of new
+/// members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HasCa {
-    /// It does.
+    /// The key is in the folder.
     Yes,
     /// The key is kept elsewhere.
     No,
-    /// The cluster has no TLS, or certificates of somebody else's.
+    /// The cluster has no TLS, or uses an external CA.
     NotNeeded,
 }

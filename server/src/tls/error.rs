@@ -1,22 +1,22 @@
-//! What can be wrong with a certificate, a key or a CA: which file, what was found, what to do.
+//! Errors in certificate, key and CA files. Each names the file, the problem and a remedy.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use time::OffsetDateTime;
 
-/// Why a port cannot be secured with the files that it was given.
+/// Why a port's TLS files cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TlsError {
     /// A file cannot be read.
     Unreadable {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// Why not.
+        /// The reason.
         cause: String,
     },
-    /// Others may read a key.
+    /// Other users have access to a key.
     Loose {
         /// The key.
         path: PathBuf,
@@ -38,14 +38,14 @@ pub enum TlsError {
         /// The file.
         path: PathBuf,
     },
-    /// What a file holds cannot be understood.
+    /// A file is malformed.
     Garbled {
         /// The file.
         path: PathBuf,
-        /// What is said of it.
+        /// The reason.
         cause: String,
     },
-    /// A key is not that of the certificate.
+    /// A key does not match the certificate.
     Mismatch {
         /// The certificate.
         cert: PathBuf,
@@ -56,7 +56,7 @@ pub enum TlsError {
     Expired {
         /// The file.
         path: PathBuf,
-        /// Until when it was, in seconds since 1970.
+        /// The end of its validity, in Unix seconds.
         until: i64,
         /// Now, by this machine's clock.
         now: i64,
@@ -65,24 +65,24 @@ pub enum TlsError {
     NotYet {
         /// The file.
         path: PathBuf,
-        /// From when it is, in seconds since 1970.
+        /// The start of its validity, in Unix seconds.
         from: i64,
         /// Now, by this machine's clock.
         now: i64,
     },
-    /// A certificate is another member's, or nobody's.
+    /// A certificate is not for this member.
     NotOurs {
         /// The file.
         path: PathBuf,
-        /// What stands in it.
+        /// A description of the certificate.
         found: String,
-        /// Whose it should be.
+        /// The expected name.
         wanted: String,
     },
 }
 
 impl TlsError {
-    /// The file that is wrong; of a certificate and a key that do not belong together, the key.
+    /// The file at fault. For a mismatch, this is the key.
     pub(crate) fn path(&self) -> &Path {
         match self {
             TlsError::Unreadable { path, .. }
@@ -98,7 +98,7 @@ impl TlsError {
         }
     }
 
-    /// The same at another time: so that what is wrong for an hour is not news every minute.
+    /// Clears the current time, so that repeated errors compare equal and are logged once.
     pub(super) fn timeless(mut self) -> TlsError {
         if let TlsError::Expired { now, .. } | TlsError::NotYet { now, .. } = &mut self {
             *now = 0;
@@ -111,59 +111,60 @@ impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TlsError::Unreadable { path, cause } => {
-                write!(f, "{} cannot be read: {cause}; `tenure init` makes such files", path.display())
+                write!(f, "{} cannot be read: {cause}; `tenure init` creates these files", path.display())
             }
             TlsError::Loose { path, mode } => write!(
                 f,
-                "the key {} has mode {mode:04o}, so that others may read or change it; mode 0600 is wanted: chmod 600 {}",
+                "the key {} has mode {mode:04o}, so other users can read or change it; it should have \
+                 mode 0600: chmod 600 {}",
                 path.display(),
                 path.display()
             ),
             TlsError::NoCertificate { path } => write!(
                 f,
-                "{} holds no certificate: one in PEM is wanted, which begins with -----BEGIN CERTIFICATE-----",
+                "{} contains no certificate: expected PEM that begins with -----BEGIN CERTIFICATE-----",
                 path.display()
             ),
             TlsError::NoKey { path } => write!(
                 f,
-                "{} holds no key: one in PEM is wanted, which begins with -----BEGIN PRIVATE KEY-----",
+                "{} contains no key: expected PEM that begins with -----BEGIN PRIVATE KEY-----",
                 path.display()
             ),
             TlsError::Encrypted { path } => write!(
                 f,
-                "the key {} is locked with a password, and a server that starts by itself has none: store it without one, \
-                 with mode 0600",
+                "the key {} is locked with a password, which an unattended server cannot enter: store \
+                 it without a password, with mode 0600",
                 path.display()
             ),
             TlsError::Garbled { path, cause } => {
-                write!(f, "{} cannot be understood: {cause}; put the right file there", path.display())
+                write!(f, "{} is malformed: {cause}; replace it with the correct file", path.display())
             }
             TlsError::Mismatch { cert, key } => write!(
                 f,
-                "the key {} is not that of the certificate {}: give the pair that was made together",
+                "the key {} does not match the certificate {}: use a matching pair",
                 key.display(),
                 cert.display()
             ),
             TlsError::Expired { path, until, now } => write!(
                 f,
-                "the certificate {} was valid until {}, and it is {} by this machine's clock: make a new one, or correct \
-                 the clock",
+                "the certificate {} was valid until {}, and it is {} by this machine's clock: renew \
+                 it, or correct the clock",
                 path.display(),
                 Date(*until),
                 Date(*now)
             ),
             TlsError::NotYet { path, from, now } => write!(
                 f,
-                "the certificate {} is valid from {} on, and it is {} by this machine's clock: correct the clock, or make a \
-                 new one",
+                "the certificate {} is not valid before {}, and it is {} by this machine's clock: \
+                 correct the clock, or create a new certificate",
                 path.display(),
                 Date(*from),
                 Date(*now)
             ),
             TlsError::NotOurs { path, found, wanted } => write!(
                 f,
-                "{} is {found}, and this member's is wanted, {wanted}: give the one that was made for it, or correct cluster \
-                 and member",
+                "{} is {found}, but this member is {wanted}: use this member's certificate, or \
+                 correct the settings cluster and member",
                 path.display()
             ),
         }
@@ -172,7 +173,7 @@ impl fmt::Display for TlsError {
 
 impl std::error::Error for TlsError {}
 
-/// Now, by this machine's wall clock, as RFC 3339 has it: for people, and for nothing else.
+/// The wall-clock time in RFC 3339 format. For display only.
 pub(crate) fn instant_now() -> String {
     let at = OffsetDateTime::now_utc();
     let (month, day) = (u8::from(at.month()), at.day());
@@ -180,7 +181,7 @@ pub(crate) fn instant_now() -> String {
     format!("{:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z", at.year())
 }
 
-/// A time as people read it, from seconds since 1970.
+/// Displays Unix seconds as a UTC date and time.
 pub(super) struct Date(pub(super) i64);
 
 impl fmt::Display for Date {

@@ -1,4 +1,5 @@
-//! From files to what they hold. Each is read once, so that what is checked is what is used.
+//! Reads and parses a port's TLS files. Each is read once, so the validated bytes are the ones
+//! used.
 
 use std::path::Path;
 
@@ -8,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::{Leaf, TlsError, TlsFiles, wall_seconds};
 
-/// What the files of one port hold, as they were read.
+/// The unparsed contents of a port's TLS files.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Texts {
     cert: Vec<u8>,
@@ -23,10 +24,10 @@ pub(crate) struct Pair {
 }
 
 impl Texts {
-    /// Reads all of them.
+    /// Reads all files.
     ///
     /// # Errors
-    /// A file cannot be read, or a key can by others.
+    /// A file is unreadable, or other users have access to the key.
     pub(super) fn read(files: &TlsFiles) -> Result<Texts, TlsError> {
         check_private(&files.key)?;
         Ok(Texts {
@@ -36,10 +37,11 @@ impl Texts {
         })
     }
 
-    /// The certificate and its key, where they are what they should be and valid today.
+    /// Parses the certificate chain and the key.
     ///
     /// # Errors
-    /// What is wrong with them, but for a key of another certificate: that is found where the two are used.
+    /// Either is malformed, or the certificate is not currently valid. A mismatched key is detected
+    /// later, by rustls.
     pub(super) fn pair(&self, files: &TlsFiles) -> Result<Pair, TlsError> {
         let chain = certificates(&files.cert, &self.cert)?;
         let leaf =
@@ -48,22 +50,22 @@ impl Texts {
         Ok(Pair { chain, key: key(&files.key, &self.key)? })
     }
 
-    /// When the certificate ends, in seconds since 1970.
+    /// The certificate's expiry, in Unix seconds.
     pub(super) fn until(&self, files: &TlsFiles) -> Option<i64> {
         let chain = certificates(&files.cert, &self.cert).ok()?;
         Some(Leaf::read(chain.first()?).ok()?.until)
     }
 
-    /// When the last of the CAs ends, in seconds since 1970.
+    /// The latest expiry among the CAs, in Unix seconds.
     pub(super) fn ca_until(&self, files: &TlsFiles) -> Option<i64> {
         let all = certificates(files.ca.as_deref()?, self.ca.as_deref()?).ok()?;
         all.iter().filter_map(|ca| Some(Leaf::read(ca).ok()?.until)).max()
     }
 
-    /// The CAs under which the other side must have a certificate, where there are any.
+    /// The CAs for verifying the other side, if configured.
     ///
     /// # Errors
-    /// There is none in the file, or one that cannot be understood.
+    /// The file has no certificate, or a malformed one.
     pub(super) fn roots(&self, files: &TlsFiles) -> Result<Option<RootCertStore>, TlsError> {
         let (Some(path), Some(text)) = (&files.ca, &self.ca) else { return Ok(None) };
         let mut roots = RootCertStore::empty();

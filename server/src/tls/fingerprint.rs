@@ -1,4 +1,4 @@
-//! By what a CA is told from another of the same name: the SHA-256 of its certificate.
+//! SHA-256 fingerprints of certificates, which distinguish CAs with the same name.
 
 use std::fmt;
 use std::path::Path;
@@ -8,7 +8,7 @@ use rustls::CipherSuite;
 use super::files::{certificates, read};
 use super::{TlsError, provider};
 
-/// Its bytes.
+/// The length of a fingerprint.
 pub(crate) const FINGERPRINT_BYTES: usize = 32;
 
 /// The SHA-256 of a certificate.
@@ -30,7 +30,6 @@ pub(crate) fn fingerprints(path: &Path) -> Result<Vec<Fingerprint>, TlsError> {
     Ok(all.iter().filter_map(|certificate| sha256(certificate)).collect())
 }
 
-/// By the one cryptography of everything here, which hashes for its cipher suites.
 fn sha256(bytes: &[u8]) -> Option<Fingerprint> {
     let provider = provider();
     let suites = provider.cipher_suites.iter().filter_map(|suite| suite.tls13());

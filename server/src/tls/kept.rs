@@ -1,4 +1,5 @@
-//! What was made of some files, kept up to date: who needs it asks for the newest, and a bad file changes nothing.
+//! A TLS configuration that is reloaded from its files. If they are invalid, the previous
+//! configuration stays in use.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -7,10 +8,10 @@ use super::files::Texts;
 use super::{TlsError, TlsFiles, wall_seconds};
 
 const DAY: i64 = 24 * 60 * 60;
-/// So many days before its end a certificate is worth a word.
+/// Warnings start this many days before a certificate expires.
 const WARN_DAYS: i64 = 30;
 
-/// What was made of one port's files.
+/// The current configuration `T`, built from one port's files.
 pub(crate) struct Kept<T> {
     port: &'static str,
     files: TlsFiles,
@@ -18,34 +19,34 @@ pub(crate) struct Kept<T> {
     state: Mutex<State<T>>,
 }
 
-/// Makes it of what the files hold.
+/// Builds the configuration from the files' contents.
 type Make<T> = Box<dyn Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync>;
 
 struct State<T> {
     texts: Texts,
     made: T,
-    /// What was last said of files that are wrong, so that it is said once and not every minute.
+    /// The error of the last reload, so that it is logged once and not every minute.
     complaint: Option<TlsError>,
 }
 
-/// What came of reading the files again.
+/// The outcome of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reread {
-    /// They hold what they held.
+    /// The files have not changed.
     Same,
-    /// They hold something new, which is used from now on.
+    /// The files have changed, and the new configuration is in use.
     New,
-    /// Something is wrong with them: the old stays.
+    /// The files are invalid, and the old configuration stays in use.
     Wrong(TlsError),
-    /// The same is wrong with them as the last time.
+    /// The files have the same error as at the last reload.
     StillWrong(TlsError),
 }
 
 impl<T: Clone> Kept<T> {
-    /// Reads the files of the port that messages call `port`.
+    /// Loads the files. `port` names the port in log lines.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// The files are unreadable or invalid.
     pub(super) fn read(
         port: &'static str,
         files: TlsFiles,
@@ -61,7 +62,7 @@ impl<T: Clone> Kept<T> {
         })
     }
 
-    /// The newest.
+    /// The current configuration.
     pub(crate) fn get(&self) -> T {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).made.clone()
     }
@@ -94,12 +95,14 @@ impl<T: Clone> Kept<T> {
     }
 }
 
-/// Files that are read again: of whichever port.
+/// Reloading, independent of the configuration's type.
 pub(crate) trait Rereads: Send + Sync {
-    /// Reads them, and logs what changed; where it was `asked` for, also that nothing did.
+    /// Reloads the files and logs any change. If an operator `asked` for the reload, always logs
+    /// the outcome.
     fn reread_aloud(&self, asked: bool);
 
-    /// Logs where the certificate that is used ends soon, or has ended: then new connections fail, and open ones go on.
+    /// Warns if the certificate or CA in use expires soon or has expired. After expiry, new
+    /// connections fail and open ones continue.
     fn warn_of_end(&self);
 }
 
@@ -108,14 +111,17 @@ impl<T: Clone + Send> Rereads for Kept<T> {
         let port = self.port;
         match self.reread() {
             Reread::New => {
-                tracing::info!(port, "new certificates: new connections have them, open ones go on")
+                tracing::info!(
+                    port,
+                    "loaded new certificates for new connections; open connections are unaffected"
+                )
             }
-            Reread::Same if asked => tracing::info!(port, "the certificates are as they were"),
+            Reread::Same if asked => tracing::info!(port, "the certificates are unchanged"),
             Reread::Wrong(error) => {
-                tracing::error!(port, %error, "the certificates' files are wrong; the old ones stay");
+                tracing::error!(port, %error, "the certificate files are invalid; the old ones stay in use");
             }
             Reread::StillWrong(error) if asked => {
-                tracing::error!(port, %error, "the certificates' files are still wrong; the old ones stay");
+                tracing::error!(port, %error, "the certificate files are still invalid; the old ones stay in use");
             }
             Reread::Same | Reread::StillWrong(_) => {}
         }
@@ -127,21 +133,21 @@ impl<T: Clone + Send> Rereads for Kept<T> {
         let ends = |until: Option<i64>| until.and_then(|until| ends_soon(until, now));
         if let Some(ends) = ends(state.texts.until(&self.files)) {
             let path = self.files.cert.display();
-            tracing::warn!(port, %path, "the certificate {ends}: put a new one in its place");
+            tracing::warn!(port, %path, "the certificate {ends}: replace it");
         }
         if let (Some(ends), Some(ca)) = (ends(state.texts.ca_until(&self.files)), &self.files.ca) {
             let path = ca.display();
-            tracing::warn!(port, %path, "the CA {ends}: make a new one with `tenure ca add`, where its key is");
+            tracing::warn!(port, %path, "the CA {ends}: create a new one with `tenure ca add`, in the folder with its key");
         }
     }
 }
 
-/// When a certificate ends, where that is soon enough to be said.
+/// Describes the expiry, if it is near enough for a warning.
 fn ends_soon(until: i64, now: i64) -> Option<String> {
     match (until - now).div_euclid(DAY) {
-        ..0 => Some(format!("ended at {}", Date(until))),
-        0 => Some(format!("ends within a day, at {}", Date(until))),
-        days if days < WARN_DAYS => Some(format!("ends in {days} days, at {}", Date(until))),
+        ..0 => Some(format!("expired at {}", Date(until))),
+        0 => Some(format!("expires within a day, at {}", Date(until))),
+        days if days < WARN_DAYS => Some(format!("expires in {days} days, at {}", Date(until))),
         _ => None,
     }
 }
@@ -151,11 +157,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_is_said_in_the_last_month_and_not_before() {
+    fn expiry_warning_starts_in_the_last_month() {
         let said = |days: i64, seconds: i64| ends_soon(days * DAY + seconds, 0);
         assert_eq!(said(WARN_DAYS, 0), None);
-        assert_eq!(said(WARN_DAYS, -1).unwrap(), "ends in 29 days, at 1970-01-30 23:59 UTC");
-        assert_eq!(said(0, 60).unwrap(), "ends within a day, at 1970-01-01 00:01 UTC");
-        assert_eq!(ends_soon(60, 61).unwrap(), "ended at 1970-01-01 00:01 UTC");
+        assert_eq!(said(WARN_DAYS, -1).unwrap(), "expires in 29 days, at 1970-01-30 23:59 UTC");
+        assert_eq!(said(0, 60).unwrap(), "expires within a day, at 1970-01-01 00:01 UTC");
+        assert_eq!(ends_soon(60, 61).unwrap(), "expired at 1970-01-01 00:01 UTC");
     }
 }

@@ -1,4 +1,4 @@
-//! What stands in one certificate: for identity, for dates, and for messages.
+//! Extracts the names, the issuer and the validity period from a certificate.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -10,34 +10,34 @@ use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 use super::{Name, TlsError};
 use crate::service::Echo;
 
-/// The most alternative names that a message shows.
+/// The maximum number of alternative names shown in a message.
 const SHOWN_MAX: usize = 8;
 
-/// What stands in a certificate.
+/// The fields of a certificate that Tenure uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Leaf {
     /// Its alternative names, as text: URIs, host names and addresses.
     pub(crate) names: Vec<String>,
-    /// Who issued it.
+    /// The issuer's distinguished name.
     pub(crate) issuer: String,
-    /// From when it is valid, in seconds since 1970.
+    /// The start of its validity, in Unix seconds.
     pub(crate) from: i64,
-    /// Until when, in seconds since 1970.
+    /// The end of its validity, in Unix seconds.
     pub(crate) until: i64,
 }
 
 impl Leaf {
-    /// Reads a certificate.
+    /// Parses a certificate.
     ///
     /// # Errors
-    /// Why it is none, in words.
+    /// A description of what is malformed.
     pub(crate) fn read(der: &CertificateDer<'_>) -> Result<Leaf, String> {
         let (_, certificate) =
-            X509Certificate::from_der(der).map_err(|error| format!("no certificate: {error}"))?;
+            X509Certificate::from_der(der).map_err(|error| format!("not a certificate: {error}"))?;
         let names = match certificate.subject_alternative_name() {
             Ok(Some(names)) => names.value.general_names.iter().filter_map(shown).collect(),
             Ok(None) => Vec::new(),
-            Err(error) => return Err(format!("its alternative names: {error}")),
+            Err(error) => return Err(format!("invalid alternative names: {error}")),
         };
         let validity = certificate.validity();
         Ok(Leaf {
@@ -48,15 +48,15 @@ impl Leaf {
         })
     }
 
-    /// Whose it is: the one of its names that is of our form.
+    /// The first alternative name that is a valid `tenure://` URI.
     pub(crate) fn name(&self) -> Option<Name> {
         self.names.iter().find_map(|name| name.parse().ok())
     }
 
-    /// Whether it is valid now.
+    /// Checks that the certificate is valid at `now`.
     ///
     /// # Errors
-    /// It is not any more, or not yet.
+    /// It has expired, or is not yet valid.
     pub(super) fn check_dates(&self, path: &Path, now: i64) -> Result<(), TlsError> {
         let path = || path.to_owned();
         match now {
@@ -67,7 +67,7 @@ impl Leaf {
     }
 }
 
-/// As a message shows a stranger's certificate.
+/// Describes an untrusted certificate, with its names escaped and truncated.
 impl fmt::Display for Leaf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.names.as_slice() {

@@ -1,18 +1,21 @@
-//! Certificates: whose a certificate is, what stands in the files, and the configuration that a port is secured with.
+//! TLS for both ports: certificate files, the identities in certificates, and rustls
+//! configurations.
 //!
 //! ```text
-//! files ──▶ Pair (chain, key), CA ──▶ checked: ours to read, belong together, valid today ──▶ rustls
-//!   ▲                                                                                          │
-//!   └── SIGHUP, or once a minute: read again; what is wrong keeps the old ◀── Kept ◀───────────┘
+//! files ──▶ chain, key, CAs ──▶ check permissions, key pair, dates ──▶ rustls configuration
+//!   ▲                                                                          │
+//!   └── reload on SIGHUP and every minute; invalid files change nothing ◀──────┘
 //! ```
 //!
-//! Promises:
-//! * TLS 1.3 and nothing older; ring is the one provider, named at each use, so that no other can slip in.
-//! * A session is never resumed: each connection presents its certificate, and what was taken out of a CA file is out.
-//! * A new certificate is for new connections; those that are open go on.
+//! Guarantees:
+//! * Only TLS 1.3 ([RFC 8446](https://www.rfc-editor.org/rfc/rfc8446)) is accepted. The provider is
+//!   always ring, passed explicitly so that no other can replace it.
+//! * Sessions are never resumed. Every connection presents its certificate, so removing a CA takes
+//!   effect for all new connections.
+//! * A new certificate applies to new connections. Open ones are unaffected.
 //!
-//! This is the one place that reads a wall clock, by what certificates say of themselves, for the end of the tokens of clients and of new
-//! members, and for the lines of the audit log. It decides nothing about leases.
+//! This module also provides the wall clock for the expiry of certificates, client tokens and join
+//! tokens, and for the audit log. That clock has no effect on leases.
 
 mod error;
 mod files;
@@ -44,23 +47,23 @@ pub(crate) use port::client_port;
 pub(crate) use refused::words;
 pub(crate) use stream::Stream;
 
-/// The files that one port is secured with.
+/// The TLS files of one port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The certificate that the port presents, with its chain behind it.
+    /// The port's certificate, followed by its chain.
     pub cert: PathBuf,
     /// Its key.
     pub key: PathBuf,
-    /// The CAs under which the other side must have a certificate; none asks for none.
+    /// The CAs for verifying the other side. If `None`, no certificate is requested.
     pub ca: Option<PathBuf>,
 }
 
-/// The cryptography of everything here.
+/// The cryptography provider for all TLS configurations.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Seconds since 1970 as this machine's wall clock has them: for what certificates say, and for nothing else.
+/// The Unix time in seconds. Use it only for the validity of certificates and tokens.
 pub(crate) fn wall_seconds() -> i64 {
     i64::try_from(rustls::pki_types::UnixTime::now().as_secs()).unwrap_or(i64::MAX)
 }

@@ -1,47 +1,49 @@
-//! Whose a certificate is: one URI among its alternative names.
+//! The identity in a certificate: a URI among its subject alternative names.
 //!
 //! ```text
-//! tenure://8d2f…32 digits…/member/1
-//! tenure://8d2f…32 digits…/operator/alice
-//! tenure://8d2f…32 digits…/unit/prod/mysql/0      a unit of namespace prod: it is the holder mysql/0, and no other
-//! tenure://8d2f…32 digits…/app-admin/prod/bob     and reader/prod/bob: in one namespace; reader/bob and auditor/bob: in all
-//! tenure://8d2f…32 digits…/ca/client          the CA that issues to clients, and to the client port; /ca/peer: to members
-//!          └── cluster ──┘ └─role─┘
+//! tenure://CLUSTER/member/1             CLUSTER is 32 hexadecimal digits
+//! tenure://CLUSTER/operator/alice
+//! tenure://CLUSTER/unit/prod/mysql/0    may act only as holder mysql/0 in namespace prod
+//! tenure://CLUSTER/app-admin/prod/bob   limited to one namespace, like reader/prod/bob
+//! tenure://CLUSTER/auditor/bob          all namespaces, like reader/bob
+//! tenure://CLUSTER/ca/client            the CA for clients and the client port
+//! tenure://CLUSTER/ca/peer              the CA for members
 //! ```
 //!
-//! A common name or an address is never an identity: the one has no rules, the other moves.
+//! Common names and addresses never serve as identities. A common name has no defined syntax, and
+//! an address can change.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// How every name begins.
+/// The prefix of every name.
 const SCHEME: &str = "tenure://";
-/// The most bytes of an operator's name.
+/// The maximum length of an operator's name, in bytes.
 const OPERATOR_BYTES_MAX: usize = 64;
 
-/// Whose a certificate is.
+/// The identity of a certificate's owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Name {
-    /// Of which cluster.
+    /// The cluster's id.
     pub(crate) cluster: u128,
-    /// What it is there.
+    /// The owner's role and name.
     pub(crate) role: Role,
 }
 
-/// What the owner of a certificate is in its cluster.
+/// The role and name of a certificate's owner in its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// A member, by its id.
     Member(u64),
-    /// Somebody who operates it.
+    /// An operator, by name.
     Operator(String),
-    /// Somebody who may do less, as tokens may be made for.
+    /// A client with one of the restricted roles that tokens can also have.
     Client {
-        /// What they are.
+        /// The role.
         role: lease::Role,
-        /// Where; none is everywhere.
+        /// The namespace, or `None` for all.
         namespace: Option<String>,
-        /// Who; of a unit its holder.
+        /// The client's name. For a unit, this is its holder.
         who: String,
     },
     /// The CA that issues to clients, and to the members' client ports.
@@ -50,7 +52,7 @@ pub(crate) enum Role {
     PeerCa,
 }
 
-/// Why a URI is no name of ours.
+/// Why a URI is not a valid name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct InvalidName(&'static str);
 
@@ -90,8 +92,8 @@ impl FromStr for Name {
         let cluster = u128::from_str_radix(cluster, 16)
             .ok()
             .filter(|_| is_id)
-            .ok_or(InvalidName("its cluster is not 32 hexadecimal digits, the letters small"))?;
-        let (role, whose) = role.split_once('/').ok_or(InvalidName("its role is nobody's"))?;
+            .ok_or(InvalidName("its cluster is not 32 hexadecimal digits in lower case"))?;
+        let (role, whose) = role.split_once('/').ok_or(InvalidName("its role is not followed by a name"))?;
         let role = match (role, whose) {
             ("member", _) => Role::Member(member(whose)?),
             ("operator", _) => Role::Operator(operator(whose)?),
@@ -101,7 +103,7 @@ impl FromStr for Name {
                 Some(role) => client(role, whose)?,
                 None => {
                     return Err(InvalidName(
-                        "its role is neither member nor operator, ca/client nor ca/peer",
+                        "its role is not member, operator, ca/client, ca/peer or a client role",
                     ));
                 }
             },
@@ -110,7 +112,8 @@ impl FromStr for Name {
     }
 }
 
-/// A unit or an app-admin has a namespace, an auditor and who takes backups have none, and a reader may have one.
+/// Parses a client's name. A namespace is required for units and app-admins, optional for readers,
+/// and not allowed for auditors and backups.
 fn client(role: lease::Role, whose: &str) -> Result<Role, InvalidName> {
     let (namespace, who) = match (role, whose.split_once('/')) {
         (lease::Role::Auditor | lease::Role::Backup | lease::Role::Operator, _)
@@ -122,31 +125,36 @@ fn client(role: lease::Role, whose: &str) -> Result<Role, InvalidName> {
         lease::Role::Unit => lease::Holder::parse(who).map(|_| who.to_owned()),
         _ => return Ok(Role::Client { role, namespace: scope(namespace)?, who: operator(who)? }),
     };
-    let who = who.map_err(|_| InvalidName("its unit is no holder: 1 to 256 bytes, and nothing hidden"))?;
+    let who = who.map_err(|_| {
+        InvalidName("its unit is not a valid holder: 1 to 256 bytes, without invisible characters")
+    })?;
     Ok(Role::Client { role, namespace: scope(namespace)?, who })
 }
 
 fn scope(namespace: Option<&str>) -> Result<Option<String>, InvalidName> {
     let parsed = namespace.map(|namespace| lease::Namespace::parse(namespace).map(|_| namespace.to_owned()));
-    parsed.transpose().map_err(|_| InvalidName("its namespace is none: 1 to 64 bytes, and nothing hidden"))
+    parsed
+        .transpose()
+        .map_err(|_| InvalidName("its namespace is invalid: 1 to 64 bytes, without invisible characters"))
 }
 
 fn member(text: &str) -> Result<u64, InvalidName> {
     let number = text.parse::<u64>().ok().filter(|number| *number > 0);
-    // One text a member: 01 and +1 are others.
+    // Each member has one spelling, so reject 01 and +1.
     number
         .filter(|number| number.to_string() == text)
         .ok_or(InvalidName("its member is not a whole number from 1"))
 }
 
-/// An operator's name: what stands in a URI and in a file's name as it is.
+/// Validates an operator's name, which must need no escaping in a URI or a file name.
 pub(crate) fn operator(text: &str) -> Result<String, InvalidName> {
     let fits = (1..=OPERATOR_BYTES_MAX).contains(&text.len());
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     match fits && text.bytes().all(plain) && !text.starts_with(['.', '-']) {
         true => Ok(text.to_owned()),
         false => Err(InvalidName(
-            "an operator is 1 to 64 letters, digits, - _ and ., the first a letter, a digit or _",
+            "an operator's name has 1 to 64 letters, digits, '-', '_' or '.', and starts with a \
+             letter, a digit or '_'",
         )),
     }
 }
@@ -158,7 +166,7 @@ mod tests {
     const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
 
     #[test]
-    fn a_name_is_read_as_it_is_written() {
+    fn names_round_trip() {
         let client = |role, namespace: Option<&str>, who: &str| Role::Client {
             role,
             namespace: namespace.map(str::to_owned),
@@ -182,19 +190,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_refused_with_the_part_that_is_wrong() {
+    fn invalid_name_reports_the_wrong_part() {
         let cases = [
             ("https://a/member/1", "begin with tenure://"),
             ("tenure://", "names no role"),
             ("tenure://abc/member/1", "32 hexadecimal digits"),
-            (&format!("tenure://{}/member/1", CLUSTER.to_uppercase()), "the letters small"),
-            (&format!("tenure://{CLUSTER}/member"), "nobody's"),
+            (&format!("tenure://{}/member/1", CLUSTER.to_uppercase()), "lower case"),
+            (&format!("tenure://{CLUSTER}/member"), "not followed by a name"),
             (&format!("tenure://{CLUSTER}/member/0"), "whole number from 1"),
             (&format!("tenure://{CLUSTER}/member/01"), "whole number from 1"),
             (&format!("tenure://{CLUSTER}/member/1/2"), "whole number from 1"),
-            (&format!("tenure://{CLUSTER}/king/1"), "neither member nor operator"),
+            (&format!("tenure://{CLUSTER}/king/1"), "not member, operator"),
             (&format!("tenure://{CLUSTER}/unit/mysql"), "needs a namespace"),
-            (&format!("tenure://{CLUSTER}/unit/prod/../x"), "no holder"),
+            (&format!("tenure://{CLUSTER}/unit/prod/../x"), "not a valid holder"),
             (&format!("tenure://{CLUSTER}/auditor/prod/eve"), "1 to 64"),
             (&format!("tenure://{CLUSTER}/operator/"), "1 to 64"),
             (&format!("tenure://{CLUSTER}/operator/a/b"), "1 to 64"),

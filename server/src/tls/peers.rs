@@ -1,13 +1,10 @@
-//! What members secure their connections with: TLS both ways, under a CA that vouches for members and for nobody else.
+//! The rustls configurations for mutual TLS between members.
 //!
-//! ```text
-//! caller                                         listener
-//!   its certificate: under peer.tls.ca? ──────▶  │
-//!   │  ◀────── its certificate: under peer.tls.ca?
-//!   └─ is it the member that was meant?          └─ is the caller's hello its certificate's?
-//! ```
+//! Each side checks that a CA in `peer.tls.ca`, which issues only to members, signed the other's
+//! certificate. After the handshake, the caller checks that the certificate names the expected
+//! member, and the listener checks that it matches the caller's hello.
 //!
-//! Where a member is reached says nothing about who it is: hosts are not looked at, and the name is the member's.
+//! Host names and addresses are not verified, because they do not identify a member.
 
 use std::sync::Arc;
 
@@ -29,22 +26,22 @@ use super::{Kept, Leaf, Name, Role, TlsError, TlsFiles, provider, refused};
 /// The setting that names the CAs.
 pub(crate) const PEER_CA: &str = "peer.tls.ca";
 
-/// Both sides of a member.
+/// A member's TLS configurations for both directions.
 #[derive(Clone)]
 pub(crate) struct PeerSides {
-    /// Where it is called.
+    /// For inbound connections.
     pub(crate) called: Arc<ServerConfig>,
-    /// Where it calls.
+    /// For outbound connections.
     pub(crate) calls: Arc<ClientConfig>,
-    /// Whose its certificate is: cluster and member.
+    /// The cluster and member in the certificate.
     pub(crate) whose: (u128, u64),
 }
 
 impl PeerSides {
-    /// Whether the certificate is this member's, once it is known which that is.
+    /// Checks the certificate against the member's identity, once that is known.
     ///
     /// # Errors
-    /// It is another's.
+    /// The certificate is for another member.
     pub(crate) fn check(&self, files: &TlsFiles, cluster: u128, member: u64) -> Result<(), TlsError> {
         if self.whose == (cluster, member) {
             return Ok(());
@@ -55,10 +52,11 @@ impl PeerSides {
     }
 }
 
-/// The peer port's sides of TLS, for a member that its certificate must be of: where the configuration says which it is.
+/// Loads the peer port's TLS configurations. The certificate must match `cluster` and `member`, if
+/// given.
 ///
 /// # Errors
-/// What is wrong with the files.
+/// The files are unreadable or invalid.
 pub(crate) fn peer_port(
     files: TlsFiles,
     cluster: Option<u128>,
@@ -74,20 +72,23 @@ pub(crate) fn peer_port(
     })
 }
 
-/// Whose the certificate is that the other member presented.
+/// The cluster and member in the certificate that a peer presented.
 ///
 /// # Errors
-/// No member's, in words.
+/// A message, if the certificate is missing or not a member's.
 pub(crate) fn member_of(presented: Option<&[CertificateDer<'_>]>) -> Result<(u128, u64), String> {
     let leaf = presented.and_then(<[_]>::first).ok_or("it presented no certificate")?;
     let leaf = Leaf::read(leaf)?;
     match leaf.name() {
         Some(Name { cluster, role: Role::Member(member) }) => Ok((cluster, member)),
-        _ => Err(format!("it presented {leaf}, and a member's is wanted, tenure://CLUSTER/member/N")),
+        _ => Err(format!(
+            "it presented {leaf}, but a member's certificate (tenure://CLUSTER/member/N) is required"
+        )),
     }
 }
 
-/// Whose the certificate is, where it is this member's.
+/// Returns the cluster and member in this member's certificate, after checking them against the
+/// configured ones.
 fn ours(
     files: &TlsFiles,
     texts: &Texts,
@@ -124,7 +125,8 @@ fn calling(files: &TlsFiles, texts: &Texts) -> Result<ClientConfig, TlsError> {
     Ok(config)
 }
 
-/// Whether a certificate is under the members' CA. Whose it is, is looked at when the handshake is done.
+/// Verifies that a peer CA issued the listener's certificate. Its name is checked after the
+/// handshake.
 #[derive(Debug)]
 struct OfMembers(RootCertStore);
 

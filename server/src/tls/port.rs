@@ -1,4 +1,4 @@
-//! What a port's files make: a rustls configuration, new at each change of them.
+//! Builds the rustls configuration of a listening port from its files.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use super::files::Texts;
 use super::telling::{Asks, Telling};
 use super::{Kept, TlsError, TlsFiles, provider};
 
-/// What the client port speaks inside TLS: sessions need HTTP/1.1, one-shot calls may use either.
+/// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// The client port's side of TLS.
+/// Loads the client port's TLS configuration.
 ///
 /// # Errors
-/// What is wrong with the files.
+/// The files are unreadable or invalid.
 pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, TlsError> {
     Kept::read("client", files, |files, texts| {
         let mut config = listening(files, texts, ("tls.client_ca", Asks::Offers))?;
@@ -25,7 +25,7 @@ pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, Tl
     })
 }
 
-/// The side of whoever is called. The setting `ca` names the CAs.
+/// Builds a listener's configuration. `ca` is the name of the CA setting, for log lines.
 pub(super) fn listening(
     files: &TlsFiles,
     texts: &Texts,
@@ -44,7 +44,7 @@ pub(super) fn listening(
     };
     let paired = builder.with_single_cert(pair.chain, pair.key);
     let mut config = paired.map_err(|error| mismatch(files, &error))?;
-    // A resumed session would not be asked for its certificate again.
+    // Disable resumption, which would skip the certificate check.
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok(config)

@@ -1,4 +1,4 @@
-//! What is said of a certificate that is refused: whose it says it is, who issued it, and what is wrong.
+//! Messages about rejected certificates and failed handshakes.
 
 use std::time::{Duration, Instant};
 
@@ -9,12 +9,13 @@ use super::error::Date;
 use super::{Leaf, PEER_CA};
 use crate::log::Limited;
 
-/// Strangers must not fill the log.
+/// Keeps unauthenticated clients from flooding the log.
 static REFUSED: Limited = Limited::new(Duration::from_secs(1));
-/// A member that is refused comes back four times a second.
+/// A longer interval for members, which retry four times a second.
 static MEMBER_REFUSED: Limited = Limited::new(Duration::from_secs(60));
 
-/// Logs that a certificate was refused under the CAs of a setting.
+/// Logs a rejected certificate with its names, its issuer and the reason. `ca` names the CA
+/// setting.
 pub(super) fn tell(ca: &'static str, der: &CertificateDer<'_>, cause: &CertificateError) {
     let limited = if ca == PEER_CA { &MEMBER_REFUSED } else { &REFUSED };
     let Some(held_back) = limited.pass(Instant::now()) else { return };
@@ -22,38 +23,40 @@ pub(super) fn tell(ca: &'static str, der: &CertificateDer<'_>, cause: &Certifica
     tracing::warn!(why = why(ca, cause), held_back, "refused {whose}");
 }
 
-/// Why a handshake of members failed, in words, where they have any. The setting `ca` names this side's CAs.
+/// Describes a failed handshake between members, or returns `None` if `error` is not a TLS error.
+/// `ca` names this side's CA setting.
 pub(crate) fn words(ca: &'static str, error: &std::io::Error) -> Option<String> {
     let inner = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     Some(match inner {
         rustls::Error::InvalidCertificate(cause) => format!("its certificate is refused: {}", why(ca, cause)),
         rustls::Error::NoCertificatesPresented => "it presents no certificate".to_owned(),
         rustls::Error::InvalidMessage(_) => {
-            "it does not speak TLS: give both members peer.tls.*, or neither".to_owned()
+            "it does not speak TLS: set peer.tls.* on both members or on neither".to_owned()
         }
         rustls::Error::AlertReceived(AlertDescription::UnknownCA) => {
-            "it knows no CA that issued this member's certificate: give both certificates of one cluster"
+            "it does not trust the CA of this member's certificate: give both members certificates \
+             from the same cluster"
                 .to_owned()
         }
         rustls::Error::AlertReceived(AlertDescription::UnsupportedCertificate) => {
-            "this member's certificate was not made for members: give it the one for its peer port".to_owned()
+            "this member's certificate is not a peer certificate: use the one for its peer port".to_owned()
         }
         rustls::Error::AlertReceived(AlertDescription::CertificateExpired) => {
-            "by its clock this member's certificate has expired, or is not yet valid".to_owned()
+            "by the peer's clock, this member's certificate has expired or is not yet valid".to_owned()
         }
         rustls::Error::AlertReceived(alert) => {
-            format!("it ended the TLS handshake: {alert:?}; its log says more")
+            format!("it aborted the TLS handshake: {alert:?}; see its log for details")
         }
         other => format!("the TLS handshake failed: {other}"),
     })
 }
 
-/// What is wrong with it.
+/// Describes why a certificate was rejected.
 fn why(ca: &'static str, cause: &CertificateError) -> String {
     match cause {
-        CertificateError::UnknownIssuer => format!("no CA of {ca} issued it"),
+        CertificateError::UnknownIssuer => format!("no CA in {ca} issued it"),
         CertificateError::BadSignature => {
-            format!("it says that a CA of {ca} issued it, and that CA did not sign it")
+            format!("it names a CA in {ca} as its issuer, but that CA did not sign it")
         }
         CertificateError::ExpiredContext { time, not_after } => {
             format!("it was valid until {}, and it is {}", date(not_after.as_secs()), date(time.as_secs()))
@@ -62,7 +65,7 @@ fn why(ca: &'static str, cause: &CertificateError) -> String {
             format!("it is valid from {} on, and it is {}", date(not_before.as_secs()), date(time.as_secs()))
         }
         CertificateError::InvalidPurposeContext { .. } => {
-            "it was not made for this side of a connection".to_owned()
+            "its key usage does not allow this side of a connection".to_owned()
         }
         other => other.to_string(),
     }

@@ -1,15 +1,15 @@
-//! The server's side of a TLS connection that keeps no buffer while it is idle.
+//! A server-side TLS stream that holds no buffers while it is idle.
 //!
 //! ```text
-//!            plain ◀─ decrypted ─┐
-//!  reader ◀──(what it has not    │  rustls, without   ◀── scratch ◀── read ── socket
-//!             taken yet)         │  buffers of its own      │
-//!                                │        │                 └─▶ partial: of a record that is not whole
-//!  writer ──────── encrypted ────┘        └──▶ sealed: what the socket has not taken yet ──▶ socket
+//!  socket ─▶ scratch ─▶ rustls ─▶ reader        writer ─▶ rustls ─▶ ciphertext ─▶ socket
+//!               │         └─▶ plaintext (not read yet)              (not sent yet)
+//!               └─▶ partial (an incomplete record)
 //! ```
 //!
-//! rustls' own buffered connection keeps 4 KB for what it reads, for as long as it lives: more than all the rest of an idle
-//! session. Here one scratch for each thread is read into, and the three buffers above are there only while something is in them.
+//! The buffered connection of rustls, which `tokio-rustls` wraps, keeps a 4 KB read buffer for its
+//! whole life. That is more than an idle session needs without TLS. This stream uses the unbuffered
+//! API instead. It reads into one scratch buffer per thread, and allocates the other three buffers
+//! only while they hold data.
 
 #[cfg(test)]
 mod tests;
@@ -27,44 +27,45 @@ use rustls::unbuffered::{ConnectionState, EncodeError, EncodeTlsData, EncryptErr
 use rustls::{InvalidMessage, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Read at once, at most: a whole record of TLS, which has 16 KiB and some bytes more, and room for the next one's beginning.
+/// The maximum size of a read: a full TLS record (16 KiB plus overhead) and the start of the next.
 const READ_BYTES: usize = 20 * 1024;
-/// Encrypted at once, at most: what a record holds.
+/// The maximum plaintext in a record, and so in one write.
 const RECORD_BYTES: usize = 16 * 1024;
-/// What a record adds to what is in it, at most, in TLS 1.3: its head, its type and its seal.
+/// An upper bound on the overhead of a TLS 1.3 record: header, content type and tag.
 const SEAL_BYTES: usize = 64;
-/// Kept of records that are not whole, and of a message in several of them, at most: a message may have 64 KiB, and rustls frees none
-/// of it before it is whole.
+/// The limit on buffered incomplete input. A handshake message may span records and have 64 KiB,
+/// and rustls consumes none of it until it is complete.
 const PARTIAL_BYTES_MAX: usize = 64 * 1024 + READ_BYTES;
-/// What a record may have, sealed.
+/// The maximum length of an encrypted record.
 const RECORD_BYTES_MAX: usize = RECORD_BYTES + 2 * 1024;
-/// A record's head: its type, a version and its length.
+/// The length of a record header: type, version and length.
 const HEAD_BYTES: usize = 5;
 
 thread_local! {
-    /// What is read into; it has its full length from the first read on.
+    /// The thread's read buffer, allocated on first use.
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// The server's side of TLS over `S`. Reading may write, too, so one task does both: halves that are split would lose a wake-up.
+/// The server side of TLS over `S`. A read may also write, so one task must do both: split halves
+/// would lose wake-ups.
 pub(crate) struct Stream<S> {
     under: S,
     tls: UnbufferedServerConnection,
-    /// What was read of a record that has not come whole, or of a message in several records.
+    /// An incomplete record, or the records of an incomplete message.
     partial: Vec<u8>,
-    /// What was decrypted and not taken yet.
+    /// Decrypted bytes that the reader has not taken yet.
     plain: Rest,
-    /// What was encrypted and not sent yet.
+    /// Encrypted bytes that the socket has not accepted yet.
     sealed: Rest,
-    /// TLS has failed, and rustls is asked nothing more.
+    /// TLS has failed, so rustls must not be called again.
     has_failed: bool,
-    /// The other side has said that it sends no more.
+    /// The peer has sent `close_notify`.
     is_read: bool,
-    /// It was told the same.
+    /// This side has shut down its writing half.
     is_written: bool,
 }
 
-/// Bytes that go in pieces; nothing is allocated once they are gone.
+/// A buffer that frees its allocation once it is drained.
 #[derive(Default)]
 struct Rest {
     bytes: Vec<u8>,
@@ -84,7 +85,7 @@ impl Rest {
     }
 }
 
-/// What rustls waits for, once it has taken in what there was.
+/// The connection's phase after rustls has processed all available input.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stands {
     Handshakes,
@@ -93,10 +94,10 @@ enum Stands {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
-    /// Over `under`, with nothing read yet.
+    /// Wraps a transport, without reading from it.
     ///
     /// # Errors
-    /// Where the configuration can make no connection.
+    /// rustls rejects the configuration.
     pub(crate) fn new(under: S, config: Arc<ServerConfig>) -> Result<Stream<S>, rustls::Error> {
         Ok(Stream {
             under,
@@ -110,29 +111,29 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         })
     }
 
-    /// What is secured.
+    /// The underlying transport.
     pub(crate) fn under(&self) -> &S {
         &self.under
     }
 
-    /// What the other side has presented, its own certificate first; none where it has presented none.
+    /// The peer's own certificate, if it presented one.
     pub(crate) fn presented(&self) -> Option<&CertificateDer<'static>> {
         self.tls.peer_certificates()?.first()
     }
 
-    /// What was secured, for last words of the socket's own.
+    /// Returns the underlying transport, so that the caller can close it gracefully.
     pub(crate) fn into_under(self) -> S {
         self.under
     }
 
-    /// Reads until the first record is there, and does nothing with it: no cryptography.
+    /// Reads until the first record is complete. Does no cryptography.
     ///
     /// # Errors
-    /// The socket's own, and where it ends before.
+    /// An I/O error, or an early end of input.
     pub(crate) async fn first_record(&mut self) -> io::Result<()> {
         while self.partial.get(3..HEAD_BYTES).is_none_or(|length| {
             let length = usize::from(u16::from_be_bytes([length[0], length[1]]));
-            // One that is too long is not waited for: rustls says so.
+            // Do not wait for an oversized record; rustls will reject it.
             length <= RECORD_BYTES_MAX && self.partial.len() < HEAD_BYTES + length
         }) {
             poll_fn(|cx| {
@@ -149,20 +150,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         Ok(())
     }
 
-    /// Goes on until each side knows the other.
+    /// Completes the handshake.
     ///
     /// # Errors
-    /// Whatever of rustls or the socket: the other side is told before, where it can be.
+    /// A TLS or I/O error. An alert is sent first, if possible.
     pub(crate) async fn handshake(&mut self) -> io::Result<()> {
         let mut stands = self.take_in_partial(&mut ReadBuf::new(&mut []));
         loop {
             match stands {
                 Ok(Stands::Handshakes) => poll_fn(|cx| self.poll_send(cx)).await?,
-                // What is left to be said goes out with what is read and written next, and fails there where it does.
+                // The next read or write sends any remaining output, and reports its errors.
                 Ok(Stands::Talks) => return Ok(()),
                 Ok(Stands::Closed) => return Err(cut_off()),
                 Err(error) => {
-                    // An alert; where it cannot be told, it is over all the same.
+                    // Try to send the alert. The handshake has failed in any case.
                     let _ = poll_fn(|cx| self.poll_send(cx)).await;
                     return Err(error);
                 }
@@ -171,7 +172,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         }
     }
 
-    /// Reads what has come, and takes it in: what can be decrypted goes to `to`, and to `plain` what finds no room there.
+    /// Reads from the transport and processes the input. Plaintext goes to `to`, and any excess to
+    /// `plain`.
     fn poll_take_in(&mut self, cx: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<Stands>> {
         SCRATCH.with_borrow_mut(|scratch| {
             scratch.resize(READ_BYTES, 0);
@@ -195,7 +197,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         })
     }
 
-    /// Takes in what was left over, with what has come to it.
+    /// Processes the input in `partial`.
     fn take_in_partial(&mut self, to: &mut ReadBuf<'_>) -> io::Result<Stands> {
         let mut read = std::mem::take(&mut self.partial);
         let (done, stands) = self.take_in(&mut read, to)?;
@@ -206,7 +208,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         Ok(stands)
     }
 
-    /// Takes in what was read, as far as it is whole: how many bytes that are. What is to be said for it goes to `sealed`.
+    /// Processes the complete records in `read`, and returns the number of bytes consumed. Appends
+    /// any TLS responses to `sealed`.
     fn take_in(&mut self, read: &mut [u8], to: &mut ReadBuf<'_>) -> io::Result<(usize, Stands)> {
         if self.has_failed {
             return Err(io::ErrorKind::BrokenPipe.into());
@@ -230,7 +233,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
                     encode(data, &mut self.sealed.bytes)?;
                     None
                 }
-                // It is in `sealed`, ahead of all that follows.
+                // The data is already queued in `sealed`, ahead of later output.
                 Ok(ConnectionState::TransmitTlsData(data)) => {
                     data.done();
                     None
@@ -242,7 +245,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
                 Ok(ConnectionState::BlockedHandshake) => Some(Stands::Handshakes),
                 Ok(ConnectionState::WriteTraffic(_)) => Some(Stands::Talks),
                 Ok(ConnectionState::Closed) => Some(Stands::Closed),
-                Ok(other) => return Err(io::Error::other(format!("unexpected in TLS: {other:?}"))),
+                Ok(other) => return Err(io::Error::other(format!("unexpected TLS state: {other:?}"))),
                 Err(error) => {
                     self.has_failed = true;
                     self.take_alert(&mut read[done..]);
@@ -255,15 +258,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         }
     }
 
-    /// What is to be told of an error: one record, and the last. rustls wants to see again what it has seen.
+    /// Queues the alert after an error, as the final record. rustls requires the same input again.
     fn take_alert(&mut self, read: &mut [u8]) {
         if let Ok(ConnectionState::EncodeTlsData(data)) = self.tls.process_tls_records(read).state {
-            // Where that fails, too, it is not told.
+            // If this fails too, no alert is sent.
             let _ = encode(data, &mut self.sealed.bytes);
         }
     }
 
-    /// Sends what was encrypted. Ready once there is nothing of it left.
+    /// Sends the queued ciphertext. Ready once all of it is sent.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.sealed.rest().is_empty() {
             let sent = ready!(Pin::new(&mut self.under).poll_write(cx, self.sealed.rest()))?;
@@ -275,9 +278,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Encrypts `plain`, or that nothing more is written where there is none.
+    /// Encrypts `plain`, or a `close_notify` if it is `None`.
     fn encrypt(&mut self, plain: Option<&[u8]>) -> io::Result<()> {
-        // What is in the way of writing: keys that are renewed, and what is to be told of it.
+        // Handle pending key updates first, because they block writing.
         if self.take_in_partial(&mut ReadBuf::new(&mut []))? != Stands::Talks {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
@@ -301,7 +304,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     }
 }
 
-/// Puts what the handshake says behind what is in `to`.
+/// Appends a handshake record to `to`.
 fn encode(mut data: EncodeTlsData<'_, ServerConnectionData>, to: &mut Vec<u8>) -> io::Result<()> {
     seal(to, 0, |to| {
         data.encode(to).map_err(|error| match error {
@@ -311,7 +314,7 @@ fn encode(mut data: EncodeTlsData<'_, ServerConnectionData>, to: &mut Vec<u8>) -
     })
 }
 
-/// Has `encode` write behind what is in `to`, which grows by what it says it needs.
+/// Lets `encode` append to `to`. If it fails with a required size, grows `to` and retries.
 fn seal(
     to: &mut Vec<u8>,
     room: usize,
@@ -326,7 +329,9 @@ fn seal(
                 return Ok(());
             }
             Err(Ok(required)) if required > to.len() - before => to.resize(before + required, 0),
-            Err(Ok(_)) => return Err(io::Error::other("TLS asks for no more room than it has")),
+            Err(Ok(_)) => {
+                return Err(io::Error::other("rustls rejected a buffer of the size that it requested"));
+            }
             Err(Err(error)) => return Err(error),
         }
     }
@@ -337,7 +342,7 @@ fn invalid(error: rustls::Error) -> io::Error {
 }
 
 fn cut_off() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "the other side closed without a word of TLS")
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the connection without a TLS close_notify")
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
@@ -356,7 +361,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
             return Poll::Ready(Ok(()));
         }
         while buf.filled().len() == before && buf.remaining() > 0 && !this.is_read {
-            // What the handshake left to be said, or new keys call for, goes out meanwhile. Who cannot be told may still be read.
+            // Also send pending handshake or key update records. Reading can continue even if that
+            // fails.
             let _ = this.poll_send(cx);
             if let Err(error) = ready!(this.poll_take_in(cx, buf)) {
                 let _ = this.poll_send(cx);
@@ -376,7 +382,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
         }
         let now = &buf[..buf.len().min(RECORD_BYTES)];
         this.encrypt(Some(now))?;
-        // What it does not take now is sent by the next call.
+        // The next call sends whatever the transport does not accept now.
         match this.poll_send(cx) {
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
             _ => Poll::Ready(Ok(now.len())),

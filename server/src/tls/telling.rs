@@ -1,4 +1,5 @@
-//! Checks certificates as rustls does, and says whose was refused: afterwards nobody knows.
+//! A client certificate verifier that logs rejected certificates. They are no longer available once
+//! the handshake has failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,16 +12,17 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, RootCertStore, Sig
 
 use super::{Leaf, provider, refused};
 
-/// Whether whoever calls must have a certificate.
+/// Whether callers must present a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asks {
-    /// They must.
+    /// A certificate is required.
     Demands,
-    /// They may, and one that they present must be of the CAs. It may have expired: a token may come behind it, and decides.
+    /// A certificate is optional. If presented, it must come from one of the CAs. It may have
+    /// expired, because the client can still authenticate with a token.
     Offers,
 }
 
-/// A check of who calls.
+/// Wraps the standard verifier of rustls.
 #[derive(Debug)]
 pub(super) struct Telling {
     inner: Arc<dyn ClientCertVerifier>,
@@ -30,11 +32,10 @@ pub(super) struct Telling {
 }
 
 impl Telling {
-    /// Whoever calls must have a certificate of one of `roots`, which the setting `ca` names; or may come without one, and then has
-    /// to say otherwise who they are.
+    /// Creates a verifier that trusts `roots`. `ca` is the name of their setting, for log lines.
     ///
     /// # Errors
-    /// No check can be made of these, in words.
+    /// A message, if rustls rejects the roots.
     pub(super) fn new(roots: RootCertStore, ca: &'static str, asks: Asks) -> Result<Arc<Telling>, String> {
         let inner = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider());
         let inner = match asks {
@@ -46,8 +47,9 @@ impl Telling {
 }
 
 impl Telling {
-    /// Whether a certificate has expired and was good until then. The doors look at its end again before they take it for an identity, so
-    /// that it must be the certificate itself that has expired, and not one between it and the CA.
+    /// Whether the certificate has expired, but was valid until then. Only the end-entity
+    /// certificate may be the cause, because the protocols check only its expiry again before they
+    /// accept it as an identity.
     fn was_good(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -1,4 +1,4 @@
-//! What may be wrong with a port's files, a test each; and that a bad file changes nothing.
+//! Tests of loading and reloading TLS files.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,7 +9,7 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use super::*;
 use crate::init::Init;
 
-/// A folder as `tenure init` makes it.
+/// Runs `tenure init`, and returns the client port's files.
 fn made(parent: &Path) -> TlsFiles {
     let folder = parent.join("tenure");
     let init = Init { folder: folder.clone(), hosts: vec!["localhost".parse().unwrap()], listen: None };
@@ -23,12 +23,12 @@ fn made(parent: &Path) -> TlsFiles {
 
 fn error(files: &TlsFiles) -> String {
     match client_port(files.clone()) {
-        Ok(_) => panic!("{files:?} were taken"),
+        Ok(_) => panic!("{files:?} were accepted"),
         Err(error) => error.to_string(),
     }
 }
 
-/// A certificate of its own that is valid between two years, in the place of another.
+/// Replaces the certificate with a self-signed one, valid between two years.
 fn put_valid_between(files: &TlsFiles, from: i32, until: i32) {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
@@ -38,7 +38,7 @@ fn put_valid_between(files: &TlsFiles, from: i32, until: i32) {
 }
 
 #[test]
-fn what_init_makes_is_taken() {
+fn files_from_init_are_accepted() {
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
     let config = client_port(files.clone()).unwrap().get();
@@ -47,9 +47,9 @@ fn what_init_makes_is_taken() {
     assert!(client_port(without).is_ok(), "a port that asks for no certificate");
 }
 
-/// Row 54: also a key that is another certificate's, locked, or open to others.
+/// Row 54, including a mismatched, encrypted or world-readable key.
 #[test]
-fn each_file_that_is_wrong_is_named_with_what_is_wrong_and_the_remedy() {
+fn invalid_file_is_reported_with_cause_and_remedy() {
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
     let refused = |files: &TlsFiles, path: &Path, words: &[&str]| {
@@ -73,16 +73,16 @@ fn each_file_that_is_wrong_is_named_with_what_is_wrong_and_the_remedy() {
     let copy = parent.path().join("copy.key");
     fs::copy(cert, &copy).unwrap();
     refused(&TlsFiles { key: copy.clone(), ..files.clone() }, &copy, &["no key", "BEGIN PRIVATE KEY"]);
-    // The CA's key is a key, and not the one.
+    // The CA's key is valid, but does not match the certificate.
     let other = ca.with_extension("key");
-    refused(&TlsFiles { key: other.clone(), ..files.clone() }, &other, &["not that of the certificate"]);
+    refused(&TlsFiles { key: other.clone(), ..files.clone() }, &other, &["does not match"]);
     let locked = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
     fs::write(&copy, locked).unwrap();
     refused(&TlsFiles { key: copy.clone(), ..files.clone() }, &copy, &["locked with a password"]);
     fs::write(&copy, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
-    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["cannot be understood"]);
+    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["is malformed"]);
     fs::write(&copy, "-----BEGIN CERTIFICATE-----\nAAAA\n").unwrap();
-    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["cannot be understood"]);
+    refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["is malformed"]);
     fs::write(&copy, vec![b'a'; (1 << 20) + 1]).unwrap();
     refused(&TlsFiles { cert: copy.clone(), ..files.clone() }, &copy, &["more than 1048576 bytes"]);
     for (mode, shown) in [(0o644, "0644"), (0o602, "0602"), (0o660, "0660")] {
@@ -90,12 +90,12 @@ fn each_file_that_is_wrong_is_named_with_what_is_wrong_and_the_remedy() {
         refused(&files, key, &[shown, "chmod 600"]);
     }
     fs::set_permissions(key, fs::Permissions::from_mode(0o640)).unwrap();
-    assert!(client_port(files).is_ok(), "a group may be handed a key");
+    assert!(client_port(files).is_ok(), "the group may read a key");
 }
 
-/// Row 55, of a member's own.
+/// Row 55, for a member's own certificate.
 #[test]
-fn dates_that_are_over_or_to_come_are_said_with_now() {
+fn validity_error_shows_the_current_time() {
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
     let this_year = format!("it is {}-", date_of_now());
@@ -104,7 +104,7 @@ fn dates_that_are_over_or_to_come_are_said_with_now() {
     assert!(error_past.contains("was valid until 2002-02-03 00:00 UTC") && error_past.contains(&this_year));
     put_valid_between(&files, 2901, 2902);
     let error_future = error(&files);
-    assert!(error_future.contains("valid from 2901-02-03 00:00 UTC on") && error_future.contains("clock"));
+    assert!(error_future.contains("not valid before 2901-02-03 00:00 UTC") && error_future.contains("clock"));
 }
 
 fn date_of_now() -> i32 {
@@ -112,7 +112,7 @@ fn date_of_now() -> i32 {
 }
 
 #[test]
-fn a_bad_file_changes_nothing_and_is_complained_of_once() {
+fn failed_reload_keeps_the_configuration_and_is_reported_once() {
     use super::kept::Reread;
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
@@ -129,7 +129,7 @@ fn a_bad_file_changes_nothing_and_is_complained_of_once() {
     put_valid_between(&files, 2001, 2901);
     assert_eq!(kept.reread(), Reread::New);
     assert!(!Arc::ptr_eq(&first, &kept.get()));
-    // And back again.
+    // Restore the original files.
     fs::write(&files.cert, cert).unwrap();
     fs::write(&files.key, key).unwrap();
     assert_eq!(kept.reread(), Reread::New);

@@ -1,4 +1,4 @@
-//! The three steps, each repeated, and what is refused between them.
+//! Tests of CA rotation.
 
 use super::*;
 use crate::init::{Init, Renew, init_operator};
@@ -15,12 +15,16 @@ fn cas(folder: &Path, name: &str) -> Vec<String> {
     trusted(&folder.join(format!("ca/{name}.crt"))).unwrap()
 }
 
-/// Puts new certificates of the member and the operator in the place of those in `folder`.
+/// Replaces the member and operator certificates in `folder` with new ones.
 fn renew(folder: &Path, parent: &Path) {
     let (node, operator) = (parent.join("node"), parent.join("operator"));
     Renew { folder: node.clone(), member: 1, hosts: Vec::new(), old: None }.make(folder).unwrap();
     init_operator("alice", &operator, folder).unwrap();
-    assert_eq!(cas(&node, "client"), cas(folder, "client"), "what is made meanwhile trusts both");
+    assert_eq!(
+        cas(&node, "client"),
+        cas(folder, "client"),
+        "a folder created during rotation trusts both CAs"
+    );
     for (from, name) in [(&node, "node/server"), (&node, "node/peer"), (&operator, "operator/alice")] {
         for end in ["crt", "key"] {
             let file = format!("{name}.{end}");
@@ -30,21 +34,21 @@ fn renew(folder: &Path, parent: &Path) {
 }
 
 #[test]
-fn each_step_may_be_repeated_and_the_last_leaves_the_new_cas() {
+fn rotation_steps_are_repeatable_and_leave_the_new_cas() {
     let parent = tempfile::tempdir().unwrap();
     let folder = made(parent.path());
     let old = ["client", "peer"].map(|name| cas(&folder, name));
     for _ in 0..2 {
         add_authorities(&folder).unwrap();
         assert_eq!(cas(&folder, "client").len(), 2);
-        assert_eq!(cas(&folder, "client")[0], old[0][0], "the old one stays the first");
+        assert_eq!(cas(&folder, "client")[0], old[0][0], "the old CA stays first");
     }
     let files = TlsFiles {
         cert: folder.join("node/server.crt"),
         key: folder.join("node/server.key"),
         ca: Some(folder.join("ca/client.crt")),
     };
-    assert!(client_port(files).is_ok(), "a member takes a file with both");
+    assert!(client_port(files).is_ok(), "a member accepts a file with both CAs");
     for _ in 0..2 {
         switch_authorities(&folder).unwrap();
     }
@@ -61,7 +65,7 @@ fn each_step_may_be_repeated_and_the_last_leaves_the_new_cas() {
 }
 
 #[test]
-fn a_step_before_its_time_changes_nothing() {
+fn out_of_order_step_changes_nothing() {
     let parent = tempfile::tempdir().unwrap();
     let folder = made(parent.path());
     let before = cas(&folder, "client");
@@ -76,7 +80,7 @@ fn a_step_before_its_time_changes_nothing() {
 }
 
 #[test]
-fn a_change_needs_no_key_of_the_old_cas() {
+fn rotation_needs_no_old_ca_keys() {
     let parent = tempfile::tempdir().unwrap();
     let folder = made(parent.path());
     for name in ["client", "peer"] {
@@ -88,7 +92,7 @@ fn a_change_needs_no_key_of_the_old_cas() {
 }
 
 #[test]
-fn each_new_ca_is_of_the_cluster_of_the_old_one() {
+fn new_ca_keeps_the_cluster_of_the_old_one() {
     let parent = tempfile::tempdir().unwrap();
     let (folder, other) = (made(parent.path()), made(&parent.path().join("other")));
     for end in ["crt", "key"] {
@@ -104,12 +108,12 @@ fn each_new_ca_is_of_the_cluster_of_the_old_one() {
 }
 
 #[test]
-fn a_step_that_was_cut_short_goes_on() {
+fn interrupted_step_resumes() {
     let parent = tempfile::tempdir().unwrap();
     let folder = made(parent.path());
     let old = fs::read(folder.join("ca/peer.crt")).unwrap();
     add_authorities(&folder).unwrap();
-    // As if it had ended before it came to the second file.
+    // Simulate an interruption before the second file.
     fs::write(folder.join("ca/peer.crt"), old).unwrap();
     switch_authorities(&folder).unwrap();
     assert_eq!(cas(&folder, "peer").len(), 2);

@@ -1,4 +1,4 @@
-//! Who is let in by which certificate, over real sockets on loopback.
+//! Tests of mutual TLS between members, over loopback sockets.
 
 use std::path::Path;
 
@@ -47,30 +47,30 @@ impl Cluster {
         }
     }
 
-    /// What a member presents and believes.
+    /// A member's certificate and trusted CAs.
     fn security(&self, member: u64) -> Security {
         let files = self.files(member, "node/peer", "peer");
         Security::Mutual(Arc::new(peer_port(files, Some(self.id), Some(member)).unwrap()))
     }
 
-    /// Member 2, as it listens.
+    /// Starts a listener as member 2.
     fn listening(&self, security: Security) -> Member {
         Member::start_as(self.who(2), security)
     }
 }
 
-/// The way of a caller to member 2, wherever that is.
+/// A link that expects member 2 at the address of `to`.
 fn line(me: Who, security: Security, to: &Member) -> Line {
     Carrier::new(me, security).link(2, &to.address.to_string())
 }
 
-/// Why it does not get through.
+/// Sends a request that must fail, and returns the error.
 async fn why(me: Who, security: Security, to: &Member) -> String {
     ask(&line(me, security, to), b"a").await.unwrap_err()
 }
 
 #[tokio::test]
-async fn members_of_one_cluster_talk_and_large_frames_get_through() {
+async fn members_exchange_large_frames_over_tls() {
     let cluster = Cluster::new();
     let two = cluster.listening(cluster.security(2));
     let line = line(cluster.who(1), cluster.security(1), &two);
@@ -79,81 +79,83 @@ async fn members_of_one_cluster_talk_and_large_frames_get_through() {
     assert_eq!(ask(&line, &large).await.unwrap(), [large, vec![1]].concat());
 }
 
-/// Row 56: of an unknown CA, between members.
+/// Row 56: an unknown CA between members.
 #[tokio::test]
 async fn another_clusters_member_is_refused_on_both_sides() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
     let two = ours.listening(ours.security(2));
-    // It says that it is ours, and its certificate says otherwise; it does not believe our certificate either.
+    // The caller claims our cluster, but has another cluster's certificate and CA.
     let said = why(ours.who(1), theirs.security(1), &two).await;
-    assert!(said.contains("no CA of peer.tls.ca issued it"), "{said}");
-    // One that believes anybody's certificate is told by the other side.
+    assert!(said.contains("no CA in peer.tls.ca issued it"), "{said}");
+    // If the caller trusts our CA, the listener rejects it.
     let files =
         TlsFiles { ca: ours.files(1, "node/peer", "peer").ca, ..theirs.files(1, "node/peer", "peer") };
     let credulous = Security::Mutual(Arc::new(peer_port(files, None, None).unwrap()));
     let said = why(ours.who(1), credulous, &two).await;
-    assert!(said.contains("it knows no CA that issued this member's certificate"), "{said}");
+    assert!(said.contains("does not trust the CA"), "{said}");
     assert_eq!(*two.connections.borrow(), 0);
 }
 
-/// Row 57, of a member: the names that were found, and the one that is wanted.
+/// Row 57, between members: the error gives the actual and the expected name.
 #[tokio::test]
-async fn a_certificate_is_one_members_and_no_others() {
+async fn certificate_is_valid_for_one_member_only() {
     let cluster = Cluster::new();
     let two = cluster.listening(cluster.security(2));
     let said = why(cluster.who(1), cluster.security(3), &two).await;
-    assert!(said.contains("it says that this member's certificate is another's"), "{said}");
-    // And where another listens than was meant, its hello does not help it.
+    assert!(said.contains("another member's certificate"), "{said}");
+    // A listener with the wrong certificate is rejected even if its hello is right.
     let three = cluster.listening(cluster.security(3));
     let said = why(cluster.who(1), cluster.security(1), &three).await;
     let id = format!("{:032x}", cluster.id);
-    let words =
-        format!("its certificate is of member 3 of cluster {id}, and member 2 of cluster {id} is wanted");
+    let words = format!("member 3 of cluster {id}, not member 2 of cluster {id}");
     assert!(said.contains(&words), "{said}");
     assert_eq!((*two.connections.borrow(), *three.connections.borrow()), (0, 0));
 }
 
-/// Row 56: a client's certificate on the peer port; what it is, and what is wanted.
+/// Row 56: a client certificate on the peer port. The error gives the actual and the expected name.
 #[tokio::test]
-async fn a_clients_certificate_is_no_members() {
+async fn client_certificate_is_rejected_on_the_peer_port() {
     let cluster = Cluster::new();
     let two = cluster.listening(cluster.security(2));
     let operator = cluster.files(1, "operator/alice", "peer");
-    let Err(error) = peer_port(operator.clone(), None, None) else { panic!("it is taken for a member's") };
+    let Err(error) = peer_port(operator.clone(), None, None) else {
+        panic!("accepted as a member's certificate")
+    };
     let error = error.to_string();
     assert!(error.contains("/operator/alice") && error.contains("tenure://CLUSTER/member/N"), "{error}");
-    // The client port's certificate has the member's name, and is not for calling.
+    // The client port's certificate has the member's name, but is not valid for client
+    // authentication.
     let files = cluster.files(1, "node/server", "peer");
     let security = Security::Mutual(Arc::new(peer_port(files, None, None).unwrap()));
     let said = why(cluster.who(1), security, &two).await;
-    assert!(said.contains("this member's certificate was not made for members"), "{said}");
+    assert!(said.contains("not a peer certificate"), "{said}");
 }
 
 #[tokio::test]
-async fn plain_to_tls_and_tls_to_plain_say_so() {
+async fn mixing_plain_and_tls_is_reported() {
     let cluster = Cluster::new();
     let secured = cluster.listening(cluster.security(2));
     let said = why(cluster.who(1), Security::Plain, &secured).await;
-    // It cannot know why; the one that was called says that the caller does not speak TLS.
-    assert!(said.contains("the connection ended before it said who it is"), "{said}");
+    // The caller cannot know the reason. The listener logs it.
+    assert!(said.contains("ended before it identified itself"), "{said}");
     let plain = cluster.listening(Security::Plain);
     let said = why(cluster.who(1), cluster.security(1), &plain).await;
-    assert!(said.contains("does not speak TLS, give both") && said.contains("peer.tls.*"), "{said}");
+    assert!(said.contains("does not speak TLS") && said.contains("peer.tls.*"), "{said}");
 }
 
 #[test]
-fn a_members_own_certificate_must_be_its_own() {
+fn own_certificate_must_match_the_identity() {
     let cluster = Cluster::new();
     let files = cluster.files(2, "node/peer", "peer");
     for (id, member) in [(cluster.id, 1), (7, 2)] {
-        let Err(error) = peer_port(files.clone(), Some(id), Some(member)) else { panic!("it is taken") };
+        let Err(error) = peer_port(files.clone(), Some(id), Some(member)) else { panic!("accepted") };
         let error = error.to_string();
         let wanted = format!("tenure://{id:032x}/member/{member}");
         assert!(
             error.contains(&wanted) && error.contains(&format!("{:032x}/member/2", cluster.id)),
             "{error}"
         );
-        // Also where the configuration does not say, and the data folder does.
+        // The same applies if only the data folder has the identity.
         let kept = peer_port(files.clone(), None, None).unwrap();
         assert!(kept.get().check(&files, id, member).unwrap_err().to_string().contains(&wanted));
     }

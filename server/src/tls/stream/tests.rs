@@ -1,4 +1,4 @@
-//! A client of rustls' own, over a transport that gives a few bytes at a time.
+//! Tests the stream against a `tokio-rustls` client, over transports with small buffers.
 
 use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
@@ -45,7 +45,7 @@ impl Sides {
         TlsConnector::from(Arc::clone(&self.client)).connect(name, under).await
     }
 
-    /// Both, once they know each other, over a transport that holds `room` bytes each way.
+    /// A connected client and server, over a transport that buffers `room` bytes each way.
     async fn pair(&self, room: usize) -> (TlsStream<DuplexStream>, Stream<DuplexStream>) {
         let (near, far) = duplex(room);
         let mut server = self.stream(far);
@@ -58,7 +58,7 @@ impl Sides {
     }
 }
 
-/// Sends back what it reads, until nothing more comes.
+/// Echoes until the end of input.
 async fn echo(mut stream: Stream<DuplexStream>) -> io::Result<Stream<DuplexStream>> {
     let mut buf = vec![0; 5_000];
     loop {
@@ -73,7 +73,7 @@ async fn echo(mut stream: Stream<DuplexStream>) -> io::Result<Stream<DuplexStrea
 }
 
 #[tokio::test]
-async fn what_is_sent_comes_whole_through_a_transport_of_any_size_and_over_new_keys() {
+async fn data_survives_small_buffers_and_key_updates() {
     let sides = Sides::new();
     let all: Vec<u8> = (0..100_000_u32).flat_map(u32::to_le_bytes).collect();
     for room in [7, 1_000, 1_000_000] {
@@ -89,14 +89,14 @@ async fn what_is_sent_comes_whole_through_a_transport_of_any_size_and_over_new_k
         });
         wrote.unwrap();
         read.unwrap();
-        assert_eq!(got.len(), sent.len(), "of a transport of {room}");
-        assert!(got == sent, "of a transport of {room}");
+        assert_eq!(got.len(), sent.len(), "buffer size {room}");
+        assert!(got == sent, "buffer size {room}");
         echoes.await.unwrap().unwrap();
     }
 }
 
 #[tokio::test]
-async fn an_idle_stream_keeps_nothing_beside_its_keys() {
+async fn idle_stream_holds_no_buffers() {
     let (mut client, mut server) = Sides::new().pair(64 * 1024).await;
     let mut buf = vec![0; 30_000];
     client.write_all(&buf).await.unwrap();
@@ -110,7 +110,7 @@ async fn an_idle_stream_keeps_nothing_beside_its_keys() {
 }
 
 #[tokio::test]
-async fn who_says_that_it_sends_no_more_is_still_written_to_and_who_just_goes_is_cut_off() {
+async fn half_close_allows_writes_and_abrupt_close_is_an_error() {
     let sides = Sides::new();
     let (mut client, mut server) = sides.pair(1_000).await;
     client.shutdown().await.unwrap();
@@ -128,10 +128,10 @@ async fn who_says_that_it_sends_no_more_is_still_written_to_and_who_just_goes_is
 }
 
 #[tokio::test]
-async fn a_hello_that_is_none_is_refused_with_an_alert() {
+async fn invalid_client_hello_gets_an_alert() {
     let (mut client, far) = duplex(1_000);
     let mut server = Sides::new().stream(far);
-    // A handshake record of four bytes, of no message that there is.
+    // A four-byte handshake record with an unknown message type.
     client.write_all(&[22, 3, 1, 0, 4, 99, 0, 0, 0]).await.unwrap();
     server.first_record().await.unwrap();
     assert_eq!(server.handshake().await.unwrap_err().kind(), io::ErrorKind::InvalidData);
@@ -147,10 +147,10 @@ async fn a_hello_that_is_none_is_refused_with_an_alert() {
 }
 
 #[tokio::test]
-async fn a_message_in_pieces_without_end_is_not_kept() {
+async fn fragmented_message_is_bounded() {
     let (mut client, far) = duplex(1 << 20);
     let mut server = Sides::new().stream(far);
-    // A ClientHello of 65,535 bytes, a byte to a record.
+    // A ClientHello of 65,535 bytes, sent one byte per record.
     let bytes = [1, 0, 0xFF, 0xFF].into_iter().chain(std::iter::repeat_n(0, 20_000));
     let records: Vec<u8> = bytes.flat_map(|byte| [22, 3, 1, 0, 1, byte]).collect();
     client.write_all(&records).await.unwrap();
@@ -159,7 +159,7 @@ async fn a_message_in_pieces_without_end_is_not_kept() {
     assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{error}");
     assert!(server.partial.len() <= PARTIAL_BYTES_MAX);
 
-    // A record that says it is longer than any is not waited for.
+    // An oversized record is rejected without waiting for it.
     let (mut client, far) = duplex(1_000);
     let mut server = Sides::new().stream(far);
     client.write_all(&[22, 3, 1, 0xFF, 0xFF]).await.unwrap();
@@ -167,10 +167,10 @@ async fn a_message_in_pieces_without_end_is_not_kept() {
     assert_eq!(server.handshake().await.unwrap_err().kind(), io::ErrorKind::InvalidData);
 }
 
-/// A transport in which one byte that the client sends is another.
+/// A transport that corrupts one byte of the client's output.
 struct Flips {
     under: DuplexStream,
-    /// How many bytes come before.
+    /// The number of bytes before the corrupted one.
     left: usize,
 }
 
@@ -205,7 +205,7 @@ impl AsyncWrite for Flips {
 }
 
 #[tokio::test]
-async fn whichever_byte_is_another_nothing_false_is_read() {
+async fn corrupted_byte_never_yields_wrong_data() {
     let sides = Sides::new();
     let (mut whole, mut refused) = (0, 0);
     for left in (0..600).step_by(3) {
@@ -223,7 +223,7 @@ async fn whichever_byte_is_another_nothing_false_is_read() {
             server.read_to_end(&mut got).await?;
             io::Result::Ok((got, server))
         };
-        // A length that is another may have both wait for more: whichever is done ends it.
+        // A corrupted length can leave both sides waiting, so stop when either finishes.
         let mut client = Box::pin(client);
         let mut served = Box::pin(served);
         let got = tokio::select! {
@@ -236,7 +236,7 @@ async fn whichever_byte_is_another_nothing_false_is_read() {
         };
         match got {
             Ok((got, _)) => {
-                assert_eq!(got, b"hello", "with byte {left} another");
+                assert_eq!(got, b"hello", "with byte {left} corrupted");
                 whole += 1;
             }
             Err(_) => refused += 1,
