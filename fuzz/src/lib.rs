@@ -4,8 +4,8 @@
 
 use api::ServerFrame;
 use input::duration::GoDuration;
+use juju::snapshot::Snapshot;
 use lease::{Batch, Outcome, Table};
-use loadtest::juju::snapshot::Snapshot;
 
 /// A batch of the log.
 pub fn batch(bytes: &[u8]) -> bool {

@@ -14,6 +14,7 @@
 
 pub mod duration;
 pub mod file;
+pub mod message;
 pub mod pem;
 pub mod secret;
 pub mod size;

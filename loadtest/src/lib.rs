@@ -34,7 +34,6 @@ mod embedded;
 mod etcd;
 pub mod history;
 mod holder;
-pub mod juju;
 mod lines;
 mod printer;
 mod process;

@@ -19,7 +19,6 @@
 //! * At its bound it is put aside ([`crate::rotating_file`]). Juju compresses what it puts aside; this does not.
 //! * A stop waits for what is yet to be written, and not for ever: the server's log says how many lines are missing.
 
-use std::fmt::{self, Write as _};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,8 +27,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use api::JujuNamespace;
-use lease::{Event, Key, Shown, What};
+use juju::lease_log::{Stamp, has_line, line};
 use replica::{Handle, Led};
 use time::OffsetDateTime;
 
@@ -184,72 +182,13 @@ impl Writer {
     }
 }
 
-fn has_line(event: &Event) -> bool {
-    matches!(event.what, What::Granted { .. } | What::Ended { .. })
-}
-
-/// An event's line; none where it has none.
-fn line(event: &Event, at: &Stamp) -> Option<String> {
-    match &event.what {
-        What::Granted { key, holder, .. } => {
-            Some(format!("{at} claimed {} for \"{}\"", Id(key), Part(holder.as_str(), false)))
-        }
-        What::Ended { key, .. } => Some(format!("{at} expired {}", Id(key))),
-        _ => None,
-    }
-}
-
-/// `2019/02/06 09:00:00.123456`.
-struct Stamp(OffsetDateTime);
-
-impl fmt::Display for Stamp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (date, time) = (self.0.date(), self.0.time());
-        let (year, month, day) = (date.year(), u8::from(date.month()), date.day());
-        let (hour, minute, second, micro) = time.as_hms_micro();
-        write!(f, "{year:04}/{month:02}/{day:02} {hour:02}:{minute:02}:{second:02}.{micro:06}")
-    }
-}
-
-/// A lease's id, in quotes.
-struct Id<'a>(&'a Key);
-
-impl fmt::Display for Id<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let namespace = self.0.namespace.as_str();
-        let (model, namespace) =
-            JujuNamespace::read(namespace).map_or(("", namespace), |(juju, model)| (model, juju.as_str()));
-        write!(f, "\"{model}:{}#{}#\"", Part(namespace, true), Part(self.0.name.as_str(), true))
-    }
-}
-
-/// A text in quotes, and whether it is a part of an id.
-struct Part<'a>(&'a str, bool);
-
-impl fmt::Display for Part<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Part(text, in_id) = *self;
-        for piece in text.split_inclusive(['"', '\\', '#']) {
-            let cut = piece.len() - usize::from(piece.ends_with(['"', '\\', '#']));
-            write!(f, "{}", Shown(&piece[..cut]))?;
-            match &piece[cut..] {
-                "#" if in_id => f.write_str("\\u{23}")?,
-                "#" => f.write_char('#')?,
-                "" => {}
-                quoted => write!(f, "\\{quoted}")?,
-            }
-        }
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
     use std::os::unix::fs::OpenOptionsExt;
     use std::sync::Mutex;
 
-    use lease::{Holder, Name, Namespace, Revision, Token};
+    use lease::{Event, Holder, Key, Name, Namespace, Revision, Token, What};
 
     use super::*;
 
@@ -262,36 +201,8 @@ mod tests {
         }
     }
 
-    fn at() -> Stamp {
-        Stamp(OffsetDateTime::from_unix_timestamp_nanos(1_549_443_600_123_456_789).unwrap())
-    }
-
     fn led(names: &[&str], missed: u64) -> Led {
         Led { events: names.iter().map(|name| granted("n", name, "h")).collect(), missed, more: false }
-    }
-
-    #[test]
-    fn a_line_is_jujus_and_no_name_can_forge_another_or_a_part_of_an_id() {
-        let model = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
-        let cases = [
-            (
-                granted(&format!("application-leadership:{model}"), "mysql", "mysql/0"),
-                format!("claimed \"{model}:application-leadership#mysql#\" for \"mysql/0\""),
-            ),
-            (
-                granted("default", "db/primary", "me"),
-                "claimed \":default#db/primary#\" for \"me\"".to_owned(),
-            ),
-            (
-                granted("n#x", "a\" for \"b#\\", "c\"#"),
-                r##"claimed ":n\u{23}x#a\" for \"b\u{23}\\#" for "c\"#""##.to_owned(),
-            ),
-        ];
-        for (event, expected) in cases {
-            assert_eq!(line(&event, &at()), Some(format!("2019/02/06 09:00:00.123456 {expected}")));
-        }
-        // The parser lets nothing hidden in; what an older log has is shown all the same.
-        assert_eq!(Part("a\n\u{202e}b", true).to_string(), "a\\n\\u{202e}b");
     }
 
     #[test]
@@ -299,9 +210,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         let mut writer = Writer { file: Lines::open(&path, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
-        writer.write(&led(&["a"], 0), at().0);
-        writer.write(&led(&[], 3), at().0);
-        writer.write(&led(&["b", "c"], 2), at().0);
+        writer.write(&led(&["a"], 0), OffsetDateTime::UNIX_EPOCH);
+        writer.write(&led(&[], 3), OffsetDateTime::UNIX_EPOCH);
+        writer.write(&led(&["b", "c"], 2), OffsetDateTime::UNIX_EPOCH);
         let text = std::fs::read_to_string(&path).unwrap();
         let said: Vec<&str> = text.lines().map(|line| &line[27..40]).collect();
         assert_eq!(
@@ -311,8 +222,8 @@ mod tests {
         // A file that takes nothing: what was to be written is missing, and what was missing still is.
         let full = Path::new("/dev/full");
         let mut writer = Writer { file: Lines::open(full, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
-        writer.write(&led(&["a", "b"], 0), at().0);
-        writer.write(&led(&["c"], 4), at().0);
+        writer.write(&led(&["a", "b"], 0), OffsetDateTime::UNIX_EPOCH);
+        writer.write(&led(&["c"], 4), OffsetDateTime::UNIX_EPOCH);
         assert_eq!(writer.lost, 7);
     }
 

@@ -38,11 +38,11 @@ mod failpoints;
 mod files;
 mod identity;
 mod init;
-mod introspection;
 mod join;
 mod join_timeout;
 mod lease_log;
 mod log;
+mod metrics;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;

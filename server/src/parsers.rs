@@ -53,7 +53,7 @@ pub fn client_frame(bytes: &[u8]) -> bool {
 
 /// A frame of a Juju client.
 pub fn juju_request(text: &str) -> bool {
-    crate::protocols::juju::check_request(text)
+    juju::apiserver::check_request(text)
 }
 
 /// The text of a configuration file.

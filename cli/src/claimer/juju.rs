@@ -7,7 +7,7 @@
 use api::is_model_uuid;
 use api::rules::Quoted;
 use client::{Endpoint, Tls, TlsFiles};
-use loadtest::juju::{CLAIM_SECONDS, Login};
+use juju::agent::{CLAIM_SECONDS, Login};
 use loadtest::workload;
 
 use super::{Claimer, at_port, parse_hosts};

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::{Lease, List};
 use client::Session;
-use loadtest::juju::snapshot::{Meta, Snapshot};
+use juju::snapshot::{Meta, Snapshot};
 use serde::Serialize;
 
 use crate::connect::{Reached, runtime};

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use api::{Call, Claim, Count, JUJU_INSTANCE, Pin, Reply, Step};
 use client::Session;
-use loadtest::juju::snapshot::{Import, SNAPSHOT_BYTES_MAX, Snapshot, Wanted};
+use juju::snapshot::{Import, SNAPSHOT_BYTES_MAX, Snapshot, Wanted};
 use serde::Serialize;
 
 use crate::connect::{Reached, misfit, runtime};

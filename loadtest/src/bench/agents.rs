@@ -4,15 +4,12 @@
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use tokio_rustls::TlsConnector;
+use juju::agent::{Connection, Login, Request, TlsConnector, connector};
 
 use super::reach::Reach;
 use super::{AT_ONCE, broken};
 use crate::RunError;
-use crate::juju::Login;
-use crate::juju::link::Link;
-use crate::juju::tls::connector;
-use crate::juju::wire::Ask;
+use crate::targets::juju::connect;
 
 /// The model that benchmarks log in to. Their servers accept any model.
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
@@ -27,7 +24,7 @@ pub(super) fn login() -> Login {
 /// Agents that are logged in.
 pub(super) struct Agents {
     connector: TlsConnector,
-    links: Vec<Link>,
+    links: Vec<Connection>,
 }
 
 impl Agents {
@@ -44,22 +41,22 @@ impl Agents {
     pub(super) async fn come(&mut self, reach: &Reach, count: usize) -> Result<(), RunError> {
         let numbers = self.links.len()..self.links.len() + count;
         let come = stream::iter(numbers).map(|number| self.one(reach, number)).buffer_unordered(AT_ONCE);
-        let came: Vec<Link> = come.try_collect().await?;
+        let came: Vec<Connection> = come.try_collect().await?;
         self.links.extend(came);
         Ok(())
     }
 
-    async fn one(&self, reach: &Reach, number: usize) -> Result<Link, RunError> {
+    async fn one(&self, reach: &Reach, number: usize) -> Result<Connection, RunError> {
         let endpoint = &reach.endpoints[number % reach.endpoints.len()];
         let login = login();
-        let link = Link::open(endpoint, &self.connector, &login.model).await.map_err(broken)?;
+        let link = connect(endpoint, &self.connector, &login.model).await.map_err(broken)?;
         link.log_in(&login).await.map_err(broken)?.map_err(broken)?;
         Ok(link)
     }
 
     /// Checks that every agent is still logged in. A server answers pings only after a login.
     pub(super) async fn check(&self) -> Result<(), RunError> {
-        let pings = stream::iter(&self.links).map(|link| link.ask(Ask::Ping, Some(PONG_WITHIN)));
+        let pings = stream::iter(&self.links).map(|link| link.call(Request::Ping, Some(PONG_WITHIN)));
         let mut pings = pings.buffer_unordered(AT_ONCE);
         while let Some(pong) = pings.next().await {
             let gone = |why: String| RunError::Broken(format!("an agent is no longer logged in: {why}"));

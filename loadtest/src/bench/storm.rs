@@ -20,6 +20,7 @@ use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use api::JujuNamespace;
+use juju::agent::{CLAIM_SECONDS, Login};
 use serde::Serialize;
 
 use super::agents;
@@ -35,7 +36,6 @@ use crate::credential::Credential;
 use crate::crew::{Crew, Message};
 use crate::etcd::servers::Servers;
 use crate::history::{Event, Nanos, What};
-use crate::juju::{CLAIM_SECONDS, Login};
 use crate::verdict::{Judge, Tokens};
 use crate::workload::{Pace, Trust, Workload, lease_of, make_holders};
 

@@ -12,13 +12,10 @@ use std::time::Duration;
 
 use api::rules::{Ttl, surely_within};
 use client::Endpoint;
-use tokio_rustls::TlsConnector;
+use juju::agent::{Connection, Failure, Login, Request, TlsConnector, connector};
 
 use crate::clock;
 use crate::history::Nanos;
-use crate::juju::link::Link;
-use crate::juju::wire::Ask;
-use crate::juju::{Login, tls};
 use crate::target::{Attempt, Granted, No, Seat, Session, Target};
 use crate::workload::Share;
 
@@ -45,12 +42,12 @@ impl Juju {
         Juju {
             endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
             login,
-            connector: tls::connector(ca.as_deref()),
+            connector: connector(ca.as_deref()),
         }
     }
 
-    async fn open(&self, seat: &Seat, endpoint: &Endpoint) -> Result<Link, String> {
-        let link = Link::open(endpoint, self.connector.as_ref()?, &self.login.model).await?;
+    async fn open(&self, seat: &Seat, endpoint: &Endpoint) -> Result<Connection, String> {
+        let link = connect(endpoint, self.connector.as_ref()?, &self.login.model).await?;
         for tries in 0..LOGINS {
             match link.log_in(&self.login).await? {
                 Ok(()) => return Ok(link),
@@ -88,7 +85,7 @@ impl Target for Juju {
 
 /// One holder's connection.
 pub(crate) struct OneAgent {
-    link: Link,
+    link: Connection,
     seat: Seat,
 }
 
@@ -107,10 +104,10 @@ impl OneAgent {
 
     async fn ask(&self) -> Result<Granted, No> {
         let duration = Duration::from_millis(self.seat.ttl_ms);
-        let ask = Ask::Claim { unit: self.seat.holder.clone(), duration };
+        let ask = Request::Claim { unit: self.seat.holder.clone(), duration };
         let sent = clock::now();
-        let frame = self.link.ask(ask, Some(ANSWERED_WITHIN)).await?;
-        frame.granted().map_err(|fault| self.explained(fault.no()))?;
+        let frame = self.link.call(ask, Some(ANSWERED_WITHIN)).await?;
+        frame.granted().map_err(|fault| self.explained(fault.classify().into()))?;
         Ok(Granted { token: NO_TOKEN, until: until(sent, self.seat.ttl_ms) })
     }
 }
@@ -129,14 +126,35 @@ impl Session for OneAgent {
     }
 
     async fn wait(&mut self, _: Option<u64>) -> Result<(), No> {
-        let ask = Ask::Block { application: self.seat.lease.clone() };
-        self.link.ask(ask, None).await?.done().map_err(|fault| fault.no())
+        let ask = Request::Block { application: self.seat.lease.clone() };
+        self.link.call(ask, None).await?.done().map_err(|fault| fault.classify().into())
     }
 }
 
 /// Until when a holder may believe that claimed so long, before it sent.
 fn until(sent: Nanos, ttl_ms: u64) -> Nanos {
     sent.plus(Duration::from_nanos(surely_within(Ttl::from_millis(ttl_ms)).as_nanos()))
+}
+
+/// Connects to a model's API, with TLS if the endpoint asks for it.
+pub(crate) async fn connect(
+    endpoint: &Endpoint,
+    tls: &TlsConnector,
+    model: &str,
+) -> Result<Connection, String> {
+    Connection::open(endpoint.host(), endpoint.port(), endpoint.is_tls().then_some(tls), model).await
+}
+
+impl From<Failure> for No {
+    fn from(failure: Failure) -> No {
+        match failure {
+            Failure::Denied => No::Held { after: None },
+            Failure::TryAgain(why) => No::Again { after: None, why },
+            Failure::Invalid(why) => No::Wrong { why },
+            Failure::Unknown(why) => No::Unknown { why },
+            Failure::Disconnected(why) => No::Gone { why },
+        }
+    }
 }
 
 #[cfg(test)]

@@ -6,12 +6,13 @@
 
 use std::convert::Infallible;
 
-use api::{Call, Code, ErrorBody, Get, JujuNamespace, Problem, Reply, is_model_uuid};
+use api::{Call, Code, ErrorBody, Get, Problem, Reply, is_model_uuid};
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
+use juju::introspection::{Engine, LeasesPage, RevokeForm, Wanted};
 use lease::LEASES_APPS_MAX;
 
 use super::RouterState;
@@ -19,7 +20,6 @@ use super::http::asked;
 use super::identify::Asking;
 use super::reply::problem;
 use crate::identity::{Scope, Verb};
-use crate::introspection::{Engine, LeasesPage, Wanted};
 use crate::service::clean;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -151,7 +151,7 @@ pub(super) async fn revoke(asking: Asking, uri: Uri, headers: HeaderMap, body: B
         Ok(form) => form,
         Err(error) => return problem(error),
     };
-    let lease = match Lease::of(&form) {
+    let lease = match RevokeForm::of(&form) {
         Ok(lease) => lease,
         Err(words) => return said(StatusCode::BAD_REQUEST, &words),
     };
@@ -195,52 +195,8 @@ fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, Str
     Ok(fields)
 }
 
-/// Which lease is to be revoked.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Lease {
-    namespace: JujuNamespace,
-    model: String,
-    name: String,
-}
-
-impl Lease {
-    /// # Errors
-    /// What is missing or not known, in Juju's words.
-    fn of(form: &[(String, String)]) -> Result<Lease, String> {
-        let first = |field: &str| {
-            let found = form.iter().find(|(name, _)| name == field);
-            found.map(|(_, value)| value.clone()).unwrap_or_default()
-        };
-        let (model, name, ns) = (first("model"), first("lease"), first("ns"));
-        if model.is_empty() {
-            return Err("missing model uuid".to_owned());
-        }
-        match JujuNamespace::parse(&ns) {
-            Some(JujuNamespace::SingularController) => {
-                let name = if name.is_empty() { model.clone() } else { name };
-                Ok(Lease { namespace: JujuNamespace::SingularController, name, model })
-            }
-            None if !ns.is_empty() => Err(format!("unknown namespace: \"{}\"", clean(&ns))),
-            _ if name.is_empty() => Err("missing lease".to_owned()),
-            _ => Ok(Lease { namespace: JujuNamespace::ApplicationLeadership, model, name }),
-        }
-    }
-}
-
-impl std::fmt::Display for Lease {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (model, name) = (clean(&self.model), clean(&self.name));
-        match self.namespace {
-            JujuNamespace::SingularController => write!(f, "singular lease for model \"{model}\""),
-            JujuNamespace::ApplicationLeadership => {
-                write!(f, "application lease for model \"{model}\" and app \"{name}\"")
-            }
-        }
-    }
-}
-
 /// Revokes the grant that there is now, and no other; false where there is none.
-async fn take_away(asking: &Asking, lease: &Lease) -> Result<bool, Problem> {
+async fn take_away(asking: &Asking, lease: &RevokeForm) -> Result<bool, Problem> {
     if !is_model_uuid(&lease.model) {
         return Ok(false);
     }
@@ -268,42 +224,5 @@ async fn take_away(asking: &Asking, lease: &Lease) -> Result<bool, Problem> {
         Reply::Error(error) if error.code == Code::Lost => Ok(false),
         Reply::Error(error) => Err(error),
         _ => Ok(true),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Lease;
-
-    const UUID: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
-
-    fn of(form: &[(&str, &str)]) -> Result<String, String> {
-        let form: Vec<_> =
-            form.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Lease::of(&form).map(|lease| lease.to_string())
-    }
-
-    #[test]
-    fn a_form_is_read_and_refused_in_jujus_words() {
-        let app = format!("application lease for model \"{UUID}\" and app \"mysql\"");
-        let singular = format!("singular lease for model \"{UUID}\"");
-        assert_eq!(of(&[("model", UUID), ("lease", "mysql")]), Ok(app.clone()));
-        assert_eq!(of(&[("ns", "application-leadership"), ("lease", "mysql"), ("model", UUID)]), Ok(app));
-        assert_eq!(of(&[("model", UUID), ("ns", "singular-controller")]), Ok(singular));
-        let controller = Lease::of(
-            &[("model", UUID), ("ns", "singular-controller"), ("lease", "other")]
-                .map(|(name, value)| (name.to_owned(), value.to_owned())),
-        );
-        assert_eq!(
-            controller.map(|lease| lease.name),
-            Ok("other".to_owned()),
-            "the lease that is named, and no other"
-        );
-        assert_eq!(of(&[("lease", "mysql")]), Err("missing model uuid".to_owned()));
-        assert_eq!(of(&[("model", UUID)]), Err("missing lease".to_owned()));
-        assert_eq!(
-            of(&[("model", UUID), ("lease", "a"), ("ns", "odd\n")]),
-            Err("unknown namespace: \"odd\\n\"".to_owned())
-        );
     }
 }

@@ -3,10 +3,11 @@
 
 use std::sync::atomic::Ordering;
 
+use juju::introspection::{Engine, LeasesPage};
 use replica::Status;
 
 use super::Service;
-use crate::introspection::{Engine, LeasesPage, Metrics};
+use crate::metrics::Metrics;
 
 /// Leases of one look into the table, which is locked meanwhile.
 const LOOK: usize = 250;

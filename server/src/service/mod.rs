@@ -72,7 +72,7 @@ pub(crate) use watching::Watching;
 
 use crate::admission::Gate;
 use crate::identity::{self, AccessControl, Caller, Leave, Scope};
-use crate::introspection::Workers;
+use crate::metrics::LeadershipTracker;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
@@ -97,7 +97,7 @@ pub(crate) struct Service {
     former: BTreeSet<u128>,
     peer_ca: Option<PathBuf>,
     backups: Arc<Gate>,
-    workers: Workers,
+    workers: LeadershipTracker,
     pub(crate) access_control: Arc<AccessControl>,
 }
 
@@ -129,7 +129,7 @@ impl Service {
         let backups = Gate::new(backup::BACKUPS_MAX);
         let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
-        let workers = Workers::new();
+        let workers = LeadershipTracker::new();
         Service {
             backend,
             welcome,

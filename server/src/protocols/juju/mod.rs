@@ -22,24 +22,14 @@
 //!
 //! Left out: macaroons, nonces and redirects, for the token is all that is asked; every facade that has nothing to do with leases.
 
-mod calls;
-mod codec;
-mod connection;
-mod errors;
-mod leadership;
-mod leases;
-mod line;
-mod login;
-mod pins;
-mod secretary;
-mod singular;
-mod tags;
+mod service;
+mod task;
 #[cfg(test)]
 mod tests;
 mod throttle;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
@@ -48,14 +38,14 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
+use juju::apiserver::{Connection, Settings};
 
 use super::RouterState;
 use super::http::not_found;
 use super::identify::Arrived;
 use super::listen::Permit;
 use crate::config::{Juju, Throttle};
-use crate::service::Echo;
-use line::{Home, Line};
+use service::JujuService;
 use throttle::Turnstile;
 
 /// What one read from the socket takes. An idle connection keeps so much.
@@ -63,14 +53,10 @@ const READ_BYTES: usize = 1024;
 /// Replies that are written together.
 const WRITE_BYTES: usize = 4 * 1024;
 
-/// The longest host and port that a client is told to come back to.
-const HOST_BYTES_MAX: usize = 253 + 6;
-
 /// What all connections of the door share.
 #[derive(Debug)]
 pub(crate) struct Hall {
-    any_holder: bool,
-    ping_timeout: Duration,
+    settings: Settings,
     turnstile: Arc<Turnstile>,
 }
 
@@ -79,8 +65,7 @@ impl Hall {
     pub(crate) fn open(juju: &Juju) -> Option<Arc<Hall>> {
         juju.enabled.then(|| {
             Arc::new(Hall {
-                any_holder: juju.load_test_any_holder,
-                ping_timeout: juju.ping_timeout,
+                settings: Settings { any_holder: juju.load_test_any_holder, ping_timeout: juju.ping_timeout },
                 turnstile: Turnstile::new(juju.throttle.clone(), Instant::now()),
             })
         })
@@ -104,12 +89,6 @@ impl Hall {
     }
 }
 
-/// What must hold of a request's text, whatever it is: whether it is one.
-#[cfg(any(test, feature = "parsers"))]
-pub(crate) fn check_request(text: &str) -> bool {
-    codec::check(text)
-}
-
 /// The door's paths. Whoever comes by them has not said who they are: the login asks.
 pub(super) fn routes() -> Router<RouterState> {
     Router::new().route("/model/{uuid}/api", get(open)).route("/api", get(open)).route("/", get(open))
@@ -129,14 +108,6 @@ async fn open(
     if protocols.service.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();
     }
-    let home = match model {
-        None => Home::Controller,
-        Some(Path(uuid)) if api::is_model_uuid(&uuid) => Home::Model(uuid),
-        Some(Path(other)) => Home::Unknown(Echo(&other).to_string()),
-    };
-    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-    // As long as a name and a port may be: the connection keeps it.
-    let host = host.filter(|host| host.len() <= HOST_BYTES_MAX).map(str::to_owned);
     upgrade
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(WRITE_BYTES)
@@ -144,10 +115,14 @@ async fn open(
         .max_frame_size(lease::JUJU_FRAME_BYTES_MAX)
         .on_upgrade(move |socket| {
             let peer = arrived.map(|Extension(arrived)| arrived.peer);
-            let line = Line::new(&protocols, &hall, home, host, peer);
+            let service = JujuService::new(&protocols, Arc::clone(&hall.turnstile), peer);
+            let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+            let (cluster, _) = protocols.service.identity();
+            let model = model.map(|Path(model)| model);
+            let line = Arc::new(Connection::new(service, hall.settings, cluster, model, host));
             let permit = permit.map(|Extension(permit)| permit);
             // A task of its own: the one that upgraded is larger, and ends here.
-            tokio::spawn(connection::Connection::new(socket, line, protocols.times, permit));
+            tokio::spawn(task::Task::new(socket, line, protocols.times, permit));
             std::future::ready(())
         })
 }

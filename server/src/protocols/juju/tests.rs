@@ -96,7 +96,7 @@ impl Agent {
     }
 
     fn send_claim(&mut self, id: u64, unit: &str) {
-        let application = tags::application_of(unit);
+        let application = unit.split_once('/').unwrap().0;
         let params = json!({"params": [{
             "application-tag": format!("application-{application}"),
             "unit-tag": format!("unit-{}", unit.replace('/', "-")),
@@ -116,7 +116,7 @@ impl Agent {
 /// each, and 9.5 KiB with a wait.
 #[test]
 fn an_idle_connection_is_small() {
-    let sizes = (size_of::<connection::Connection>(), size_of::<Line>());
+    let sizes = (size_of::<task::Task>(), size_of::<Connection<JujuService>>());
     assert!(sizes.0 <= 1_024 && sizes.1 <= 512, "{sizes:?}");
 }
 

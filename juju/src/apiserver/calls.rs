@@ -1,0 +1,145 @@
+//! From a request to the call that answers it: which facades there are, which version of each, and who may call what.
+//!
+//! ```text
+//!  no such model ─▶ every call is told so
+//!  nobody logged in ─▶ Admin alone
+//!  somebody did ─▶ facade, version, method? ─▶ here, or in models alone? ─▶ for whom? ─▶ its params ─▶ under way
+//! ```
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use lease::{JUJU_CALLS_MAX, Quoted};
+use serde_json::json;
+
+use super::codec::{Malformed, Request, read, write};
+use super::connection::{Connection, Home, Known};
+use super::errors::{Answer, Error, NOT_IMPLEMENTED, no_model};
+use super::facades::{Method, facade_of, method_of};
+use super::service::Service;
+use super::{leadership, login, pins, singular};
+
+/// A call in flight, which yields the text of its response. It does nothing until it is polled.
+pub type PendingResponse = Pin<Box<dyn Future<Output = String> + Send>>;
+
+/// The response to a request.
+pub enum Response {
+    /// The text to send now.
+    Ready(String),
+    /// The call has to wait.
+    Pending(PendingResponse),
+}
+
+/// Handles a text frame on a connection that has `in_flight` pending responses. Returns `None` if
+/// the frame is itself a response.
+///
+/// # Errors
+/// The frame is malformed, and the connection must be closed.
+pub fn respond<S: Service>(
+    line: &Arc<Connection<S>>,
+    text: &str,
+    in_flight: usize,
+) -> Result<Option<Response>, Malformed> {
+    let Some(mut request) = read(text)? else { return Ok(None) };
+    let response = match (&line.home, line.known()) {
+        (Home::Unknown(uuid), _) => Err(no_model(uuid)),
+        (_, None) => begin_admin(line, &mut request),
+        (_, Some(known)) => begin_known(line, known, &mut request),
+    };
+    Ok(Some(match response {
+        // The limit does not apply to immediate responses: an agent must always be able to ping.
+        Ok(Response::Pending(_)) if in_flight >= JUJU_CALLS_MAX => {
+            not_begun(line, &request);
+            ready(&Err(crowded()), &request)
+        }
+        Ok(response) => response,
+        Err(error) => ready(&Err(error), &request),
+    }))
+}
+
+fn ready(answer: &Answer, request: &Request) -> Response {
+    Response::Ready(write(request.id, request.spelling, answer))
+}
+
+fn pending(call: impl Future<Output = Answer> + Send + 'static, request: &Request) -> Response {
+    let (id, spelling) = (request.id, request.spelling);
+    // An async block would store the call twice.
+    Response::Pending(Box::pin(call.map(move |answer| write(id, spelling, &answer))))
+}
+
+fn begin_admin<S: Service>(line: &Arc<Connection<S>>, request: &mut Request) -> Result<Response, Error> {
+    match (request.facade.as_str(), request.version, request.method.as_str()) {
+        ("Admin", 3, "Login") => {
+            let asks = request.params()?;
+            line.begin_login()?;
+            Ok(pending(login::login(Arc::clone(line), asks), request))
+        }
+        ("Admin", 3, "RedirectInfo") => Err(Error::plain("not redirected")),
+        ("Admin", 3, _) => Err(no_method(request)),
+        _ => Err(no_facade(request)),
+    }
+}
+
+/// Writes down that the connection had no room for a call, where a change is what it asks for: one line, however many it names.
+fn not_begun<S: Service>(line: &Connection<S>, request: &Request) {
+    let method = facade_of(request).and_then(|facade| method_of(facade, request));
+    let Some(((change, space), known)) = method.and_then(Method::change).zip(line.known()) else {
+        return;
+    };
+    let namespace = line.namespace(space);
+    line.service.audit_overload(&known.caller, change, namespace.as_deref());
+}
+
+fn begin_known<S: Service>(
+    line: &Arc<Connection<S>>,
+    known: Arc<Known<S>>,
+    request: &mut Request,
+) -> Result<Response, Error> {
+    let facade = facade_of(request).ok_or_else(|| no_facade(request))?;
+    if !facade.everywhere && line.home == Home::Controller {
+        let message = format!("facade {} not supported for controller API connection", Quoted(facade.name));
+        return Err(Error::new(message, "not supported"));
+    }
+    let method = method_of(facade, request).ok_or_else(|| no_method(request))?;
+    if !method.serves(&known.tag) {
+        return Err(Error::permission_denied());
+    }
+    let held = (Arc::clone(line), known);
+    Ok(match method {
+        Method::ClaimLeadership => pending(leadership::claim(held, request.params()?), request),
+        Method::WaitLeadership => pending(leadership::block_until_released(held, request.params()?), request),
+        Method::ClaimSingular => pending(singular::claim(held, request.params()?), request),
+        Method::WaitSingular => pending(singular::wait(held, request.params()?), request),
+        Method::Pin => pending(pins::pin(held, request.params()?), request),
+        Method::Unpin => pending(pins::unpin(held, request.params()?), request),
+        Method::ListPins => pending(pins::pinned(held), request),
+        Method::Ping => {
+            line.ping();
+            ready(&Ok(json!({})), request)
+        }
+    })
+}
+
+fn no_facade(request: &Request) -> Error {
+    let facade = Quoted(&request.facade);
+    let message = match request.version {
+        0 => format!("unknown object type {facade}"),
+        version => format!("unknown version ({version}) of interface {facade}"),
+    };
+    Error::new(message, NOT_IMPLEMENTED)
+}
+
+fn no_method(request: &Request) -> Error {
+    let (facade, method) = (lease::Shown(&request.facade), lease::Shown(&request.method));
+    let message =
+        format!("no such request - method {facade}({}).{method} is not implemented", request.version);
+    Error::new(message, NOT_IMPLEMENTED)
+}
+
+/// The answer to a call too many.
+fn crowded() -> Error {
+    let message =
+        format!("there are {JUJU_CALLS_MAX} calls under way on this connection, the limit: await some first");
+    Error::new(message, "try again")
+}

@@ -1,0 +1,91 @@
+//! The facades and methods that are available after login, and which entities may call them.
+
+use serde_json::{Value, json};
+
+use super::codec::Request;
+use super::connection::Home;
+use super::secretary::Space;
+use super::service::Change;
+use super::tags::Tag;
+
+pub(super) struct Facade {
+    pub(super) name: &'static str,
+    version: u64,
+    methods: &'static [(&'static str, Method)],
+    /// Whether it is also available on a connection to the controller.
+    pub(super) everywhere: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Method {
+    ClaimLeadership,
+    WaitLeadership,
+    ClaimSingular,
+    WaitSingular,
+    Pin,
+    Unpin,
+    ListPins,
+    Ping,
+}
+
+static FACADES: [Facade; 5] = [
+    Facade { name: "LeadershipPinning", version: 1, methods: PINS, everywhere: false },
+    Facade { name: "LeadershipService", version: 2, methods: LEADERSHIP, everywhere: false },
+    Facade { name: "Pinger", version: 1, methods: PINGER, everywhere: true },
+    Facade { name: "Singular", version: 2, methods: SINGULAR, everywhere: false },
+    Facade { name: "UpgradeSeries", version: 1, methods: PINS, everywhere: false },
+];
+
+const LEADERSHIP: &[(&str, Method)] =
+    &[("ClaimLeadership", Method::ClaimLeadership), ("BlockUntilLeadershipReleased", Method::WaitLeadership)];
+const SINGULAR: &[(&str, Method)] = &[("Claim", Method::ClaimSingular), ("Wait", Method::WaitSingular)];
+/// Pin and unpin have different names in Juju 2.5 and 2.9.
+const PINS: &[(&str, Method)] = &[
+    ("PinMachineApplications", Method::Pin),
+    ("PinApplicationLeaders", Method::Pin),
+    ("UnpinMachineApplications", Method::Unpin),
+    ("UnpinApplicationLeaders", Method::Unpin),
+    ("PinnedLeadership", Method::ListPins),
+];
+/// A client cannot turn off the ping timeout, so `Stop` counts as a ping.
+const PINGER: &[(&str, Method)] = &[("Ping", Method::Ping), ("Stop", Method::Ping)];
+
+impl Method {
+    /// Whether this kind of entity may call the method.
+    pub(super) fn serves(self, tag: &Tag) -> bool {
+        match self {
+            Method::ClaimLeadership | Method::WaitLeadership => {
+                matches!(tag, Tag::Application(_) | Tag::Unit(_))
+            }
+            Method::ClaimSingular | Method::WaitSingular => tag.is_controllers(),
+            Method::Pin | Method::Unpin => matches!(tag, Tag::Machine(_)),
+            Method::ListPins => matches!(tag, Tag::Machine(_) | Tag::User(_)),
+            Method::Ping => true,
+        }
+    }
+
+    /// The change that the method makes and its namespace, or `None` if it only reads.
+    pub(super) fn change(self) -> Option<(Change, Space)> {
+        match self {
+            Method::ClaimLeadership => Some((Change::Claim, Space::Leadership)),
+            Method::ClaimSingular => Some((Change::Claim, Space::Singular)),
+            Method::Pin => Some((Change::Pin, Space::Leadership)),
+            Method::Unpin => Some((Change::Unpin, Space::Leadership)),
+            Method::WaitLeadership | Method::WaitSingular | Method::ListPins | Method::Ping => None,
+        }
+    }
+}
+
+/// The facades that a login on this connection is told of.
+pub(super) fn offered(home: &Home) -> Value {
+    let here = FACADES.iter().filter(|facade| facade.everywhere || matches!(home, Home::Model(_)));
+    here.map(|facade| json!({"name": facade.name, "versions": [facade.version]})).collect()
+}
+
+pub(super) fn facade_of(request: &Request) -> Option<&'static Facade> {
+    FACADES.iter().find(|facade| facade.name == request.facade && facade.version == request.version)
+}
+
+pub(super) fn method_of(facade: &'static Facade, request: &Request) -> Option<Method> {
+    facade.methods.iter().find(|(name, _)| *name == request.method).map(|(_, method)| *method)
+}

@@ -1,0 +1,104 @@
+//! `Singular` v2: a controller's agents agree which of them works for a model, or for the controller.
+//!
+//! Machines and controller agents (`controller-0`, on Kubernetes) ask here, each for itself alone. Which of them are the controller's is
+//! told by their token: a unit's whose name is the agent's tag and whose namespace is the model's `singular-controller`, or an
+//! operator's. Any other agent's call is `permission denied` as a whole.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+
+use super::errors::{Answer, Error, item, items};
+use super::leases::{self, Held, Unclaimed};
+use super::secretary::Space;
+use super::service::Service;
+use super::tags::{self, Tag};
+
+/// The bounds of a claim, both of them good.
+const BOUNDS: std::ops::RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(60);
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Claims {
+    #[serde(default)]
+    claims: Option<Vec<Claim>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+struct Claim {
+    entity_tag: String,
+    claimant_tag: String,
+    /// In nanoseconds.
+    duration: i64,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Entities {
+    #[serde(default)]
+    entities: Option<Vec<Entity>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+struct Entity {
+    #[serde(default)]
+    tag: String,
+}
+
+/// Refuses a machine that is not the controller's: one that may claim neither of the two entities for itself.
+fn check<S: Service>((line, known): &Held<S>) -> Result<(), Error> {
+    let (namespace, tag) = (line.namespace(Space::Singular).unwrap_or_default(), known.tag.to_string());
+    let uuids = line.uuids();
+    let allowed = line.service.may_claim(&known.caller, &namespace, [uuids.model, uuids.controller], &tag);
+    allowed.then_some(()).ok_or_else(Error::permission_denied)
+}
+
+pub(super) async fn claim<S: Service>(held: Held<S>, claims: Claims) -> Answer {
+    check(&held)?;
+    let mut results = Vec::new();
+    for claim in items(claims.claims)? {
+        results.push(item(claim_one(&held, &claim).await));
+    }
+    Ok(json!({"results": results}))
+}
+
+async fn claim_one<S: Service>(held: &Held<S>, claim: &Claim) -> Result<(), Error> {
+    let (line, known) = held;
+    let lease = entity(held, &claim.entity_tag)?;
+    let ttl = u64::try_from(claim.duration).map(Duration::from_nanos).unwrap_or_default();
+    if claim.claimant_tag != known.tag.to_string() || !BOUNDS.contains(&ttl) {
+        return Err(Error::permission_denied());
+    }
+    leases::claim(line, known, Space::Singular, &lease, &claim.claimant_tag, ttl).await.map_err(|why| {
+        match why {
+            Unclaimed::Denied => Error::new("lease claim denied", "lease claim denied"),
+            Unclaimed::Failed(error) => error,
+        }
+    })
+}
+
+/// Answers once nobody works for any of them.
+pub(super) async fn wait<S: Service>(held: Held<S>, entities: Entities) -> Answer {
+    check(&held)?;
+    let mut results = Vec::new();
+    for Entity { tag } in items(entities.entities)? {
+        results.push(item(wait_one(&held, &tag).await));
+    }
+    Ok(json!({"results": results}))
+}
+
+async fn wait_one<S: Service>(held: &Held<S>, tag: &str) -> Result<(), Error> {
+    let lease = entity(held, tag)?;
+    leases::wait(&held.0, &held.1, Space::Singular, &lease).await
+}
+
+/// The lease of an entity: its UUID, where it is this connection's model or the controller.
+fn entity<S: Service>(held: &Held<S>, tag: &str) -> Result<String, Error> {
+    let uuids = held.0.uuids();
+    match Tag::parse(tag) {
+        Some(Tag::Model(uuid)) if uuid == uuids.model => Ok(uuid),
+        Some(Tag::Controller(uuid)) if uuid == uuids.controller => Ok(uuid),
+        Some(_) => Err(Error::permission_denied()),
+        None => Err(tags::invalid(tag)),
+    }
+}

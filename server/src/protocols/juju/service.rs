@@ -1,0 +1,220 @@
+//! Implements the `juju` crate's service trait for one connection.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use api::{Call, Code, Problem, Reply, Wait};
+use futures_util::task::AtomicWaker;
+use juju::apiserver::{self, Change, LoginError};
+use lease::Role;
+use tokio::sync::{Notify, oneshot};
+
+use super::throttle::{Passed, Turnstile};
+use crate::identity::{Caller, Principal, Scope, Source, Unknown, Verb, authorize};
+use crate::protocols::http::asked;
+use crate::protocols::identify::{Stranger, by_token};
+use crate::protocols::session::{Going, Place, Told};
+use crate::protocols::{Registry, RouterState};
+use crate::service::{ByName, Service, Waiting, stopping, unanswered};
+
+/// How often it is asked anew where what this member saw was old.
+const TRIES: usize = 3;
+
+/// The service, bound to one Juju connection.
+pub(super) struct JujuService {
+    service: Arc<Service>,
+    sessions: Arc<Registry>,
+    turnstile: Arc<Turnstile>,
+    peer: Option<SocketAddr>,
+    pub(super) bell: Arc<Bell>,
+    /// The connection's entry in `sessions`. It is replaced at login, so that revoking the token
+    /// closes the connection.
+    registration: Mutex<Place>,
+}
+
+impl JujuService {
+    pub(super) fn new(state: &RouterState, turnstile: Arc<Turnstile>, peer: Option<SocketAddr>) -> Self {
+        let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
+        let bell = Arc::new(Bell::default());
+        // Only the registry sees this caller. No operation is executed for it.
+        let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
+        let registration = Mutex::new(sessions.join(Arc::clone(&bell) as _, &anonymous));
+        JujuService { service, sessions, turnstile, peer, bell, registration }
+    }
+
+    /// Registers the connection under the principal that logged in.
+    fn register(&self, principal: Arc<Principal>) -> (Arc<Caller>, Role) {
+        let role = principal.role;
+        let caller = Arc::new(self.service.access_control.admit(principal, self.peer));
+        let registration = self.sessions.join(Arc::clone(&self.bell) as _, &caller);
+        *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
+        // The token may have been revoked between authentication and registration.
+        if !self.service.access_control.knows(&caller) {
+            self.bell.go(&Going::NoMore);
+        }
+        (caller, role)
+    }
+
+    async fn barrier(&self) -> bool {
+        let (sender, passed) = oneshot::channel();
+        self.service.barrier(move |passed| _ = sender.send(passed.is_ok()));
+        matches!(passed.await, Ok(true))
+    }
+}
+
+impl apiserver::Service for JujuService {
+    type Caller = Arc<Caller>;
+    type LoginPermit = Passed;
+
+    async fn admit_login(&self) -> Option<Passed> {
+        let result = self.turnstile.pass(Instant::now(), rand::random());
+        let pause = result.as_ref().map_or_else(|rejection| rejection.pause, |permit| permit.pause);
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
+        result.ok()
+    }
+
+    async fn log_in(
+        &self,
+        token: &str,
+        accepts: impl Fn(apiserver::Principal<'_>) -> bool + Send,
+    ) -> Result<(Arc<Caller>, Role), LoginError> {
+        if self.service.access_control.is_open() {
+            return Ok(self.register(Principal::anyone()));
+        }
+        let cause = match by_token(&self.service, token, self.peer).await {
+            Ok(principal) => {
+                let Principal { name, role, namespace, .. } = &*principal;
+                if accepts(apiserver::Principal { name, role: *role, namespace: namespace.as_deref() }) {
+                    return Ok(self.register(principal));
+                }
+                match principal.source {
+                    Source::Token(id) => Unknown::AnotherTag(id),
+                    Source::Certificate { .. } | Source::Unasked => Unknown::Nameless,
+                }
+            }
+            Err(Stranger::Unknown(cause)) => cause,
+            Err(Stranger::TooMany(_) | Stranger::NotYet) => return Err(LoginError::Unavailable),
+        };
+        self.service.access_control.turned_away(self.peer, cause);
+        Err(LoginError::Rejected)
+    }
+
+    fn has_tokens(&self, namespace: &str) -> bool {
+        // A token may have been created since the cache was last refreshed.
+        self.service.look_at_credentials();
+        self.service.access_control.directory.has_any_of(namespace)
+    }
+
+    fn may_claim(&self, caller: &Arc<Caller>, namespace: &str, names: [&str; 2], holder: &str) -> bool {
+        let scopes = names.map(|name| Scope::Lease { namespace, name, holder: Some(holder) });
+        if scopes.iter().any(|scope| authorize(&caller.principal, Verb::Claim, *scope).is_ok()) {
+            return true;
+        }
+        // Unlike `authorize`, this writes the denial to the audit log.
+        let denied = self.service.access_control.check(caller, Verb::Claim, scopes[0]);
+        debug_assert!(denied.is_err(), "both checks must agree");
+        false
+    }
+
+    async fn claim(
+        &self,
+        caller: &Arc<Caller>,
+        namespace: String,
+        name: &str,
+        holder: &str,
+        ttl_ms: u64,
+    ) -> Result<(), Problem> {
+        let claim = ByName { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
+        for attempt in 0..TRIES {
+            // The change that overtook the previous attempt is visible only after a read barrier.
+            if attempt > 0 && !self.barrier().await {
+                break;
+            }
+            match self.call(caller, self.service.by_name(caller, &claim)).await {
+                Reply::Error(problem) if is_overtaken(&problem) => {}
+                Reply::Error(problem) => return Err(problem),
+                Reply::Granted(_) => return Ok(()),
+                _ => break,
+            }
+        }
+        Err(Problem::new(Code::Late, "the lease changed during the claim; nothing was done"))
+    }
+
+    async fn wait(&self, caller: &Arc<Caller>, wait: Wait) -> Reply {
+        let (sender, result) = oneshot::channel();
+        let _guard = match self.service.wait(caller, &wait, move |done| drop(sender.send(done))) {
+            Ok((waiting, _)) => GivenUp(waiting),
+            Err(problem) => return Reply::Error(problem),
+        };
+        let result = tokio::select! {
+            result = result => result,
+            () = self.bell.rings() => return Reply::Error(stopping()),
+        };
+        result.map_or_else(|_| Reply::Error(unanswered(false)), |done| done.reply(&mut rand::random))
+    }
+
+    fn call(&self, caller: &Arc<Caller>, call: Call) -> impl Future<Output = Reply> + Send {
+        asked(&self.service, caller, call)
+    }
+
+    fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {
+        let verb = match change {
+            Change::Claim => Verb::Claim,
+            Change::Pin => Verb::Pin,
+            Change::Unpin => Verb::Unpin,
+        };
+        self.service.access_control.crowded_out(caller, verb, Scope::Namespace(namespace));
+    }
+}
+
+/// Whether what this member saw of the lease was not so any more at the leader.
+fn is_overtaken(problem: &Problem) -> bool {
+    matches!(problem.code, Code::Lost | Code::StaleToken | Code::NotYours | Code::Late)
+}
+
+/// A wait that is given up when nobody awaits it any more.
+struct GivenUp(Waiting);
+
+impl Drop for GivenUp {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+/// How a connection is told to go: its task is woken, and its calls that wait end.
+#[derive(Default)]
+pub(super) struct Bell {
+    rung: AtomicBool,
+    pub(super) task: AtomicWaker,
+    calls: Notify,
+}
+
+impl Bell {
+    pub(super) fn is_rung(&self) -> bool {
+        self.rung.load(Ordering::Acquire)
+    }
+
+    /// Once it is rung.
+    pub(super) async fn rings(&self) {
+        // Asked for before the look, so that a ring in between is not missed.
+        let rings = self.calls.notified();
+        if !self.is_rung() {
+            rings.await;
+        }
+    }
+}
+
+impl Told for Bell {
+    fn go(&self, going: &Going) {
+        // Juju has no word for "you may go": who only should stays.
+        if matches!(going, Going::Must(_) | Going::Now(_) | Going::NoMore) {
+            self.rung.store(true, Ordering::Release);
+            self.calls.notify_waiters();
+            self.task.wake();
+        }
+    }
+}
