@@ -41,8 +41,7 @@ pub struct Program {
     /// Seeds that a thread takes at a time.
     pub chunk: u64,
     /// The planted bugs that it must catch.
-    #[cfg(planted)]
-    pub bugs: &'static [lease::planted::Bug],
+    pub bugs: &'static [lease::mutants::Bug],
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -256,7 +255,7 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
 
 #[cfg(planted)]
 fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
-    use lease::planted::{Bug, plant};
+    use lease::mutants::{Bug, plant};
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let is_wanted = |bug: &&Bug| !few || bug.seeds() <= FEW * program.chunk;

@@ -96,9 +96,7 @@ impl Log {
         let Leadership { term, leads, .. } = self.views[me].leadership;
         // This mirrors openraft's `with_leader`.
         let refused = !leads || batch.term != term;
-        let is_leader = self.leader == me && self.term == term;
-        #[cfg(planted)]
-        let is_leader = is_leader || lease::planted::is(lease::planted::Bug::BatchOfAnotherTerm);
+        let is_leader = self.leader == me && self.term == term || lease::planted!(BatchOfAnotherTerm);
         if refused {
             let promise = Promise::new();
             promise.give(Proposed::NotAppended);

@@ -7,7 +7,6 @@ fn main() -> ExitCode {
         name: "fast",
         run: sim::run,
         chunk: 64,
-        #[cfg(planted)]
-        bugs: lease::planted::Bug::FAST,
+        bugs: lease::mutants::Bug::FAST,
     })
 }

@@ -7,7 +7,6 @@ fn main() -> ExitCode {
         name: "whole",
         run: sim::whole::run,
         chunk: 1,
-        #[cfg(planted)]
-        bugs: lease::planted::Bug::WHOLE,
+        bugs: lease::mutants::Bug::WHOLE,
     })
 }
