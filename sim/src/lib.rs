@@ -18,6 +18,7 @@ mod chance;
 mod client;
 mod clock;
 mod cluster;
+pub mod cluster_sim;
 pub mod command;
 mod door;
 mod faults;
@@ -29,7 +30,6 @@ mod operator;
 mod peers;
 pub mod tally;
 mod trouble;
-pub mod whole;
 mod world;
 
 use std::fmt;

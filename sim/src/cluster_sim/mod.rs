@@ -49,9 +49,9 @@ use crate::tally::Happened;
 use crate::{Ran, Trace, Violation};
 
 /// The environment of a simulated member.
-pub(crate) struct Whole;
+pub(crate) struct SimWorld;
 
-impl World for Whole {
+impl World for SimWorld {
     type Runtime = runtime::Simulated;
     type Network = network::Port;
 

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     sim::command::main(sim::command::Program {
-        name: "whole",
-        run: sim::whole::run,
+        name: "cluster_sim",
+        run: sim::cluster_sim::run,
         chunk: 1,
         bugs: lease::mutants::Bug::WHOLE,
     })

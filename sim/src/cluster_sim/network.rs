@@ -11,7 +11,7 @@ use replica::{Asked, Connection, Link, Network, Peers, Unreached};
 
 use tokio::sync::oneshot;
 
-use super::Whole;
+use super::SimWorld;
 use super::executor::{self, Incarnation, chance, live, now, sleep_until, spawn_in};
 use super::judge;
 use super::runtime::Simulated;
@@ -24,7 +24,7 @@ pub(crate) struct Wires(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    up: BTreeMap<u64, (Incarnation, Peers<Whole>)>,
+    up: BTreeMap<u64, (Incarnation, Peers<SimWorld>)>,
     connections: BTreeMap<(u64, u64), Wire>,
     /// Delivery state for each sender and receiver, even before they connect.
     ways: BTreeMap<(u64, u64), Way>,
@@ -45,7 +45,7 @@ type Voted = (u64, u64, u64);
 
 struct Wire {
     incarnation: Incarnation,
-    connection: Arc<Mutex<Connection<Whole>>>,
+    connection: Arc<Mutex<Connection<SimWorld>>>,
 }
 
 #[derive(Default)]
@@ -165,7 +165,7 @@ impl Wires {
     }
 
     /// Returns the connection for a frame, or `None` if the frame is lost.
-    fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<Whole>>>)> {
+    fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<SimWorld>>>)> {
         let breaks = self.state().breaks;
         if breaks > 0 && chance(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
@@ -212,7 +212,7 @@ impl Wires {
         self.state().listens.insert(member, BTreeSet::from([address]));
     }
 
-    pub(crate) fn join(&self, member: u64, incarnation: Incarnation, peers: Peers<Whole>) {
+    pub(crate) fn join(&self, member: u64, incarnation: Incarnation, peers: Peers<SimWorld>) {
         self.state().up.insert(member, (incarnation, peers));
     }
 

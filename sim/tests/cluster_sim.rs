@@ -1,6 +1,6 @@
 //! Runs sample and regression seeds of the cluster simulation, and checks that it is deterministic.
 
-use sim::{Trace, Violation, whole::run, whole::run_outage};
+use sim::{Trace, Violation, cluster_sim::run, cluster_sim::run_outage};
 
 #[test]
 fn a_few_seeds_are_clean() {
@@ -13,7 +13,7 @@ fn a_few_seeds_are_clean() {
 
 #[test]
 fn seeds_that_once_failed_are_clean() {
-    let lines = include_str!("../regressions/whole.txt").lines().filter(|line| !line.starts_with('#'));
+    let lines = include_str!("../regressions/cluster_sim.txt").lines().filter(|line| !line.starts_with('#'));
     let seed = |line: &str| line.split_whitespace().next().and_then(|seed| seed.parse().ok());
     let seeds: Vec<u64> = lines
         .map(|line| seed(line).unwrap_or_else(|| panic!("{line:?} does not start with a seed")))

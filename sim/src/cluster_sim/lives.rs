@@ -10,7 +10,7 @@ use super::cluster::Cluster;
 use super::disk::At;
 use super::executor::{self, Incarnation, chance, now, sleep, spawn_in};
 use super::network::Port;
-use super::{Whole, judge};
+use super::{SimWorld, judge};
 use crate::clock::Rate;
 use crate::tally::Happened;
 
@@ -66,7 +66,7 @@ impl Cluster {
             Ok(())
         });
         let (rate, strays) = self.clock_rate(member);
-        let parts = Parts::<Whole> {
+        let parts = Parts::<SimWorld> {
             clock: Arc::new(Skewed { rate, strays }),
             log_disk: Arc::new(disks.log),
             snapshot_disk: Arc::new(disks.snapshots),
@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     /// Checks a started member and connects it to the cluster. Then waits until it exits.
-    async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<Whole>) {
+    async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<SimWorld>) {
         if let Some(cut) = started.cut() {
             judge::say(|| format!("m{member} truncated its log: {cut}"));
             judge::count(match cut.kind {
