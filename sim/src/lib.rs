@@ -15,22 +15,15 @@
 
 mod caller;
 mod chance;
-mod client;
 mod clock;
-mod cluster;
 pub mod cluster_sim;
 pub mod command;
 mod door;
-mod faults;
 mod invariants;
-mod log;
-mod member;
+pub mod leader_sim;
 mod operates;
-mod operator;
-mod peers;
 pub mod tally;
 mod trouble;
-mod world;
 
 use std::fmt;
 use std::time::Duration;
@@ -88,14 +81,6 @@ pub enum Trace {
     Kept,
     /// Record nothing.
     Off,
-}
-
-/// Runs one seed.
-pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
-    let began = busy();
-    let (mut ran, kept) = world::World::new(seed, trace).run();
-    ran.took = busy() - began;
-    (ran, kept)
 }
 
 /// The CPU time of the current thread.

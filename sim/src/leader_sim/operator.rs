@@ -3,10 +3,10 @@
 use lease::{Command, Ttl};
 use replica::TransferPolicy;
 
+use super::{Event, World};
 use crate::chance::MILLI;
 use crate::door::{NAMES, Put};
 use crate::operates;
-use crate::world::{Event, World};
 
 impl World {
     pub(crate) fn operator(&mut self) {

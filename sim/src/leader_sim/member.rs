@@ -9,12 +9,12 @@ use lease::{Claim, Command, Instance, Token};
 use replica::simulation::Leader;
 use replica::{Mono, Proposal, Read, WaitId};
 
+use super::log::Perfect;
+use super::peers::Serving;
+use super::{Event, World};
 use crate::chance::{MICRO, MILLI};
 use crate::clock::{MemberClock, Rate};
 use crate::door::{self, Put, Told};
-use crate::log::Perfect;
-use crate::peers::Serving;
-use crate::world::{Event, World};
 
 pub(crate) struct Member {
     /// None while it is down.

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     sim::command::main(sim::command::Program {
-        name: "fast",
-        run: sim::run,
+        name: "leader_sim",
+        run: sim::leader_sim::run,
         chunk: 64,
         bugs: lease::mutants::Bug::FAST,
     })

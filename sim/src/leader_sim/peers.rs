@@ -5,8 +5,8 @@ use std::task::{Context, Poll, Waker};
 use replica::simulation::Served;
 use replica::{Answering, Unreached};
 
-use crate::log::{Ask, Promise};
-use crate::world::{Event, World};
+use super::log::{Ask, Promise};
+use super::{Event, World};
 
 /// The pending response to a peer request.
 pub(crate) type Answer = Promise<Result<Vec<u8>, Unreached>>;

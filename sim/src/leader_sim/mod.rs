@@ -1,5 +1,27 @@
-//! The state and event loop of the leader simulation. Events are ordered by time and sequence
-//! number.
+//! The leader simulation: real leaders and clients over an ideal log, for a few simulated seconds.
+//!
+//! ```text
+//!   seed ─▶ faults, callers, an operator
+//!                    │
+//!   client::Machine ◀─ network ─▶ front end ─▶ replica::Handle ─▶ driver ─▶ ideal log
+//!          │                          ▲                                        │ commits
+//!          │ beliefs                  └──────── responses ◀──── apply ◀────────┘
+//!          └────────────▶ invariants ◀────────────────────────────┘
+//! ```
+//!
+//! The lease table, batcher, lease clock, queues, waits, driver and client state machine are real.
+//! Raft, sockets, disks and tasks are simulated.
+//!
+//! `World` has all state and a queue of events, ordered by time and sequence number. The child
+//! modules handle the events.
+
+mod client;
+mod cluster;
+mod faults;
+mod log;
+mod member;
+mod operator;
+mod peers;
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -7,20 +29,27 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use client::machine::{Effect, Input, LinkId};
+use ::client::machine::{Effect, Input, LinkId};
 use lease::{Batch, Change, Command, NamespaceSettings, Request, Table, Time};
 use replica::Unreached;
 
+use self::client::Client;
+use self::log::Promise;
+use self::member::Member;
 use crate::chance::{Chance, MILLI, SECOND};
-use crate::client::Client;
 use crate::clock::{Rate, Shown};
 use crate::door::Words;
 use crate::invariants::{Invariants, Kept, same_bytes};
-use crate::log::{self, Promise};
-use crate::member::Member;
-use crate::peers;
 use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};
+
+/// Runs one seed.
+pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
+    let began = crate::busy();
+    let (mut ran, kept) = World::new(seed, trace).run();
+    ran.took = crate::busy() - began;
+    (ran, kept)
+}
 
 pub(crate) enum Event {
     Step { m: usize, number: u64 },

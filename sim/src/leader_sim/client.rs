@@ -8,12 +8,12 @@ use api::{Call, ClientFrame, Reply};
 use client::machine::{Ask, Config, Done, Effect, Input, LinkId, Machine, OpId};
 use client::{Failure, Instant};
 
+use super::{Event, World};
 use crate::caller;
 use crate::chance::MILLI;
 use crate::clock::Rate;
 use crate::door::NAMES;
 use crate::invariants::Believed;
-use crate::world::{Event, World};
 
 pub(crate) struct Client {
     pub(crate) machine: Machine,

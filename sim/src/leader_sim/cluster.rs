@@ -4,10 +4,10 @@
 use lease::Table;
 use replica::engine::{Done, Leadership, Proposed};
 
+use super::log::{Log, Promise};
+use super::{Event, World};
 use crate::chance::{MICRO, MILLI};
 use crate::invariants::{Committed, TicketOrder, same_bytes};
-use crate::log::{Log, Promise};
-use crate::world::{Event, World};
 
 impl World {
     pub(crate) fn commit_later(&mut self, index: usize) {

@@ -1,6 +1,6 @@
 //! Runs sample and regression seeds of the leader simulation, and checks that it is deterministic.
 
-use sim::{Trace, run};
+use sim::{Trace, leader_sim::run};
 
 #[test]
 fn a_few_hundred_seeds_are_clean() {
@@ -13,7 +13,7 @@ fn a_few_hundred_seeds_are_clean() {
 
 #[test]
 fn seeds_that_once_failed_are_clean() {
-    let seeds = include_str!("../regressions/fast.txt").lines().filter(|line| !line.starts_with('#'));
+    let seeds = include_str!("../regressions/leader_sim.txt").lines().filter(|line| !line.starts_with('#'));
     for line in seeds {
         let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
         let seed = seed.unwrap_or_else(|| panic!("{line:?} does not start with a seed"));

@@ -3,8 +3,8 @@
 
 use client::machine::Input;
 
+use super::{Event, World};
 use crate::chance::MILLI;
-use crate::world::{Event, World};
 
 impl World {
     pub(crate) fn fault(&mut self) {
