@@ -3,9 +3,8 @@
 //! The checker records every request and response. It is a violation if a running member drops a
 //! request.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use api::{Call, ClientFrame, Code, Reply, ServerFrame};
 use client::machine::{Input, LinkId};
@@ -82,83 +81,6 @@ impl Drop for Owed {
     }
 }
 
-/// The pending waiters, by incarnation, lease and arrival order.
-#[derive(Clone, Default)]
-pub(crate) struct Standing(Arc<Mutex<Places>>);
-
-#[derive(Default)]
-struct Places {
-    last: u64,
-    waits: BTreeMap<(Incarnation, usize, u64), Place>,
-}
-
-struct Place {
-    came: u64,
-    looked_at: LookedAt,
-}
-
-/// Whether the member has certainly registered a wait.
-type LookedAt = Arc<AtomicBool>;
-
-/// Removes a waiter from the registry when dropped.
-struct Stands {
-    standing: Standing,
-    at: (Incarnation, usize, u64),
-}
-
-impl Standing {
-    fn places(&self) -> MutexGuard<'_, Places> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn stand(&self, incarnation: Incarnation, key: usize) -> Stands {
-        let mut places = self.places();
-        places.last += 1;
-        let at = (incarnation, key, places.last);
-        places.waits.insert(at, Place { came: now(), looked_at: LookedAt::default() });
-        drop(places);
-        Stands { standing: self.clone(), at }
-    }
-
-    /// The flag of the newest waiter for a lease at a member.
-    fn newest(&self, incarnation: Incarnation, key: usize) -> Option<LookedAt> {
-        let places = self.places();
-        places
-            .waits
-            .range((incarnation, key, 0)..(incarnation, key + 1, 0))
-            .next_back()
-            .map(|(_, it)| Arc::clone(&it.looked_at))
-    }
-
-    /// Counts the waiters for a lease at a member.
-    pub(crate) fn count(&self, incarnation: Incarnation, key: usize) -> usize {
-        self.places().waits.range((incarnation, key, 0)..(incarnation, key + 1, 0)).count()
-    }
-
-    /// The arrival time of the oldest waiter for a lease in any of these incarnations.
-    pub(crate) fn longest(&self, lives: &[Incarnation], key: usize) -> Option<u64> {
-        let places = self.places();
-        let firsts = lives.iter().filter_map(|incarnation| {
-            places.waits.range((*incarnation, key, 0)..(*incarnation, key + 1, 0)).next()
-        });
-        firsts.map(|(_, place)| place.came).min()
-    }
-
-    /// The arrival time of the oldest wait that the member has certainly registered.
-    pub(crate) fn longest_looked_at(&self, incarnation: Incarnation, key: usize) -> Option<u64> {
-        let places = self.places();
-        let mut of = places.waits.range((incarnation, key, 0)..(incarnation, key + 1, 0));
-        of.find(|(_, place)| place.looked_at.load(Ordering::Relaxed)).map(|(_, place)| place.came)
-    }
-}
-
-impl Drop for Stands {
-    fn drop(&mut self) {
-        let gone = self.standing.places().waits.remove(&self.at);
-        drop(gone);
-    }
-}
-
 /// Submits a frame to a member.
 pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
     let transferred = match &frame.call {
@@ -192,9 +114,9 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
         }
         Put::Acquire(claim, timeout_ms) => {
             let owed = owed(None);
-            let stands = to.cluster.lines.stand(incarnation, key);
+            let guard = to.cluster.lines.insert(incarnation, key);
             let reply = Box::new(move |told| {
-                drop(stands);
+                drop(guard);
                 if !matches!(told, Answer::Decided { .. }) {
                     judge::count(Happened::AcquireEnded);
                 }
@@ -209,10 +131,10 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
         }
         Put::Wait(of, after, timeout_ms) => {
             let owed = Arc::new(Mutex::new(Some(owed(None))));
-            let stands = to.cluster.waits.stand(incarnation, key);
+            let guard = to.cluster.waits.insert(incarnation, key);
             let answer = Arc::clone(&owed);
             let reply = Box::new(move |told| {
-                drop(stands);
+                drop(guard);
                 judge::count(match told {
                     Waited::Free(_) => Happened::WaitTold,
                     _ => Happened::WaitEnded,
@@ -277,9 +199,9 @@ fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, inca
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
     put(words, ClientFrame { id: 0, call }, handle, incarnation, to);
-    let looked_at = cluster.waits.newest(incarnation, key);
+    let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
-        if let (Ok(_), Some(wait)) = (read, looked_at) {
+        if let (Ok(_), Some(wait)) = (read, registered) {
             wait.store(true, Ordering::Relaxed);
         }
     });

@@ -12,11 +12,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use replica::{First, Handle, Peer, Status};
 
-use super::asks::Standing;
 use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, chance};
 use super::judge;
 use super::network::Wires;
+use super::waiters::Waiters;
 use crate::caller::Lines;
 use crate::chance::MILLI;
 use crate::clock::Rate;
@@ -59,8 +59,8 @@ pub(crate) struct Sizes {
 pub(crate) struct Cluster {
     pub(crate) wires: Wires,
     /// Pending acquires, and pending waits.
-    pub(crate) lines: Standing,
-    pub(crate) waits: Standing,
+    pub(crate) lines: Waiters,
+    pub(crate) waits: Waiters,
     pub(crate) sizes: Sizes,
     places: Arc<Mutex<BTreeMap<u64, Place>>>,
     ids_last: Arc<Mutex<u64>>,
@@ -76,8 +76,8 @@ impl Cluster {
     pub(crate) fn new(sizes: Sizes) -> Cluster {
         let cluster = Cluster {
             wires: Wires::default(),
-            lines: Standing::default(),
-            waits: Standing::default(),
+            lines: Waiters::default(),
+            waits: Waiters::default(),
             sizes,
             places: Arc::default(),
             ids_last: Arc::default(),

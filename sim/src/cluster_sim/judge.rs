@@ -8,9 +8,9 @@ use api::Call;
 use lease::{Applied, Batch, Command, Key, Outcome, Table, Token, What, Why};
 use replica::log::LogId;
 
-use super::asks::Standing;
 use super::executor::{self, Incarnation, now};
-use super::lookout;
+use super::waiters::Waiters;
+use crate::chance::MILLI;
 use crate::clock::Shown;
 use crate::door::Words;
 use crate::invariants::{
@@ -20,6 +20,9 @@ use crate::invariants::{
 use crate::tally::Happened;
 use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};
+
+/// Interval between two runs of the liveness checks.
+pub(crate) const POLL_INTERVAL: u64 = 20 * MILLI;
 
 #[derive(Default)]
 struct Judge {
@@ -38,7 +41,7 @@ struct Judge {
     served: BTreeMap<u64, Served>,
     trouble: Trouble,
     /// The pending waits.
-    waits: Standing,
+    waits: Waiters,
     keys: Vec<Key>,
     /// Clients with clock drift above rho. Their beliefs are not checked.
     stray_clients: BTreeSet<usize>,
@@ -187,7 +190,7 @@ pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
 }
 
 /// Gives the checker access to the pending waits.
-pub(crate) fn watches_over(waits: Standing) {
+pub(crate) fn watches_over(waits: Waiters) {
     JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Words::new().keys));
 }
 
@@ -312,7 +315,7 @@ pub(crate) fn leads(member: u64, term: u64, leader: u64) -> bool {
 pub(crate) fn stands(member: u64, key: usize, waits: Option<u64>) {
     let at = now();
     let kept = JUDGE.with_borrow_mut(|it| {
-        it.served.entry(member).or_default().look(key, Who::LookedAt, waits, at, 0, 2 * lookout::EVERY)
+        it.served.entry(member).or_default().look(key, Who::LookedAt, waits, at, 0, 2 * POLL_INTERVAL)
     });
     judge("freeing a lease answers its waits", kept);
 }

@@ -6,11 +6,8 @@ use lease::Key;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep};
 use super::judge;
-use crate::chance::MILLI;
 use crate::door::{NAMES, Words};
 use crate::invariants::Who;
-
-pub(crate) const EVERY: u64 = 20 * MILLI;
 
 /// The leader's id, incarnation and term.
 type Lead = (u64, Incarnation, u64);
@@ -19,7 +16,7 @@ pub(crate) async fn look(cluster: Cluster) {
     let words = Words::new();
     let mut led: Option<Lead> = None;
     loop {
-        sleep(EVERY).await;
+        sleep(judge::POLL_INTERVAL).await;
         let (mut leads, slow) = (None, cluster.wires.slow());
         let mut lives = Vec::new();
         for member in cluster.ids() {
@@ -36,14 +33,14 @@ pub(crate) async fn look(cluster: Cluster) {
                 leads = Some((member, incarnation, status.term));
             }
             for (key, of) in words.keys.iter().enumerate() {
-                let came = cluster.waits.longest(&[incarnation], key);
+                let came = cluster.waits.oldest(&[incarnation], key);
                 let came = came.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
                 judge::waits(member, key, Who::Waiting, came.filter(|_| is_served), slow);
                 judge::stands(
                     member,
                     key,
-                    came.and_then(|_| cluster.waits.longest_looked_at(incarnation, key)),
+                    came.and_then(|_| cluster.waits.oldest_registered(incarnation, key)),
                 );
             }
         }
@@ -52,7 +49,7 @@ pub(crate) async fn look(cluster: Cluster) {
         }
         led = leads;
         for key in 0..NAMES.len() {
-            let came = cluster.lines.longest(&lives, key);
+            let came = cluster.lines.oldest(&lives, key);
             let came = came.filter(|_| is_free(&cluster, leads, &words.keys[key]));
             judge::waits(0, key, Who::InLine, came, slow);
         }

@@ -32,6 +32,7 @@ mod operator;
 mod outage;
 mod runtime;
 mod steward;
+mod waiters;
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
