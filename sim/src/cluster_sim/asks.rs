@@ -139,7 +139,9 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
                     Waited::Free(_) => Happened::WaitTold,
                     _ => Happened::WaitEnded,
                 });
-                taken(&answer).into_iter().for_each(|owed| owed.give(Told::Waited(told)));
+                if let Some(owed) = taken(&answer) {
+                    owed.give(Told::Waited(told));
+                }
             });
             let wait = handle.wait(of, after, reply);
             let handle = handle.clone();
@@ -149,7 +151,9 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
                     judge::count(Happened::WaitEnded);
-                    taken(&owed).into_iter().for_each(|owed| owed.say(door::no(Code::StillHeld, None)));
+                    if let Some(owed) = taken(&owed) {
+                        owed.say(door::no(Code::StillHeld, None));
+                    }
                 }
             });
         }
