@@ -2,7 +2,7 @@
 
 use api::Call;
 
-use crate::chance::{Chance, MILLI};
+use crate::rng::{MILLI, Rng};
 
 /// A lease name and the identity of the client that uses it.
 #[derive(Clone, Copy, Debug)]
@@ -26,12 +26,12 @@ pub(crate) type Asking = (Call, u64);
 
 impl Named<'_> {
     /// Picks a call for a client that does not hold the lease: a claim, an acquire or a wait.
-    pub(crate) fn want(self, chance: &mut Chance, ttl_ms: u64, lines: Lines) -> Asking {
+    pub(crate) fn want(self, rng: &mut Rng, ttl_ms: u64, lines: Lines) -> Asking {
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.name.to_owned());
         let (holder, ttl_ms) = (self.holder.to_owned(), Some(ttl_ms));
-        let within_ms = chance.pick(&[100, 500, 1_500, 4_000]);
+        let within_ms = rng.pick(&[100, 500, 1_500, 4_000]);
         let timeout_ms = Some(within_ms);
-        let call = match chance.below(10) {
+        let call = match rng.below(10) {
             4..8 if lines == Lines::Never => {
                 Call::Wait(api::Wait { namespace, name, after: None, timeout_ms })
             }
@@ -50,15 +50,10 @@ impl Named<'_> {
     }
 
     /// Picks a call for the holder: a release, a transfer to one of `holders`, or none.
-    pub(crate) fn let_go<H: AsRef<str>>(
-        self,
-        chance: &mut Chance,
-        token: u64,
-        holders: &[H],
-    ) -> Option<Asking> {
+    pub(crate) fn let_go<H: AsRef<str>>(self, rng: &mut Rng, token: u64, holders: &[H]) -> Option<Asking> {
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.name.to_owned());
-        let within = chance.pick(&[100, 300, 1_000, 5_000]) * MILLI;
-        let call = match chance.below(10) {
+        let within = rng.pick(&[100, 300, 1_000, 5_000]) * MILLI;
+        let call = match rng.below(10) {
             0..3 => {
                 let instance = Some(self.instance);
                 Call::Release(api::Release { namespace, name, token, instance, deadline_ms: None })
@@ -68,8 +63,8 @@ impl Named<'_> {
                 name,
                 token,
                 instance: self.instance,
-                to: holders[chance.index(holders.len())].as_ref().to_owned(),
-                force: chance.one_in(3),
+                to: holders[rng.index(holders.len())].as_ref().to_owned(),
+                force: rng.one_in(3),
                 ttl_ms: None,
                 deadline_ms: None,
             }),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use replica::{Clock, Mono};
 
-use crate::chance::Chance;
+use crate::rng::Rng;
 
 /// rho, the largest allowed rate error, in parts per million.
 const RHO_PPM: i64 = lease::RHO_PER_MILLE as i64 * 1_000;
@@ -19,16 +19,16 @@ pub(crate) struct Rate {
 
 impl Rate {
     /// A random clock within rho. Two in five have the largest allowed error.
-    pub(crate) fn any(chance: &mut Chance) -> Rate {
-        let anything = chance.below(2 * RHO_PPM as u64 + 1) as i64 - RHO_PPM;
-        let ppm = chance.pick(&[-RHO_PPM, RHO_PPM, 0, anything, anything]);
-        Rate { start: chance.between(1, 100_000_000_000), ppm }
+    pub(crate) fn any(rng: &mut Rng) -> Rate {
+        let anything = rng.below(2 * RHO_PPM as u64 + 1) as i64 - RHO_PPM;
+        let ppm = rng.pick(&[-RHO_PPM, RHO_PPM, 0, anything, anything]);
+        Rate { start: rng.between(1, 100_000_000_000), ppm }
     }
 
     /// A random clock with a rate error above rho.
-    pub(crate) fn stray(chance: &mut Chance) -> Rate {
-        let ppm = chance.between(2 * RHO_PPM as u64, 20 * RHO_PPM as u64) as i64;
-        Rate { start: chance.between(1, 100_000_000_000), ppm: if chance.one_in(2) { ppm } else { -ppm } }
+    pub(crate) fn stray(rng: &mut Rng) -> Rate {
+        let ppm = rng.between(2 * RHO_PPM as u64, 20 * RHO_PPM as u64) as i64;
+        Rate { start: rng.between(1, 100_000_000_000), ppm: if rng.one_in(2) { ppm } else { -ppm } }
     }
 
     /// The reading at true time `at`.
@@ -78,10 +78,10 @@ mod tests {
 
     #[test]
     fn reading_converts_back_to_true_time() {
-        let mut chance = Chance::new(1);
+        let mut rng = Rng::new(1);
         for _ in 0..1_000 {
-            let rate = Rate::any(&mut chance);
-            let at = chance.below(20_000_000_000);
+            let rate = Rate::any(&mut rng);
+            let at = rng.below(20_000_000_000);
             let when = rate.when(rate.reads(at));
             assert!(when <= at && rate.reads(when) == rate.reads(at), "{rate:?} {at} {when}");
         }

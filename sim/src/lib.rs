@@ -14,7 +14,6 @@
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 
 mod caller;
-mod chance;
 mod clock;
 pub mod cluster_sim;
 pub mod command;
@@ -22,6 +21,7 @@ mod door;
 mod invariants;
 pub mod leader_sim;
 mod operates;
+mod rng;
 pub mod tally;
 mod trouble;
 

@@ -4,8 +4,8 @@
 use lease::{Command, Entity, Instance, Key, Reason, RevokeWhen, Successor, Token, Ttl};
 use replica::Named;
 
-use crate::chance::Chance;
 use crate::door;
+use crate::rng::Rng;
 
 pub(crate) fn pin(key: &Key) -> Command {
     let (entity, why) = (door::parsed(Entity::parse("op")), door::parsed(Reason::parse("")));
@@ -17,11 +17,11 @@ pub(crate) fn unpin(key: &Key) -> Command {
 }
 
 /// Revokes a grant immediately or at its deadline, sometimes with a successor from `holders`.
-pub(crate) fn revoke<H: AsRef<str>>(chance: &mut Chance, token: Token, holders: &[H]) -> Command {
-    let when = if chance.one_in(2) { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
-    let heir = chance.one_in(4).then(|| {
-        let holder = door::holder(holders[chance.index(holders.len())].as_ref());
-        let ttl = Ttl::from_millis(chance.between(300, 2_000));
+pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) -> Command {
+    let when = if rng.one_in(2) { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
+    let heir = rng.one_in(4).then(|| {
+        let holder = door::holder(holders[rng.index(holders.len())].as_ref());
+        let ttl = Ttl::from_millis(rng.between(300, 2_000));
         Successor { holder, instance: Instance(0), ttl, confirm: Ttl::ZERO }
     });
     Command::Revoke { token, why: door::parsed(Reason::parse("r")), when, heir }

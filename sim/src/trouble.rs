@@ -1,7 +1,7 @@
 //! Tracks *disruption*: the time during a fault and the recovery from it. Liveness checks exclude
 //! this time.
 
-use crate::chance::MILLI;
+use crate::rng::MILLI;
 
 /// Recovery time after a fault: the leader change that docs/contract.md allows, plus the new
 /// leader's grace period.

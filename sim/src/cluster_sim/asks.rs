@@ -13,10 +13,10 @@ use replica::{Answer, Handle, Proposal, Read, Waited};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::cluster::Cluster;
-use super::executor::{Incarnation, chance, now, sleep, spawn_in};
+use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
 use super::judge;
-use crate::chance::MILLI;
 use crate::door::{self, NAMES, Put, Told, Words};
+use crate::rng::MILLI;
 use crate::tally::Happened;
 
 /// The destination of a response.
@@ -178,9 +178,9 @@ fn taken(owed: &Mutex<Option<Owed>>) -> Option<Owed> {
 /// may have to be answered from a snapshot instead of an entry.
 pub(crate) async fn stand_by(cluster: Cluster) {
     let words = Words::new();
-    let pace = chance(|it| it.pick(&[200, 1_000, 3_000]));
+    let pace = with_rng(|it| it.pick(&[200, 1_000, 3_000]));
     loop {
-        sleep(chance(|it| it.millis(50, pace))).await;
+        sleep(with_rng(|it| it.millis(50, pace))).await;
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.door(member) else { continue };
             for name in NAMES {
@@ -198,7 +198,7 @@ fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, inca
     // The response is discarded. The checker sees it when it is sent.
     let (inbox, _) = unbounded_channel();
     let to = From { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
-    let timeout_ms = Some(chance(|it| it.pick(&[2_000, 10_000, 30_000])));
+    let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
     let key = words.index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
@@ -216,10 +216,10 @@ fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, inca
 /// random members, with a bias towards current and deposed leaders.
 pub(crate) async fn read(cluster: Cluster) {
     loop {
-        sleep(chance(|it| it.millis(10, 200))).await;
+        sleep(with_rng(|it| it.millis(10, 200))).await;
         let leading = cluster.leading();
-        let ids = if leading.is_empty() || chance(|it| it.one_in(2)) { cluster.ids() } else { leading };
-        let Some((_, handle)) = cluster.door(chance(|it| it.pick(&ids))) else { continue };
+        let ids = if leading.is_empty() || with_rng(|it| it.one_in(2)) { cluster.ids() } else { leading };
+        let Some((_, handle)) = cluster.door(with_rng(|it| it.pick(&ids))) else { continue };
         let before = judge::heard(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };

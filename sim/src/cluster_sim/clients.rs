@@ -13,14 +13,14 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::asks::{self, From};
 use super::cluster::Cluster;
-use super::executor::{Incarnation, chance, now, sleep, sleep_until, spawn_in};
+use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
 use super::judge;
 use super::runtime::Simulated;
 use crate::caller::{Asking, Lines, Named};
-use crate::chance::{MICRO, MILLI};
 use crate::clock::Rate;
 use crate::door::{NAMES, Words};
 use crate::invariants::Believed;
+use crate::rng::{MICRO, MILLI};
 
 /// Maximum clients in a run.
 pub(crate) const CLIENTS_MAX: usize = 4;
@@ -50,10 +50,10 @@ struct Client {
 
 /// Runs one client.
 pub(crate) async fn live(number: usize, rate: Rate, cluster: Cluster) {
-    let (instance, seed) = chance(|it| (it.next() | 1, it.next()));
-    let holder = HOLDERS[if chance(|it| it.one_in(4)) { 0 } else { number }];
+    let (instance, seed) = with_rng(|it| (it.next() | 1, it.next()));
+    let holder = HOLDERS[if with_rng(|it| it.one_in(4)) { 0 } else { number }];
     let endpoints = cluster.ids().iter().map(|id| format!("m{id}")).collect();
-    let home_after = Duration::from_millis(chance(|it| it.pick(&[500, 5_000, 60_000])));
+    let home_after = Duration::from_millis(with_rng(|it| it.pick(&[500, 5_000, 60_000])));
     let (inbox, inputs) = unbounded_channel();
     let client = Client {
         number,
@@ -70,14 +70,14 @@ pub(crate) async fn live(number: usize, rate: Rate, cluster: Cluster) {
         calls: BTreeMap::new(),
         busy: BTreeMap::new(),
         held: BTreeMap::new(),
-        pace: chance(|it| it.pick(&[60, 300, 800, 2_000])),
+        pace: with_rng(|it| it.pick(&[60, 300, 800, 2_000])),
     };
     client.run(inputs).await;
 }
 
 impl Client {
     async fn run(mut self, mut inputs: UnboundedReceiver<Input>) {
-        let mut act_at = now() + chance(|it| it.millis(1, 1_500));
+        let mut act_at = now() + with_rng(|it| it.millis(1, 1_500));
         loop {
             let wake = self.machine.next_wake().map_or(u64::MAX, |at| self.rate.when(at.as_nanos()));
             let wake = wake.max(now() + 10 * MICRO);
@@ -86,7 +86,7 @@ impl Client {
                 Select2::First(Some(input)) => self.input(input),
                 Select2::First(None) => return,
                 Select2::Second(()) if now() >= act_at => {
-                    act_at = now() + chance(|it| it.millis(20, self.pace));
+                    act_at = now() + with_rng(|it| it.millis(20, self.pace));
                     self.act();
                 }
                 Select2::Second(()) => self.input(Input::Wake),
@@ -204,10 +204,10 @@ impl Client {
         // First complete the calls that timed out while the client was paused.
         self.input(Input::Wake);
         judge::look_at_client(self.number);
-        let key = chance(|it| it.index(NAMES.len()));
+        let key = with_rng(|it| it.index(NAMES.len()));
         let lease = Named { name: NAMES[key], holder: self.holder, instance: self.instance };
         if let Some(op) = self.busy.get(&key).copied() {
-            if chance(|it| it.one_in(12)) {
+            if with_rng(|it| it.one_in(12)) {
                 self.busy.remove(&key);
                 judge::abandons(self.number, op.0);
                 self.input(Input::Abandon { op });
@@ -216,7 +216,7 @@ impl Client {
         }
         let Some(token) = self.held.get(&key).copied() else {
             let lines = self.lines;
-            let asking = chance(|it| {
+            let asking = with_rng(|it| {
                 let ttl_ms = it.between(1_000, 4_000);
                 lease.want(it, ttl_ms, lines)
             });
@@ -224,8 +224,8 @@ impl Client {
             return self.call(key, asking);
         };
         // Release rarely, or no grant would last long enough to be extended.
-        if chance(|it| it.one_in(3))
-            && let Some(asking) = chance(|it| lease.let_go(it, token, &HOLDERS))
+        if with_rng(|it| it.one_in(3))
+            && let Some(asking) = with_rng(|it| lease.let_go(it, token, &HOLDERS))
         {
             self.held.remove(&key);
             self.call(key, asking);

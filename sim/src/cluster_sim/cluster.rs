@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use replica::{First, Handle, Peer, Status};
 
 use super::disk::{Disks, Trap};
-use super::executor::{self, Incarnation, chance};
+use super::executor::{self, Incarnation, with_rng};
 use super::judge;
 use super::network::Wires;
 use super::waiters::Waiters;
 use crate::caller::Lines;
-use crate::chance::MILLI;
 use crate::clock::Rate;
+use crate::rng::MILLI;
 use crate::trouble::AFTERMATH;
 
 /// Time allowed for the cluster to recover after faults stop.
@@ -90,8 +90,8 @@ impl Cluster {
         for _ in 0..sizes.voters {
             cluster.add(First::With(voters.clone()));
         }
-        if chance(|it| it.one_in(12)) {
-            let stray = chance(|it| it.between(1, sizes.voters));
+        if with_rng(|it| it.one_in(12)) {
+            let stray = with_rng(|it| it.between(1, sizes.voters));
             cluster.place(stray, |place| place.strays = true);
             judge::member_strays();
         }
@@ -256,7 +256,7 @@ impl Cluster {
 
     pub(crate) fn clock_rate(&self, member: u64) -> (Rate, bool) {
         let strays = self.place(member, |place| place.strays).unwrap_or(false);
-        (chance(if strays { Rate::stray } else { Rate::any }), strays)
+        (with_rng(if strays { Rate::stray } else { Rate::any }), strays)
     }
 }
 

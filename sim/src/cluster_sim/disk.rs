@@ -15,10 +15,10 @@ use std::time::Duration;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
 
-use super::executor::{self, Incarnation, chance, now};
+use super::executor::{self, Incarnation, now, with_rng};
 use super::judge;
 use super::runtime::Simulated;
-use crate::chance::{MICRO, MILLI};
+use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
 #[derive(Clone, Copy, Default)]
@@ -73,7 +73,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
             None => work.await,
         }
         drive(incarnation, |it| it.pending = true);
-        executor::sleep(chance(|it| match it.one_in(20) {
+        executor::sleep(with_rng(|it| match it.one_in(20) {
             true => it.millis(3, 30),
             false => it.between(100 * MICRO, 2 * MILLI),
         }))
@@ -116,9 +116,9 @@ impl Disks {
     /// The disks after a power cut: all synced data, and a random part of the rest.
     pub(crate) fn power_cut(&self) -> Disks {
         let cut = |disk: &MemoryDisk| {
-            let keeps = chance(|it| it.below(4));
+            let keeps = with_rng(|it| it.below(4));
             disk.power_cut(|unsynced| match unsynced {
-                Unsynced::Sector { .. } => keeps == 3 || keeps > 0 && chance(|it| it.one_in(2)),
+                Unsynced::Sector { .. } => keeps == 3 || keeps > 0 && with_rng(|it| it.one_in(2)),
                 Unsynced::Name => keeps > 0,
             })
         };
@@ -139,16 +139,16 @@ impl Disks {
 
     /// Flips a random stored bit. Returns false if the chosen disk has no files.
     pub(crate) fn decay(&self) -> bool {
-        let disk = if chance(|it| it.one_in(3)) { &self.snapshots } else { &self.log };
+        let disk = if with_rng(|it| it.one_in(3)) { &self.snapshots } else { &self.log };
         let names = disk.list().unwrap_or_default();
-        let Some(name) = chance(|it| (!names.is_empty()).then(|| it.index(names.len()))) else {
+        let Some(name) = with_rng(|it| (!names.is_empty()).then(|| it.index(names.len()))) else {
             return false;
         };
         disk.damage(&names[name], |bytes| {
             // Skip the preallocated zeros.
             let written = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
             if written > 0 {
-                let (at, bit) = chance(|it| (it.index(written), it.below(8)));
+                let (at, bit) = with_rng(|it| (it.index(written), it.below(8)));
                 bytes[at] ^= 1 << bit;
             }
         });

@@ -20,7 +20,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 
-use crate::chance::Chance;
+use crate::rng::Rng;
 
 /// A task's future.
 type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -54,7 +54,7 @@ struct Executor {
     now: u64,
     last: u64,
     incarnation: Incarnation,
-    chance: Chance,
+    rng: Rng,
     ready: Arc<Ready>,
     tasks: BTreeMap<u64, Task>,
     timers: BTreeMap<(u64, u64), Waker>,
@@ -107,8 +107,8 @@ pub(crate) fn polls() -> u64 {
 }
 
 /// Draws from the run's random number generator.
-pub(crate) fn chance<T>(ask: impl FnOnce(&mut Chance) -> T) -> T {
-    with(|it| ask(&mut it.chance))
+pub(crate) fn with_rng<T>(ask: impl FnOnce(&mut Rng) -> T) -> T {
+    with(|it| ask(&mut it.rng))
 }
 
 /// Starts a task in the current incarnation.
@@ -238,7 +238,7 @@ pub(crate) fn run(
         now: 0,
         last: 0,
         incarnation: 0,
-        chance: Chance::new(seed),
+        rng: Rng::new(seed),
         ready: Arc::default(),
         tasks: BTreeMap::new(),
         timers: BTreeMap::new(),
@@ -287,7 +287,7 @@ fn poll_one() -> bool {
 
 fn next(it: &mut Executor) -> Option<(u64, Body, Waker)> {
     loop {
-        let from = it.chance.below(it.last + 1);
+        let from = it.rng.below(it.last + 1);
         let id = {
             let mut ready = it.ready.0.lock().unwrap_or_else(PoisonError::into_inner);
             let id = ready.range(from..).next().or_else(|| ready.first()).copied()?;

@@ -3,20 +3,20 @@
 
 use super::cluster::Cluster;
 use super::disk::{self, At};
-use super::executor::{self, Incarnation, chance, now, pause, resume, sleep, spawn_in};
+use super::executor::{self, Incarnation, now, pause, resume, sleep, spawn_in, with_rng};
 use super::judge;
 use super::lives::Ends;
-use crate::chance::{MICRO, MILLI};
 use crate::clock::Shown;
+use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
 /// Injects random faults until `calm`.
 pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u64) {
-    let (breaks, slow) = chance(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
+    let (breaks, slow) = with_rng(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.wires.worsen(breaks, slow);
-    let peace = chance(|it| it.pick(&[1_500, 4_000, 12_000]));
+    let peace = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
     loop {
-        sleep(chance(|it| it.millis(100, peace))).await;
+        sleep(with_rng(|it| it.millis(100, peace))).await;
         if now() >= calm {
             break;
         }
@@ -33,14 +33,14 @@ pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u6
 
 async fn one(cluster: &Cluster, clients: &[Incarnation]) {
     let ids = cluster.ids();
-    let any = chance(|it| it.pick(&ids));
+    let any = with_rng(|it| it.pick(&ids));
     // Aim half of the faults at the leader.
-    let member = cluster.leader().filter(|_| chance(|it| it.one_in(2))).unwrap_or(any);
-    let length = chance(|it| match it.one_in(3) {
+    let member = cluster.leader().filter(|_| with_rng(|it| it.one_in(2))).unwrap_or(any);
+    let length = with_rng(|it| match it.one_in(3) {
         true => it.millis(500, 4_000),
         false => it.millis(20, 500),
     });
-    match chance(|it| it.below(14)) {
+    match with_rng(|it| it.below(14)) {
         0 => crash(cluster, member, Ends::Killed),
         1 => crash(cluster, member, Ends::PowerCut),
         2 => {
@@ -57,10 +57,10 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
             cluster.ids().into_iter().for_each(|id| crash(cluster, id, Ends::PowerCut));
         }
         4 => set_trap(cluster, member, At::LogSync),
-        5 => set_trap(cluster, member, chance(|it| it.pick(&[At::Rename, At::NameSync]))),
+        5 => set_trap(cluster, member, with_rng(|it| it.pick(&[At::Rename, At::NameSync]))),
         6 => crash_at_vote(cluster),
         7 => hold(cluster.incarnation(member), length, Happened::Paused),
-        8 => hold(chance(|it| it.pick(clients)), length, Happened::ClientPaused),
+        8 => hold(with_rng(|it| it.pick(clients)), length, Happened::ClientPaused),
         9 => {
             judge::say(|| format!("m{member}'s disk stalls for {}", Shown(length)));
             judge::count(Happened::DiskStalled);
@@ -108,19 +108,19 @@ fn crash_at_vote(cluster: &Cluster) {
     cluster.crash(leader, Ends::Killed);
     // Keep the old leader down until the vote. If it also voted for the candidate, a second
     // candidate could not win that term.
-    cluster.restart_after(leader, chance(|it| it.millis(2_000, 4_000)));
+    cluster.restart_after(leader, with_rng(|it| it.millis(2_000, 4_000)));
     let cluster = cluster.clone();
     spawn_in(0, async move {
         let Some((candidate, voter, answer)) = voted.await else { return };
         judge::say(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
         judge::count(Happened::CutAfterVote);
         cluster.crash(voter, Ends::PowerCut);
-        cluster.restart_after(voter, chance(|it| it.millis(5, 100)));
+        cluster.restart_after(voter, with_rng(|it| it.millis(5, 100)));
         if !executor::is_alive(cluster.incarnation(leader)) {
-            cluster.restart_after(leader, chance(|it| it.millis(50, 300)));
+            cluster.restart_after(leader, with_rng(|it| it.millis(50, 300)));
         }
         sleep(answer).await;
-        cut_off(&cluster, candidate, chance(|it| it.millis(1_500, 3_500)));
+        cut_off(&cluster, candidate, with_rng(|it| it.millis(1_500, 3_500)));
     });
 }
 
@@ -195,8 +195,8 @@ fn decay(cluster: &Cluster, member: u64) {
 
 /// Partitions one member: completely, in the outgoing direction, or from all but one other member.
 fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
-    let other = chance(|it| it.pick(ids));
-    let shape = chance(|it| it.below(3));
+    let other = with_rng(|it| it.pick(ids));
+    let shape = with_rng(|it| it.below(3));
     judge::say(|| format!("partition of shape {shape} at m{member} for {}", Shown(length)));
     judge::count(Happened::NetworkCut);
     for id in ids.iter().filter(|id| **id != member) {

@@ -10,13 +10,13 @@ use replica::log::LogId;
 
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
-use crate::chance::MILLI;
 use crate::clock::Shown;
 use crate::door::Words;
 use crate::invariants::{
     Answers, AsModel, Believed, ClockForward, Committed, Invariants, Kept, OneLeader, ReplicasAgree,
     SERVED_WITHIN, Served, Who,
 };
+use crate::rng::MILLI;
 use crate::tally::Happened;
 use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};

@@ -8,7 +8,7 @@ use replica::{Clock, First, Member, Mono, Options, Parts, Window};
 
 use super::cluster::Cluster;
 use super::disk::At;
-use super::executor::{self, Incarnation, chance, now, sleep, spawn_in};
+use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
 use super::network::Port;
 use super::{SimWorld, judge};
 use crate::clock::Rate;
@@ -196,7 +196,7 @@ impl Cluster {
     }
 
     pub(crate) fn restart_later(&self, member: u64) {
-        let after = chance(|it| it.millis(5, 4_000));
+        let after = with_rng(|it| it.millis(5, 4_000));
         self.restart_after(member, after);
     }
 

@@ -44,8 +44,8 @@ use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 use self::cluster::{Cluster, Sizes};
 use self::executor::Incarnation;
 use crate::caller::Lines;
-use crate::chance::SECOND;
 use crate::clock::Rate;
+use crate::rng::SECOND;
 use crate::tally::Happened;
 use crate::{Ran, Trace, Violation};
 
@@ -124,8 +124,8 @@ fn run_here(
 }
 
 async fn live() {
-    ENTRIES_KEPT.set(executor::chance(|it| it.pick(&[0, 10, 100, 1_000])));
-    let sizes = executor::chance(|it| Sizes {
+    ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
+    let sizes = executor::with_rng(|it| Sizes {
         voters: it.pick(&[1, 3, 3, 3, 5]),
         segment_bytes: it.pick(&[16, 64]) * 1_024,
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
@@ -136,7 +136,7 @@ async fn live() {
     let _over = Over(cluster.clone());
     judge::watches_over(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
-    let clients = (0..executor::chance(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
+    let clients = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
         .map(|number| begin_client(number, &cluster))
         .collect();
     executor::spawn_in(0, asks::read(cluster.clone()));
@@ -162,12 +162,12 @@ impl Drop for Over {
 
 fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
     let incarnation = cluster.new_incarnation();
-    let rate = match executor::chance(|it| it.one_in(40)) {
+    let rate = match executor::with_rng(|it| it.one_in(40)) {
         true => {
             judge::client_strays(number);
-            executor::chance(Rate::stray)
+            executor::with_rng(Rate::stray)
         }
-        false => executor::chance(Rate::any),
+        false => executor::with_rng(Rate::any),
     };
     executor::spawn_in(incarnation, clients::live(number, rate, cluster.clone()));
     incarnation

@@ -12,10 +12,10 @@ use replica::{Asked, Connection, Link, Network, Peers, Unreached};
 use tokio::sync::oneshot;
 
 use super::SimWorld;
-use super::executor::{self, Incarnation, chance, live, now, sleep_until, spawn_in};
+use super::executor::{self, Incarnation, live, now, sleep_until, spawn_in, with_rng};
 use super::judge;
 use super::runtime::Simulated;
-use crate::chance::{MICRO, MILLI};
+use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
 /// The network. Clones share its state.
@@ -147,7 +147,7 @@ impl Wires {
 
     pub(crate) fn latency(&self) -> u64 {
         let slow = self.slow();
-        chance(|it| it.between(50 * MICRO, 800 * MICRO) + if slow > 0 { it.below(slow) } else { 0 })
+        with_rng(|it| it.between(50 * MICRO, 800 * MICRO) + if slow > 0 { it.below(slow) } else { 0 })
     }
 
     /// Returns the arrival time of a frame sent now, and the generation of its connection.
@@ -167,7 +167,7 @@ impl Wires {
     /// Returns the connection for a frame, or `None` if the frame is lost.
     fn connection(&self, from: u64, to: u64) -> Option<(Incarnation, Arc<Mutex<Connection<SimWorld>>>)> {
         let breaks = self.state().breaks;
-        if breaks > 0 && chance(|it| it.below(1_000)) < breaks {
+        if breaks > 0 && with_rng(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
             drop(broken);
             judge::count(Happened::ConnectionBroken);

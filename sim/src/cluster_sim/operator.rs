@@ -4,21 +4,21 @@ use replica::{Proposal, TransferPolicy};
 
 use super::clients::HOLDERS;
 use super::cluster::Cluster;
-use super::executor::{chance, now, sleep};
+use super::executor::{now, sleep, with_rng};
 use super::judge;
-use crate::chance::MILLI;
 use crate::door::Words;
 use crate::operates;
+use crate::rng::MILLI;
 
 /// Sends random commands until `calm`, and then removes all pins.
 pub(crate) async fn live(cluster: Cluster, calm: u64) {
     let words = Words::new();
-    let pace = chance(|it| it.pick(&[1_000, 4_000, 15_000]));
+    let pace = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
     loop {
-        sleep(chance(|it| it.millis(100, pace))).await;
+        sleep(with_rng(|it| it.millis(100, pace))).await;
         let ids = cluster.ids();
-        let Some((_, handle)) = cluster.door(chance(|it| it.pick(&ids))) else { continue };
-        let key = chance(|it| it.pick(&[0, 1, 2]));
+        let Some((_, handle)) = cluster.door(with_rng(|it| it.pick(&ids))) else { continue };
+        let key = with_rng(|it| it.pick(&[0, 1, 2]));
         let key = &words.keys[key];
         let (token, pinned) = handle.peek(|table, _| {
             let view = table.get(key);
@@ -26,17 +26,17 @@ pub(crate) async fn live(cluster: Cluster, calm: u64) {
             (view.and_then(|it| it.grant).map(|it| it.token), pinned.cloned())
         });
         let is_calm = now() >= calm;
-        let command = match (chance(|it| it.below(10)), token, pinned) {
+        let command = match (with_rng(|it| it.below(10)), token, pinned) {
             (_, _, None) if is_calm => continue,
             (_, _, Some(pinned)) if is_calm => operates::unpin(&pinned),
             (0..3, _, _) => operates::pin(key),
             (3..6, _, _) => operates::unpin(key),
-            (_, Some(token), _) => chance(|it| operates::revoke(it, token, &HOLDERS)),
+            (_, Some(token), _) => with_rng(|it| operates::revoke(it, token, &HOLDERS)),
             (_, None, _) => continue,
         };
         judge::say(|| format!("the operator: {command:?}"));
         let named = operates::named(&command, key);
-        let deadline = lease::Ttl::from_millis(chance(|it| it.pick(&[20, 200, 1_000, 5_000])));
+        let deadline = lease::Ttl::from_millis(with_rng(|it| it.pick(&[20, 200, 1_000, 5_000])));
         handle.propose(Proposal {
             command,
             named,

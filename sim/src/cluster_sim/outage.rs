@@ -6,7 +6,7 @@ use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
 use super::executor::{self, Incarnation, now, sleep};
 use super::{begin_client, heals, judge, lookout};
 use crate::caller::Lines;
-use crate::chance::SECOND;
+use crate::rng::SECOND;
 
 /// Duration of the partition.
 const OUTAGE: u64 = 75 * SECOND;

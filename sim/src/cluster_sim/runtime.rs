@@ -99,22 +99,22 @@ impl<F: Future> Future for Timeout<F> {
 }
 
 /// Gives openraft the run's random number generator.
-pub(crate) struct Dice;
+pub(crate) struct RuntimeRng;
 
-impl rand::TryRng for Dice {
+impl rand::TryRng for RuntimeRng {
     type Error = std::convert::Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Self::Error> {
-        Ok((executor::chance(crate::chance::Chance::next) >> 32) as u32)
+        Ok((executor::with_rng(crate::rng::Rng::next) >> 32) as u32)
     }
 
     fn try_next_u64(&mut self) -> Result<u64, Self::Error> {
-        Ok(executor::chance(crate::chance::Chance::next))
+        Ok(executor::with_rng(crate::rng::Rng::next))
     }
 
     fn try_fill_bytes(&mut self, into: &mut [u8]) -> Result<(), Self::Error> {
         for chunk in into.chunks_mut(8) {
-            let bytes = executor::chance(crate::chance::Chance::next).to_le_bytes();
+            let bytes = executor::with_rng(crate::rng::Rng::next).to_le_bytes();
             chunk.copy_from_slice(&bytes[..chunk.len()]);
         }
         Ok(())
@@ -128,7 +128,7 @@ impl AsyncRuntime for Simulated {
     type Instant = Moment;
     type TimeoutError = io::Error;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
-    type ThreadLocalRng = Dice;
+    type ThreadLocalRng = RuntimeRng;
     type Mpsc = TokioMpsc;
     type Watch = TokioWatch;
     type Oneshot = TokioOneshot;
@@ -173,8 +173,8 @@ impl AsyncRuntime for Simulated {
         false
     }
 
-    fn thread_rng() -> Dice {
-        Dice
+    fn thread_rng() -> RuntimeRng {
+        RuntimeRng
     }
 
     fn new(_: usize) -> Simulated {

@@ -12,10 +12,10 @@ use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::{First, MemberChange, MemberView, Unchanged};
 
 use super::cluster::{Cluster, address};
-use super::executor::{chance, now, sleep, sleep_until, spawn_in};
+use super::executor::{now, sleep, sleep_until, spawn_in, with_rng};
 use super::judge;
 use super::runtime::Simulated;
-use crate::chance::MILLI;
+use crate::rng::MILLI;
 use crate::tally::Happened;
 
 /// Maximum number of members at a time.
@@ -39,11 +39,11 @@ type Members = BTreeMap<u64, MemberView>;
 
 /// Makes random changes until `calm`, and only repairs after that.
 pub(crate) async fn live(cluster: Cluster, calm: u64) {
-    let ends_drains = chance(|it| it.one_in(2));
+    let ends_drains = with_rng(|it| it.one_in(2));
     let mut steward = Steward { cluster, removed: Vec::new(), address_last: 0, ends_drains, calm };
-    let pace = chance(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
+    let pace = with_rng(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
     loop {
-        let next = now() + chance(|it| it.millis(50, pace));
+        let next = now() + with_rng(|it| it.millis(50, pace));
         sleep_until(next.min(calm.max(now() + 200 * MILLI))).await;
         let is_calm = steward.is_calm();
         let Ok(members) = steward.ask(MemberChange::List).await else { continue };
@@ -70,8 +70,8 @@ impl Steward {
     /// leader. A host that never joined would wait until the deadline, and use up the recovery
     /// time.
     async fn ask(&self, change: MemberChange) -> Result<Members, Unchanged> {
-        let any = chance(|it| it.pick(&self.cluster.ids()));
-        let leader = self.cluster.leader().filter(|_| chance(|it| !it.one_in(4)) || self.is_calm());
+        let any = with_rng(|it| it.pick(&self.cluster.ids()));
+        let leader = self.cluster.leader().filter(|_| with_rng(|it| !it.one_in(4)) || self.is_calm());
         let member = leader.unwrap_or(any);
         let Some((_, handle)) = self.cluster.door(member) else { return Err(Unchanged::NoLeader) };
         if change != MemberChange::List {
@@ -111,7 +111,7 @@ impl Steward {
         let (observers, voters) = self.observers_and_voters(members);
         let followers: Vec<u64> = voters.iter().copied().filter(|id| !members[id].leads).collect();
         let ready: Vec<u64> = observers.iter().copied().filter(|id| is_ready(&members[id])).collect();
-        match chance(|it| it.below(12)) {
+        match with_rng(|it| it.below(12)) {
             0..2 if members.len() < MEMBERS_MAX => self.observe().await,
             2 if ready.len() >= 2 && voters.len() < 5 => {
                 let pair = BTreeSet::from([ready[0], ready[1]]);
@@ -122,14 +122,14 @@ impl Steward {
             }
             3 if voters.len() >= 5 => self.remove(followers.into_iter().take(2).collect()).await,
             4 if !observers.is_empty() => {
-                self.remove(BTreeSet::from([chance(|it| it.pick(&observers))])).await
+                self.remove(BTreeSet::from([with_rng(|it| it.pick(&observers))])).await
             }
             5..7 if !ready.is_empty() && !followers.is_empty() => {
-                let (old, new) = chance(|it| (it.pick(&followers), it.pick(&ready)));
+                let (old, new) = with_rng(|it| (it.pick(&followers), it.pick(&ready)));
                 self.replace(old, new).await;
             }
             7 if !self.removed.is_empty() => {
-                let id = chance(|it| it.pick(&self.removed));
+                let id = with_rng(|it| it.pick(&self.removed));
                 let again = self.ask(MemberChange::Add { id, address: address(id) }).await;
                 if again.is_ok() {
                     let kept = Err(format!("m{id} was removed, and then added again with the same id"));
@@ -137,18 +137,18 @@ impl Steward {
                 }
             }
             8 => {
-                let id = chance(|it| it.pick(&[&observers[..], &voters[..]].concat()));
+                let id = with_rng(|it| it.pick(&[&observers[..], &voters[..]].concat()));
                 self.move_to_another(id).await;
             }
             9..11 => {
                 let draining: Vec<u64> = members.values().filter(|it| it.drains).map(|it| it.id).collect();
-                match chance(|it| (!draining.is_empty() && !it.one_in(3)).then(|| it.pick(&draining))) {
+                match with_rng(|it| (!draining.is_empty() && !it.one_in(3)).then(|| it.pick(&draining))) {
                     Some(id) => self.drain(id, false).await,
-                    None => self.drain(chance(|it| it.pick(&voters)), true).await,
+                    None => self.drain(with_rng(|it| it.pick(&voters)), true).await,
                 }
             }
             _ if voters.len() > 1 => {
-                let to = chance(|it| (!it.one_in(3)).then(|| it.pick(&voters)));
+                let to = with_rng(|it| (!it.one_in(3)).then(|| it.pick(&voters)));
                 if self.ask(MemberChange::Lead(to)).await.is_ok() {
                     judge::count(Happened::LeadHandedOn);
                 }
@@ -217,7 +217,7 @@ impl Steward {
         self.removed.push(id);
         let cluster = self.cluster.clone();
         spawn_in(0, async move {
-            sleep(chance(|it| it.millis(0, 3_000))).await;
+            sleep(with_rng(|it| it.millis(0, 3_000))).await;
             cluster.retire(id);
         });
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use api::Call;
 
 use super::Kept;
-use crate::chance::MILLI;
 use crate::clock::Shown;
+use crate::rng::MILLI;
 
 /// Allowed lateness of a response, for clock drift and a busy disk.
 const SLACK: u64 = 500 * MILLI;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::Kept;
-use crate::chance::MILLI;
 use crate::clock::Shown;
+use crate::rng::MILLI;
 
 /// Allowed lateness of a completion.
 const SLACK: u64 = 20 * MILLI;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use lease::{Token, What};
 
 use super::{Committed, Kept};
-use crate::chance::MILLI;
 use crate::clock::Shown;
+use crate::rng::MILLI;
 
 /// Allowance for a tick, a commit, and the lag of the lease clock on an idle leader.
 const SLACK: u64 = 600 * MILLI;

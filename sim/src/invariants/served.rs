@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::Kept;
-use crate::chance::MILLI;
+use crate::rng::MILLI;
 
 /// Time allowed on a fast network: a few batches and read barriers.
 pub(crate) const BOUND: u64 = 250 * MILLI;

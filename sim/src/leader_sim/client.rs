@@ -10,10 +10,10 @@ use client::{Failure, Instant};
 
 use super::{Event, World};
 use crate::caller;
-use crate::chance::MILLI;
 use crate::clock::Rate;
 use crate::door::NAMES;
 use crate::invariants::Believed;
+use crate::rng::MILLI;
 
 pub(crate) struct Client {
     pub(crate) machine: Machine,
@@ -46,8 +46,8 @@ struct Held {
 impl World {
     pub(crate) fn new_client(&mut self, c: usize) -> Client {
         // Some clients are different instances of the same holder.
-        let holder = if self.chance.one_in(4) { 0 } else { c };
-        let (instance, seed) = (self.chance.next() | 1, self.chance.next());
+        let holder = if self.rng.one_in(4) { 0 } else { c };
+        let (instance, seed) = (self.rng.next() | 1, self.rng.next());
         let members = self.members.len();
         let endpoints: Vec<usize> = (0..members).map(|n| (n + c) % members).collect();
         let names = endpoints.iter().map(|m| format!("m{m}")).collect();
@@ -56,7 +56,7 @@ impl World {
         let config = Config { endpoints: names, home_after, instance, seed, agent: None };
         Client {
             machine: Machine::new(config),
-            rate: Rate::any(&mut self.chance),
+            rate: Rate::any(&mut self.rng),
             holder: format!("h{holder}"),
             instance,
             links: BTreeMap::new(),
@@ -192,7 +192,7 @@ impl World {
 
     fn open(&mut self, c: usize, link: LinkId, endpoint: usize) {
         let m = self.clients[c].endpoints[endpoint];
-        let up = self.members[m].leader.is_some() && !self.chance.one_in(20);
+        let up = self.members[m].leader.is_some() && !self.rng.one_in(20);
         let after = self.latency().unwrap_or(50 * MILLI);
         self.clients[c].links.insert(link, (m, false));
         let input = match up {
@@ -211,7 +211,7 @@ impl World {
             },
             Input::Lost { link, .. } => {
                 let Some((m, _)) = self.clients[c].links.remove(link) else { return };
-                let after = if self.chance.one_in(3) { self.chance.millis(1, 2_000) } else { MILLI };
+                let after = if self.rng.one_in(3) { self.rng.millis(1, 2_000) } else { MILLI };
                 self.after(after, Event::Gone { c, link: *link, m });
             }
             _ => {}
@@ -229,7 +229,7 @@ impl World {
     fn send(&mut self, c: usize, link: LinkId, frame: ClientFrame) {
         let Some((m, _)) = self.clients[c].links.get(&link).copied() else { return };
         let sent = self.now;
-        let copies = if self.chance.below(1_000) < self.network.twice { 2 } else { 1 };
+        let copies = if self.rng.below(1_000) < self.network.twice { 2 } else { 1 };
         for _ in 0..copies {
             if let Some(after) = self.latency() {
                 self.after(after, Event::Arrives { c, link, m, frame: Box::new(frame.clone()), sent });
@@ -253,7 +253,7 @@ impl World {
     /// Makes a random call and schedules the next.
     pub(crate) fn caller(&mut self, c: usize) {
         if self.now + 300 * MILLI < self.end {
-            let next = self.chance.millis(30, self.pace);
+            let next = self.rng.millis(30, self.pace);
             self.after(next, Event::Caller { c });
         }
         self.act(c);
@@ -263,9 +263,9 @@ impl World {
         if self.now < self.clients[c].paused_until {
             return;
         }
-        let key = self.chance.index(self.keys);
+        let key = self.rng.index(self.keys);
         if let Some(op) = self.clients[c].busy[key] {
-            if self.chance.one_in(12) {
+            if self.rng.one_in(12) {
                 self.clients[c].busy[key] = None;
                 self.invariants.ends_once.abandoned(c, op.0);
                 self.input(c, Input::Abandon { op });
@@ -285,7 +285,7 @@ impl World {
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
         let (holder, instance) = (holders[c], self.clients[c].instance);
         let lease = caller::Named { name: NAMES[key], holder, instance };
-        if let Some((call, within)) = lease.let_go(&mut self.chance, held.token, &holders) {
+        if let Some((call, within)) = lease.let_go(&mut self.rng, held.token, &holders) {
             self.clients[c].held[key] = None;
             self.call(c, key, call, within);
         }
@@ -295,15 +295,15 @@ impl World {
         let ttl_ms = self.ttl_ms();
         let (holder, instance) = (&self.clients[c].holder, self.clients[c].instance);
         let lease = caller::Named { name: NAMES[key], holder, instance };
-        let (call, within) = lease.want(&mut self.chance, ttl_ms, caller::Lines::Often);
+        let (call, within) = lease.want(&mut self.rng, ttl_ms, caller::Lines::Often);
         let op = self.call(c, key, call, within);
         self.clients[c].busy[key] = Some(op);
     }
 
     fn ttl_ms(&mut self) -> u64 {
-        match self.chance.one_in(3) {
-            true => self.chance.between(1_500, 3_000),
-            false => self.chance.between(250, 1_200),
+        match self.rng.one_in(3) {
+            true => self.rng.between(1_500, 3_000),
+            false => self.rng.between(250, 1_200),
         }
     }
 
@@ -312,7 +312,7 @@ impl World {
         let was_busy = self.clients[c].busy[key].take_if(|busy| *busy == op).is_some();
         match result {
             Ok(Done::Granted { grant, .. }) if was_busy => {
-                let kept = !self.chance.one_in(4);
+                let kept = !self.rng.one_in(4);
                 let (token, ttl_ms) = (grant.token, grant.ttl_ms);
                 self.clients[c].held[key] = Some(Held { token, ttl_ms, kept });
                 if kept {
@@ -322,7 +322,7 @@ impl World {
                     self.after(ttl_ms * MILLI / 3, Event::Hand { c, key, token });
                 }
             }
-            Ok(Done::Reply(Reply::Free(_))) if was_busy && self.chance.one_in(2) => self.want(c, key),
+            Ok(Done::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => self.want(c, key),
             _ => {}
         }
     }
@@ -337,7 +337,7 @@ impl World {
             let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), NAMES[key].to_owned());
             let (instance, ttl_ms) = (Some(self.clients[c].instance), Some(held.ttl_ms));
             let extend = api::Extend { namespace, name, token, instance, ttl_ms, deadline_ms: None };
-            let within = self.chance.millis(500, 5_000);
+            let within = self.rng.millis(500, 5_000);
             self.call(c, key, Call::Extend(extend), within);
             if let Some(input) = self.clients[c].todo.pop() {
                 self.input(c, input);

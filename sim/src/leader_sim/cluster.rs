@@ -6,13 +6,13 @@ use replica::engine::{Done, Leadership, Proposed};
 
 use super::log::{Log, Promise};
 use super::{Event, World};
-use crate::chance::{MICRO, MILLI};
 use crate::invariants::{Committed, TicketOrder, same_bytes};
+use crate::rng::{MICRO, MILLI};
 
 impl World {
     pub(crate) fn commit_later(&mut self, index: usize) {
-        let most = if self.chance.one_in(16) { 40 * MILLI } else { 4 * MILLI };
-        let at = self.now + self.chance.between(300 * MICRO, most);
+        let most = if self.rng.one_in(16) { 40 * MILLI } else { 4 * MILLI };
+        let at = self.now + self.rng.between(300 * MICRO, most);
         let at = at.max(self.log_stalled_until).max(self.last_commit);
         self.last_commit = at;
         let term = self.log.get().entries[index].term;
@@ -39,7 +39,7 @@ impl World {
         }
         self.apply(leader);
         for m in (0..self.members.len()).filter(|m| *m != leader) {
-            let after = self.chance.millis(0, 20);
+            let after = self.rng.millis(0, 20);
             self.after(after, Event::Apply { m });
         }
     }
@@ -137,14 +137,14 @@ impl World {
         let up = |m: &usize| self.members[*m].leader.is_some();
         let all: Vec<usize> = (0..self.members.len()).filter(up).collect();
         let Some(first) = all.first().copied() else { return self.after(50 * MILLI, Event::Elect { m: to }) };
-        let to = to.filter(up).unwrap_or(if all.len() > 1 { self.chance.pick(&all) } else { first });
+        let to = to.filter(up).unwrap_or(if all.len() > 1 { self.rng.pick(&all) } else { first });
         self.trouble(self.now);
         let old = self.log.get().leader;
         self.step_down_now(to);
         let index = {
-            let chance = &mut self.chance;
+            let rng = &mut self.rng;
             let mut log = self.log.get();
-            let keep = chance.index(log.entries.len() - log.committed + 1);
+            let keep = rng.index(log.entries.len() - log.committed + 1);
             let length = log.committed + keep;
             log.entries.truncate(length);
             log.term += 1;
@@ -161,7 +161,7 @@ impl World {
         };
         if old != to && self.members[old].leader.is_some() {
             self.members[old].sees = self.log.get().committed;
-            let after = if self.chance.one_in(3) { 0 } else { self.chance.millis(0, 1_500) };
+            let after = if self.rng.one_in(3) { 0 } else { self.rng.millis(0, 1_500) };
             self.trouble(self.now + after);
             self.after(after, Event::StepDown { m: old });
         }
@@ -185,7 +185,7 @@ impl World {
             let view = &mut log.views[m];
             view.leadership = leadership;
             for (index, promise) in view.pending.drain(..) {
-                let surely_not = index.is_none() && self.chance.one_in(2);
+                let surely_not = index.is_none() && self.rng.one_in(2);
                 promise.give(if surely_not { Proposed::NotAppended } else { Proposed::Unknown });
             }
             view.barriers
@@ -203,7 +203,7 @@ impl World {
         if self.members[m].leader.take().is_none() {
             return;
         }
-        let after = self.chance.millis(20, 900);
+        let after = self.rng.millis(20, 900);
         self.say(format!("m{m} crashes"));
         self.after(after, Event::Up { m });
         self.trouble(self.now + after);
@@ -224,7 +224,7 @@ impl World {
             self.break_links_of(c, Some(m));
         }
         if was_leader {
-            let after = self.chance.millis(250, 1_200);
+            let after = self.rng.millis(250, 1_200);
             self.log_stalled_until = self.log_stalled_until.max(self.now + after);
             self.trouble(self.now + after);
             self.after(after, Event::Elect { m: None });
@@ -256,7 +256,7 @@ impl World {
     /// scratch.
     pub(crate) fn replay(&mut self, entries: usize) -> Table {
         let snapshot = self.snapshot.as_ref().filter(|(at, _)| *at <= entries);
-        let snapshot = snapshot.filter(|_| self.chance.one_in(2));
+        let snapshot = snapshot.filter(|_| self.rng.one_in(2));
         let (from, mut table) = match snapshot {
             Some((at, sections)) => {
                 let thawed = Table::thaw(sections.iter().cloned().map(Ok));

@@ -4,14 +4,14 @@
 use client::machine::Input;
 
 use super::{Event, World};
-use crate::chance::MILLI;
+use crate::rng::MILLI;
 
 impl World {
     pub(crate) fn fault(&mut self) {
         if self.now >= self.calm {
             return;
         }
-        match self.chance.below(10) {
+        match self.rng.below(10) {
             0 => self.stall_leader(),
             1 => self.stall_log(),
             2..4 => self.depose(),
@@ -26,14 +26,14 @@ impl World {
                 self.after(self.log_stalled_until - self.now, Event::Elect { m: None });
             }
         }
-        let next = self.chance.millis(100, self.peace);
+        let next = self.rng.millis(100, self.peace);
         self.after(next, Event::Fault);
     }
 
     fn length(&mut self) -> u64 {
-        match self.chance.one_in(3) {
-            true => self.chance.millis(500, 3_500),
-            false => self.chance.millis(20, 600),
+        match self.rng.one_in(3) {
+            true => self.rng.millis(500, 3_500),
+            false => self.rng.millis(20, 600),
         }
     }
 
@@ -70,14 +70,14 @@ impl World {
             return self.depose();
         }
         let m = self.log.get().leader;
-        let full = self.chance.millis(60, 400);
-        let away = full + self.chance.millis(1, 50);
-        let back = away + self.chance.millis(1_100, 2_200);
-        let woken = back + self.chance.millis(5, 200);
+        let full = self.rng.millis(60, 400);
+        let away = full + self.rng.millis(1, 50);
+        let back = away + self.rng.millis(1_100, 2_200);
+        let woken = back + self.rng.millis(5, 200);
         self.log_stalled_until = self.log_stalled_until.max(self.now + away);
         for c in 0..self.clients.len() {
             for _ in 0..3 {
-                let after = self.chance.below(full);
+                let after = self.rng.below(full);
                 self.after(after, Event::Rush { c });
             }
         }
@@ -91,13 +91,13 @@ impl World {
     }
 
     fn restart_any(&mut self) {
-        let m = self.chance.index(self.members.len());
+        let m = self.rng.index(self.members.len());
         self.crash(m);
     }
 
     pub(crate) fn break_links(&mut self) {
         for c in 0..self.clients.len() {
-            if self.chance.one_in(2) {
+            if self.rng.one_in(2) {
                 self.break_links_of(c, None);
             }
         }
@@ -107,7 +107,7 @@ impl World {
     pub(crate) fn break_links_of(&mut self, c: usize, to: Option<usize>) {
         let links = self.clients[c].links.iter().filter(|(_, (m, _))| to.is_none_or(|to| to == *m));
         for link in links.map(|(link, _)| *link).collect::<Vec<_>>() {
-            let after = self.chance.millis(0, 200);
+            let after = self.rng.millis(0, 200);
             let input = Box::new(Input::Lost { link, cause: String::new() });
             self.after(after, Event::Link { c, input });
         }
@@ -116,12 +116,12 @@ impl World {
     fn slow_network(&mut self) {
         let until = self.now + self.length();
         self.network.slow_until = until;
-        self.network.slow = self.chance.millis(50, 800);
+        self.network.slow = self.rng.millis(50, 800);
         self.say(format!("the network is slow until {}", crate::clock::Shown(until)));
     }
 
     fn pause_client(&mut self) {
-        let c = self.chance.index(self.clients.len());
+        let c = self.rng.index(self.clients.len());
         let until = self.now + self.length();
         if self.clients[c].paused_until < self.now {
             self.clients[c].paused_until = until;
@@ -132,17 +132,15 @@ impl World {
 
     /// Draws the latency of a message, or `None` if it is lost.
     pub(crate) fn latency(&mut self) -> Option<u64> {
-        if self.now < self.calm && self.chance.below(1_000) < self.network.lost {
+        if self.now < self.calm && self.rng.below(1_000) < self.network.lost {
             return None;
         }
         Some(match () {
-            () if self.now < self.network.slow_until && self.chance.one_in(2) => {
-                self.chance.between(0, self.network.slow)
+            () if self.now < self.network.slow_until && self.rng.one_in(2) => {
+                self.rng.between(0, self.network.slow)
             }
-            () if self.now < self.calm && self.chance.below(100) < self.network.late => {
-                self.chance.millis(0, 300)
-            }
-            () => self.chance.between(50_000, 2 * MILLI),
+            () if self.now < self.calm && self.rng.below(100) < self.network.late => self.rng.millis(0, 300),
+            () => self.rng.between(50_000, 2 * MILLI),
         })
     }
 }

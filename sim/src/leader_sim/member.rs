@@ -12,9 +12,9 @@ use replica::{Mono, Proposal, Read, WaitId};
 use super::log::Perfect;
 use super::peers::Serving;
 use super::{Event, World};
-use crate::chance::{MICRO, MILLI};
 use crate::clock::{MemberClock, Rate};
 use crate::door::{self, Put, Told};
+use crate::rng::{MICRO, MILLI};
 
 pub(crate) struct Member {
     /// None while it is down.
@@ -56,9 +56,9 @@ enum Kind {
 
 impl World {
     pub(crate) fn begin_member(&mut self, m: usize, table: lease::Table) {
-        let rate = Rate::any(&mut self.chance);
+        let rate = Rate::any(&mut self.rng);
         let clock = Arc::new(MemberClock { truth: Arc::clone(&self.truth), rate });
-        let incarnation = self.chance.below(u64::MAX);
+        let incarnation = self.rng.below(u64::MAX);
         let leader =
             Leader::new(clock, table, Perfect { log: self.log.clone(), me: m }, m as u64, incarnation);
         let member = &mut self.members[m];
@@ -128,7 +128,7 @@ impl World {
         }
         let barriers = std::mem::take(&mut self.log.get().views[m].barriers);
         for promise in barriers {
-            let after = if self.members.len() == 1 { 0 } else { self.chance.between(200 * MICRO, 3 * MILLI) };
+            let after = if self.members.len() == 1 { 0 } else { self.rng.between(200 * MICRO, 3 * MILLI) };
             let (term, index) = {
                 let log = self.log.get();
                 (log.views[m].leadership.term, log.committed)
@@ -174,7 +174,7 @@ impl World {
         let leads = self.log.get().views[m].leadership.leads;
         // A follower usually forwards the request. Sometimes it rejects it, as a lagging member
         // would.
-        if !leads && !matches!(frame.call, Call::Cancel(_)) && self.chance.one_in(16) {
+        if !leads && !matches!(frame.call, Call::Cancel(_)) && self.rng.one_in(16) {
             return self.answer(m, from, door::no(Code::NoLeader, Some(50)));
         }
         let transferred = match &frame.call {

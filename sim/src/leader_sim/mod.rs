@@ -36,10 +36,10 @@ use replica::Unreached;
 use self::client::Client;
 use self::log::Promise;
 use self::member::Member;
-use crate::chance::{Chance, MILLI, SECOND};
 use crate::clock::{Rate, Shown};
 use crate::door::Words;
 use crate::invariants::{Invariants, Kept, same_bytes};
+use crate::rng::{MILLI, Rng, SECOND};
 use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};
 
@@ -118,7 +118,7 @@ pub(crate) struct World {
     seed: u64,
     pub(crate) now: u64,
     pub(crate) truth: Arc<AtomicU64>,
-    pub(crate) chance: Chance,
+    pub(crate) rng: Rng,
     queue: BinaryHeap<Reverse<Item>>,
     queued: u64,
     /// When faults stop.
@@ -150,10 +150,10 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) fn new(seed: u64, trace: Trace) -> World {
-        let mut chance = Chance::new(seed);
-        let members = chance.pick(&[1, 1, 2, 3]);
-        let calm = chance.millis(800, 3_000);
-        let faulty = chance.one_in(2);
+        let mut rng = Rng::new(seed);
+        let members = rng.pick(&[1, 1, 2, 3]);
+        let calm = rng.millis(800, 3_000);
+        let faulty = rng.one_in(2);
         let mut world = World {
             seed,
             now: 0,
@@ -161,15 +161,15 @@ impl World {
             queue: BinaryHeap::new(),
             queued: 0,
             calm,
-            end: calm + chance.millis(1_000, 1_800),
-            pace: chance.pick(&[200, 500, 900]),
-            peace: chance.pick(&[400, 1_200, 2_500]),
-            keys: chance.pick(&[1, 1, 2, 3]),
+            end: calm + rng.millis(1_000, 1_800),
+            pace: rng.pick(&[200, 500, 900]),
+            peace: rng.pick(&[400, 1_200, 2_500]),
+            keys: rng.pick(&[1, 1, 2, 3]),
             words: Words::new(),
             network: Network {
-                lost: if faulty { chance.below(30) } else { 0 },
-                twice: if faulty { chance.below(30) } else { 0 },
-                late: if faulty { chance.below(10) } else { 0 },
+                lost: if faulty { rng.below(30) } else { 0 },
+                twice: if faulty { rng.below(30) } else { 0 },
+                late: if faulty { rng.below(10) } else { 0 },
                 slow: 0,
                 slow_until: 0,
             },
@@ -188,7 +188,7 @@ impl World {
             broken: None,
             ran: Ran::default(),
             trace,
-            chance,
+            rng,
         };
         world.table = world.first_table();
         world.begin(members);
@@ -197,7 +197,7 @@ impl World {
 
     fn begin(&mut self, members: usize) {
         for m in 0..members {
-            let rate = Rate::any(&mut self.chance);
+            let rate = Rate::any(&mut self.rng);
             let member = Member {
                 leader: None,
                 rate,
@@ -214,16 +214,16 @@ impl World {
             let table = self.first_table();
             self.begin_member(m, table);
         }
-        for c in 0..self.chance.between(2, 4) as usize {
+        for c in 0..self.rng.between(2, 4) as usize {
             let client = self.new_client(c);
             self.clients.push(client);
-            let after = self.chance.millis(0, 300);
+            let after = self.rng.millis(0, 300);
             self.after(after, Event::Caller { c });
         }
         self.elect(None);
-        let first = self.chance.millis(100, 1_500);
+        let first = self.rng.millis(100, 1_500);
         self.after(first, Event::Fault);
-        let first = self.chance.millis(100, 900);
+        let first = self.rng.millis(100, 900);
         self.after(first, Event::Operator);
         self.after(50 * MILLI, Event::Look);
     }

@@ -4,27 +4,26 @@ use lease::{Command, Ttl};
 use replica::TransferPolicy;
 
 use super::{Event, World};
-use crate::chance::MILLI;
 use crate::door::{NAMES, Put};
 use crate::operates;
+use crate::rng::MILLI;
 
 impl World {
     pub(crate) fn operator(&mut self) {
         if self.now >= self.calm {
             return self.unpin_all();
         }
-        let key = self.chance.index(self.keys);
-        let command = match self.chance.below(10) {
+        let key = self.rng.index(self.keys);
+        let command = match self.rng.below(10) {
             0..3 => Some(self.pin_of(key)),
             3..5 => Some(self.unpin_of(key)),
             _ => self.revoke_of(key),
         };
         if let Some(command) = command {
-            let after =
-                if self.chance.one_in(2) { self.chance.millis(0, 5) } else { self.chance.millis(0, 1_500) };
+            let after = if self.rng.one_in(2) { self.rng.millis(0, 5) } else { self.rng.millis(0, 1_500) };
             self.after(after, Event::Operates { key, command: Box::new(command) });
         }
-        let next = self.chance.millis(100, 1_200);
+        let next = self.rng.millis(100, 1_200);
         self.after(next, Event::Operator);
     }
 
@@ -42,14 +41,14 @@ impl World {
     }
 
     pub(crate) fn operates(&mut self, key: usize, command: Command) {
-        let m = match self.chance.one_in(4) {
-            true => self.chance.index(self.members.len()),
+        let m = match self.rng.one_in(4) {
+            true => self.rng.index(self.members.len()),
             false => self.log.get().leader,
         };
         if self.tracing() {
             self.say(format!("operator to m{m}: {command:?}"));
         }
-        let deadline = Ttl::from_millis(self.chance.pick(&[20, 200, 1_000, 5_000]));
+        let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
         let named = operates::named(&command, &self.words.keys[key]);
         self.ask(m, None, self.now, key, None, Put::Command(command, named, TransferPolicy::Claim, deadline));
     }
@@ -66,6 +65,6 @@ impl World {
         debug_assert!(key < NAMES.len(), "a key has a name");
         let token = self.table.get(&self.words.keys[key])?.grant?.token;
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
-        Some(operates::revoke(&mut self.chance, token, &holders))
+        Some(operates::revoke(&mut self.rng, token, &holders))
     }
 }

@@ -1,17 +1,17 @@
 //! A seeded random number generator: SplitMix64 (Steele, Lea and Flood, 2014).
 
-pub(crate) struct Chance(u64);
+pub(crate) struct Rng(u64);
 
 pub(crate) const MICRO: u64 = 1_000;
 pub(crate) const MILLI: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 
-impl Chance {
-    pub(crate) fn new(seed: u64) -> Chance {
+impl Rng {
+    pub(crate) fn new(seed: u64) -> Rng {
         // Neighbouring seeds must not share their first numbers.
-        let mut chance = Chance(seed ^ 0x5851_f42d_4c95_7f2d);
-        chance.next();
-        chance
+        let mut rng = Rng(seed ^ 0x5851_f42d_4c95_7f2d);
+        rng.next();
+        rng
     }
 
     pub(crate) fn next(&mut self) -> u64 {
