@@ -9,7 +9,7 @@
 //! drifts by at most *rho* ([`lease::RHO_PER_MILLE`]).
 //!
 //! Both simulations share the `invariants`, the random requests of `caller` and `operates`, and the
-//! `door`.
+//! `front_end`.
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 
@@ -17,7 +17,7 @@ mod caller;
 mod clock;
 pub mod cluster_sim;
 pub mod command;
-mod door;
+mod front_end;
 mod invariants;
 pub mod leader_sim;
 mod operates;

@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
 use super::judge;
-use crate::door::{self, NAMES, Put, Told, Words};
+use crate::front_end::{self, Leases, NAMES, ReplicaRequest, ReplicaResponse};
 use crate::rng::MILLI;
 use crate::tally::Happened;
 
@@ -61,14 +61,14 @@ struct Owed {
 }
 
 impl Owed {
-    fn give(self, told: Told) {
-        let reply = door::reply(self.key, self.transferred, told);
+    fn give(self, response: ReplicaResponse) {
+        let reply = front_end::reply(self.key, self.transferred, response);
         self.say(reply);
     }
 
     fn say(mut self, reply: Reply) {
         self.given = true;
-        judge::told(self.ask);
+        judge::record_response(self.ask);
         self.to.reply(reply);
     }
 }
@@ -82,12 +82,12 @@ impl Drop for Owed {
 }
 
 /// Submits a frame to a member.
-pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
+pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
     let transferred = match &frame.call {
         Call::Transfer(transfer) => Some(transfer.token),
         _ => None,
     };
-    let key = words.index(door::name_of(&frame.call));
+    let key = leases.index(front_end::name_of(&frame.call));
     let what = frame.call.clone();
     let owed = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
@@ -99,28 +99,28 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
             given: false,
         }
     };
-    match words.put(frame.call) {
-        Put::Answered(reply) => to.reply(reply),
-        Put::Cancel(_) => to.reply(Reply::Cancelled),
-        Put::Command(command, named, heir, deadline) => {
+    match leases.request(frame.call) {
+        ReplicaRequest::Immediate(reply) => to.reply(reply),
+        ReplicaRequest::Cancel(_) => to.reply(Reply::Cancelled),
+        ReplicaRequest::Command(command, named, heir, deadline) => {
             let owed = owed(Some(deadline));
-            let reply = Box::new(move |told| {
-                if let Answer::Decided { at, .. } = &told {
+            let reply = Box::new(move |response| {
+                if let Answer::Decided { at, .. } = &response {
                     judge::heard(at.revision.0);
                 }
-                owed.give(Told::Answer(told));
+                owed.give(ReplicaResponse::Answer(response));
             });
             handle.propose(Proposal { command, named, heir, deadline, reply });
         }
-        Put::Acquire(claim, timeout_ms) => {
+        ReplicaRequest::Acquire(claim, timeout_ms) => {
             let owed = owed(None);
             let guard = to.cluster.lines.insert(incarnation, key);
-            let reply = Box::new(move |told| {
+            let reply = Box::new(move |response| {
                 drop(guard);
-                if !matches!(told, Answer::Decided { .. }) {
+                if !matches!(response, Answer::Decided { .. }) {
                     judge::count(Happened::AcquireEnded);
                 }
-                owed.give(Told::Answer(told));
+                owed.give(ReplicaResponse::Answer(response));
             });
             let wait = handle.acquire(claim, reply);
             let handle = handle.clone();
@@ -129,18 +129,18 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
                 handle.give_up(wait);
             });
         }
-        Put::Wait(of, after, timeout_ms) => {
+        ReplicaRequest::Wait(of, after, timeout_ms) => {
             let owed = Arc::new(Mutex::new(Some(owed(None))));
             let guard = to.cluster.waits.insert(incarnation, key);
             let answer = Arc::clone(&owed);
-            let reply = Box::new(move |told| {
+            let reply = Box::new(move |response| {
                 drop(guard);
-                judge::count(match told {
+                judge::count(match response {
                     Waited::Free(_) => Happened::WaitTold,
                     _ => Happened::WaitEnded,
                 });
                 if let Some(owed) = taken(&answer) {
-                    owed.give(Told::Waited(told));
+                    owed.give(ReplicaResponse::Waited(response));
                 }
             });
             let wait = handle.wait(of, after, reply);
@@ -152,17 +152,17 @@ pub(crate) fn put(words: &Words, frame: ClientFrame, handle: &Handle, incarnatio
                 if handle.cancel(wait) {
                     judge::count(Happened::WaitEnded);
                     if let Some(owed) = taken(&owed) {
-                        owed.say(door::no(Code::StillHeld, None));
+                        owed.say(front_end::error_reply(Code::StillHeld, None));
                     }
                 }
             });
         }
-        Put::Get(of) => {
+        ReplicaRequest::Get(of) => {
             let owed = owed(Some(lease::DEADLINE_DEFAULT));
             let reply = Box::new(move |table: Result<(&lease::Table, replica::Reading), _>| {
                 owed.give(match table {
-                    Ok((table, at)) => Told::Lease(table.get(&of).map(Box::new), at),
-                    Err(why) => Told::Unavailable(why),
+                    Ok((table, at)) => ReplicaResponse::Lease(table.get(&of).map(Box::new), at),
+                    Err(why) => ReplicaResponse::Unavailable(why),
                 });
             });
             handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
@@ -177,15 +177,15 @@ fn taken(owed: &Mutex<Option<Owed>>) -> Option<Owed> {
 /// Keeps a long wait pending for every lease at every member. On a partitioned member, such a wait
 /// may have to be answered from a snapshot instead of an entry.
 pub(crate) async fn stand_by(cluster: Cluster) {
-    let words = Words::new();
+    let leases = Leases::new();
     let pace = with_rng(|it| it.pick(&[200, 1_000, 3_000]));
     loop {
         sleep(with_rng(|it| it.millis(50, pace))).await;
         for member in cluster.ids() {
-            let Some((incarnation, handle)) = cluster.door(member) else { continue };
+            let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
             for name in NAMES {
-                if cluster.waits.count(incarnation, words.index(name)) == 0 {
-                    wait_long(&cluster, &words, name, &handle, incarnation);
+                if cluster.waits.count(incarnation, leases.index(name)) == 0 {
+                    wait_long(&cluster, &leases, name, &handle, incarnation);
                 }
             }
         }
@@ -194,15 +194,15 @@ pub(crate) async fn stand_by(cluster: Cluster) {
 
 /// Sends a wait and then a read. Once the read is answered, the wait is registered. From then on,
 /// anything that frees the lease at this member must answer it.
-fn wait_long(cluster: &Cluster, words: &Words, name: &str, handle: &Handle, incarnation: Incarnation) {
+fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, incarnation: Incarnation) {
     // The response is discarded. The checker sees it when it is sent.
     let (inbox, _) = unbounded_channel();
     let to = From { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
     let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
-    let key = words.index(name);
+    let key = leases.index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
-    put(words, ClientFrame { id: 0, call }, handle, incarnation, to);
+    put(leases, ClientFrame { id: 0, call }, handle, incarnation, to);
     let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
         if let (Ok(_), Some(wait)) = (read, registered) {
@@ -219,7 +219,7 @@ pub(crate) async fn read(cluster: Cluster) {
         sleep(with_rng(|it| it.millis(10, 200))).await;
         let leading = cluster.leading();
         let ids = if leading.is_empty() || with_rng(|it| it.one_in(2)) { cluster.ids() } else { leading };
-        let Some((_, handle)) = cluster.door(with_rng(|it| it.pick(&ids))) else { continue };
+        let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };
         let before = judge::heard(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };

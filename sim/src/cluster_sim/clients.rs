@@ -18,7 +18,7 @@ use super::judge;
 use super::runtime::Simulated;
 use crate::caller::{Asking, Lines, Named};
 use crate::clock::Rate;
-use crate::door::{NAMES, Words};
+use crate::front_end::{Leases, NAMES};
 use crate::invariants::Believed;
 use crate::rng::{MICRO, MILLI};
 
@@ -35,7 +35,7 @@ struct Client {
     holder: &'static str,
     instance: u64,
     cluster: Cluster,
-    words: Words,
+    leases: Leases,
     inbox: UnboundedSender<Input>,
     /// The member and incarnation behind each connection.
     links: BTreeMap<LinkId, (u64, Incarnation)>,
@@ -63,7 +63,7 @@ pub(crate) async fn live(number: usize, rate: Rate, cluster: Cluster) {
         instance,
         lines: cluster.sizes.lines,
         cluster,
-        words: Words::new(),
+        leases: Leases::new(),
         inbox,
         links: BTreeMap::new(),
         op_last: 0,
@@ -106,9 +106,9 @@ impl Client {
                 inputs.extend(self.effect(effect));
             }
         }
-        let (words, rate) = (&self.words, self.rate);
+        let (leases, rate) = (&self.leases, self.rate);
         let believed = self.machine.beliefs().map(|(_, name, token, until)| Believed {
-            key: words.index(name),
+            key: leases.index(name),
             token,
             until: rate.when(until.as_nanos()),
         });
@@ -125,7 +125,7 @@ impl Client {
             Effect::Send { link, frame } => self.send(link, frame),
             Effect::Ping { link } => {
                 if let Some((member, incarnation)) = self.links.get(&link).copied()
-                    && self.cluster.door(member).is_some_and(|(up, _)| up == incarnation)
+                    && self.cluster.handle_of(member).is_some_and(|(up, _)| up == incarnation)
                 {
                     self.later(Input::Heard { link });
                 }
@@ -164,7 +164,7 @@ impl Client {
     fn open(&mut self, link: LinkId, endpoint: usize) {
         let ids = self.cluster.ids();
         let member = ids[(endpoint + self.number) % ids.len()];
-        match self.cluster.door(member) {
+        match self.cluster.handle_of(member) {
             Some((incarnation, _)) => {
                 self.links.insert(link, (member, incarnation));
                 self.later(Input::Opened { link });
@@ -178,7 +178,7 @@ impl Client {
     fn watch_life(&self, link: LinkId, member: u64, incarnation: Incarnation) {
         let (inbox, cluster) = (self.inbox.clone(), self.cluster.clone());
         spawn_in(0, async move {
-            while cluster.door(member).is_some_and(|(up, _)| up == incarnation) && !inbox.is_closed() {
+            while cluster.handle_of(member).is_some_and(|(up, _)| up == incarnation) && !inbox.is_closed() {
                 sleep(20 * MILLI).await;
             }
             let _ = inbox.send(Input::Lost { link, cause: String::new() });
@@ -187,15 +187,15 @@ impl Client {
 
     fn send(&self, link: LinkId, frame: ClientFrame) {
         let Some((member, incarnation)) = self.links.get(&link).copied() else { return };
-        let (cluster, words) = (self.cluster.clone(), self.words.clone());
+        let (cluster, leases) = (self.cluster.clone(), self.leases.clone());
         let (inbox, sent) = (self.inbox.clone(), now());
         spawn_in(0, async move {
             sleep(cluster.wires.latency()).await;
-            if let Some((up, handle)) = cluster.door(member)
+            if let Some((up, handle)) = cluster.handle_of(member)
                 && up == incarnation
             {
                 let to = From { inbox, link, frame: frame.id, sent, cluster };
-                asks::put(&words, frame, &handle, incarnation, to);
+                asks::put(&leases, frame, &handle, incarnation, to);
             }
         });
     }

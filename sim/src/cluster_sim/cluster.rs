@@ -187,7 +187,7 @@ impl Cluster {
     pub(crate) fn has_quorum(&self) -> bool {
         let voters = self.voters();
         let runs = |id: &&u64| {
-            self.door(**id).is_some_and(|(incarnation, _)| executor::runs_since(incarnation).is_some())
+            self.handle_of(**id).is_some_and(|(incarnation, _)| executor::runs_since(incarnation).is_some())
         };
         2 * voters.iter().filter(runs).count() > voters.len()
     }
@@ -198,7 +198,7 @@ impl Cluster {
     }
 
     /// The incarnation and handle of a member, if it is up.
-    pub(crate) fn door(&self, member: u64) -> Option<(Incarnation, Handle)> {
+    pub(crate) fn handle_of(&self, member: u64) -> Option<(Incarnation, Handle)> {
         let places = self.places();
         let place = places.get(&member)?;
         place.handle.as_ref().map(|handle| (place.incarnation, handle.clone()))
@@ -222,7 +222,7 @@ impl Cluster {
 
     fn status(&self) -> BTreeMap<u64, Option<Status>> {
         let ids = self.ids().into_iter();
-        ids.map(|id| (id, self.door(id).map(|(_, handle)| handle.status()))).collect()
+        ids.map(|id| (id, self.handle_of(id).map(|(_, handle)| handle.status()))).collect()
     }
 
     /// Explains why the cluster is unhealthy. Returns `None` if all members serve and have caught
@@ -251,7 +251,7 @@ impl Cluster {
 
     /// Whether a member knows that it is draining.
     pub(crate) fn drains(&self, member: u64) -> bool {
-        self.door(member).is_some_and(|(_, handle)| handle.status().drains)
+        self.handle_of(member).is_some_and(|(_, handle)| handle.status().drains)
     }
 
     pub(crate) fn clock_rate(&self, member: u64) -> (Rate, bool) {

@@ -11,7 +11,7 @@ use replica::log::LogId;
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
 use crate::clock::Shown;
-use crate::door::Words;
+use crate::front_end::Leases;
 use crate::invariants::{
     Answers, AsModel, Believed, ClockForward, Committed, Invariants, Kept, OneLeader, ReplicasAgree,
     SERVED_WITHIN, Served, Who,
@@ -191,7 +191,7 @@ pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
 
 /// Gives the checker access to the pending waits.
 pub(crate) fn watches_over(waits: Waiters) {
-    JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Words::new().keys));
+    JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Leases::new().keys));
 }
 
 /// Counts the waits that are pending when `incarnation` installs a snapshot.
@@ -272,8 +272,8 @@ pub(crate) fn asks(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64
 }
 
 /// Records the response to a request.
-pub(crate) fn told(ask: u64) {
-    let kept = JUDGE.with_borrow_mut(|it| it.answers.told(ask));
+pub(crate) fn record_response(ask: u64) {
+    let kept = JUDGE.with_borrow_mut(|it| it.answers.record_response(ask));
     judge("every request is answered once", kept);
 }
 
@@ -286,7 +286,7 @@ pub(crate) fn dropped(ask: u64) {
 /// Checks for overdue responses and expiries.
 pub(crate) fn look() {
     let at = now();
-    let (told, on_time) = JUDGE.with_borrow_mut(|it| {
+    let (response, on_time) = JUDGE.with_borrow_mut(|it| {
         // Deadlines follow the member's clock, so excessive drift voids these checks.
         if it.invariants.strays {
             return (Ok(()), Ok(()));
@@ -294,7 +294,7 @@ pub(crate) fn look() {
         let on_time = it.invariants.on_time.look(at, it.trouble.so_far(at));
         (it.answers.look(at, executor::runs_since), on_time)
     });
-    judge("every request is answered once", told);
+    judge("every request is answered once", response);
     judge("expiry is on time", on_time);
 }
 

@@ -6,21 +6,21 @@ use lease::Key;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep};
 use super::judge;
-use crate::door::{NAMES, Words};
+use crate::front_end::{Leases, NAMES};
 use crate::invariants::Who;
 
 /// The leader's id, incarnation and term.
 type Lead = (u64, Incarnation, u64);
 
 pub(crate) async fn look(cluster: Cluster) {
-    let words = Words::new();
+    let leases = Leases::new();
     let mut led: Option<Lead> = None;
     loop {
         sleep(judge::POLL_INTERVAL).await;
         let (mut leads, slow) = (None, cluster.wires.slow());
         let mut lives = Vec::new();
         for member in cluster.ids() {
-            let Some((incarnation, handle)) = cluster.door(member) else { continue };
+            let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
             let status = handle.status();
             let stays = cluster.stays(member);
             if stays {
@@ -32,7 +32,7 @@ pub(crate) async fn look(cluster: Cluster) {
             if status.leads && leads.is_none_or(|(_, _, term)| term < status.term) {
                 leads = Some((member, incarnation, status.term));
             }
-            for (key, of) in words.keys.iter().enumerate() {
+            for (key, of) in leases.keys.iter().enumerate() {
                 let came = cluster.waits.oldest(&[incarnation], key);
                 let came = came.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
@@ -50,7 +50,7 @@ pub(crate) async fn look(cluster: Cluster) {
         led = leads;
         for key in 0..NAMES.len() {
             let came = cluster.lines.oldest(&lives, key);
-            let came = came.filter(|_| is_free(&cluster, leads, &words.keys[key]));
+            let came = came.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
             judge::waits(0, key, Who::InLine, came, slow);
         }
         judge::look();
@@ -59,6 +59,6 @@ pub(crate) async fn look(cluster: Cluster) {
 
 /// Whether the lease is free in the leader's table.
 fn is_free(cluster: &Cluster, leads: Option<Lead>, key: &Key) -> bool {
-    let door = leads.and_then(|(member, _, _)| cluster.door(member));
-    door.is_some_and(|(_, handle)| handle.peek(|table, _| table.is_free(key)))
+    let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member));
+    leader.is_some_and(|(_, handle)| handle.peek(|table, _| table.is_free(key)))
 }

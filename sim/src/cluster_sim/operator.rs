@@ -6,23 +6,23 @@ use super::clients::HOLDERS;
 use super::cluster::Cluster;
 use super::executor::{now, sleep, with_rng};
 use super::judge;
-use crate::door::Words;
+use crate::front_end::Leases;
 use crate::operates;
 use crate::rng::MILLI;
 
 /// Sends random commands until `calm`, and then removes all pins.
 pub(crate) async fn live(cluster: Cluster, calm: u64) {
-    let words = Words::new();
+    let leases = Leases::new();
     let pace = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
     loop {
         sleep(with_rng(|it| it.millis(100, pace))).await;
         let ids = cluster.ids();
-        let Some((_, handle)) = cluster.door(with_rng(|it| it.pick(&ids))) else { continue };
+        let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };
         let key = with_rng(|it| it.pick(&[0, 1, 2]));
-        let key = &words.keys[key];
+        let key = &leases.keys[key];
         let (token, pinned) = handle.peek(|table, _| {
             let view = table.get(key);
-            let pinned = words.keys.iter().find(|key| table.get(key).is_some_and(|it| !it.pins.is_empty()));
+            let pinned = leases.keys.iter().find(|key| table.get(key).is_some_and(|it| !it.pins.is_empty()));
             (view.and_then(|it| it.grant).map(|it| it.token), pinned.cloned())
         });
         let is_calm = now() >= calm;

@@ -41,7 +41,7 @@ pub(super) async fn live() {
     judge::say(|| "all members are partitioned".to_owned());
     sleep(BEHIND).await;
     for _ in 0..(OUTAGE - BEHIND) / SECOND {
-        let serves = |id: &u64| cluster.door(*id).is_some_and(|(_, handle)| handle.status().serving);
+        let serves = |id: &u64| cluster.handle_of(*id).is_some_and(|(_, handle)| handle.status().serving);
         if let Some(id) = ids.iter().find(|id| serves(id)) {
             judge::judge("a member without a leader does not serve", Err(format!("m{id} serves")));
         }

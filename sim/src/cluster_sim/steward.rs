@@ -73,7 +73,7 @@ impl Steward {
         let any = with_rng(|it| it.pick(&self.cluster.ids()));
         let leader = self.cluster.leader().filter(|_| with_rng(|it| !it.one_in(4)) || self.is_calm());
         let member = leader.unwrap_or(any);
-        let Some((_, handle)) = self.cluster.door(member) else { return Err(Unchanged::NoLeader) };
+        let Some((_, handle)) = self.cluster.handle_of(member) else { return Err(Unchanged::NoLeader) };
         if change != MemberChange::List {
             judge::say(|| format!("membership request to m{member}: {change:?}"));
         }
@@ -84,26 +84,26 @@ impl Steward {
         let before = self.cluster.is_revoting();
         self.cluster.note_revoting(before || votes);
         let (answer, answered) = tokio::sync::oneshot::channel();
-        let reply = Box::new(move |told| {
-            let _ = answer.send(told);
+        let reply = Box::new(move |response| {
+            let _ = answer.send(response);
         });
         handle.change_members(change.clone(), Ttl::from_millis(5_000), reply);
         // A crashed member never responds.
-        let told = Simulated::select2(answered, sleep(6_000 * MILLI)).await;
-        let told = match told {
-            Select2::First(Ok(told)) => told,
+        let response = Simulated::select2(answered, sleep(6_000 * MILLI)).await;
+        let response = match response {
+            Select2::First(Ok(response)) => response,
             _ => Err(Unchanged::Unknown),
         };
-        match &told {
+        match &response {
             // Changes do not overlap, so success means that none is in progress.
             Ok(_) if votes => self.cluster.note_revoting(false),
             Err(Unchanged::Refused(_) | Unchanged::NoLeader) => self.cluster.note_revoting(before),
             _ => {}
         }
         if change != MemberChange::List {
-            judge::say(|| format!("membership response: {:?}", told.as_ref().map(Vec::len)));
+            judge::say(|| format!("membership response: {:?}", response.as_ref().map(Vec::len)));
         }
-        told.map(|members| members.into_iter().map(|member| (member.id, member)).collect())
+        response.map(|members| members.into_iter().map(|member| (member.id, member)).collect())
     }
 
     /// Makes a random change.
@@ -230,7 +230,7 @@ impl Steward {
             return self.remove(BTreeSet::from([ruined])).await;
         }
         let ready = members.values().find(|member| !member.is_voter && is_ready(member));
-        let coming = members.values().any(|it| !it.is_voter && self.cluster.door(it.id).is_some());
+        let coming = members.values().any(|it| !it.is_voter && self.cluster.handle_of(it.id).is_some());
         match ready {
             Some(new) => self.replace(ruined, new.id).await,
             None if !coming => self.observe().await,

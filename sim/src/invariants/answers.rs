@@ -40,7 +40,7 @@ impl Answers {
             .map(|it| format!("since {}, incarnation {}: {:?}", Shown(it.since), it.incarnation, it.what))
     }
 
-    pub(crate) fn told(&mut self, ask: u64) -> Kept {
+    pub(crate) fn record_response(&mut self, ask: u64) -> Kept {
         match self.open.remove(&ask) {
             Some(_) => Ok(()),
             None => Err(format!("request {ask} was answered twice")),

@@ -41,7 +41,7 @@ impl OneBeliever {
                     return Err(format!(
                         "clients {client} and {other} both believe that they hold lease {}: under token {} until {}, and under \
                          token {} until {}",
-                        crate::door::NAMES[mine.key],
+                        crate::front_end::NAMES[mine.key],
                         mine.token,
                         Shown(mine.until),
                         theirs.token,

@@ -48,7 +48,7 @@ impl Served {
         match since + bound < now {
             true => Err(format!(
                 "lease {} is free, but a waiter ({who:?}) has had no response for {} ms",
-                crate::door::NAMES[key],
+                crate::front_end::NAMES[key],
                 (now - since) / MILLI
             )),
             false => Ok(()),

@@ -11,7 +11,7 @@ use client::{Failure, Instant};
 use super::{Event, World};
 use crate::caller;
 use crate::clock::Rate;
-use crate::door::NAMES;
+use crate::front_end::NAMES;
 use crate::invariants::Believed;
 use crate::rng::MILLI;
 
@@ -125,9 +125,9 @@ impl World {
     fn believe(&mut self, c: usize) {
         let client = &mut self.clients[c];
         let before = std::mem::take(&mut client.beliefs);
-        let words = &self.words;
+        let leases = &self.leases;
         let believed = client.machine.beliefs().map(|(_, name, token, until)| Believed {
-            key: words.index(name),
+            key: leases.index(name),
             token,
             until: client.rate.when(until.as_nanos()),
         });

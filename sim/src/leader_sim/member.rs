@@ -13,7 +13,7 @@ use super::log::Perfect;
 use super::peers::Serving;
 use super::{Event, World};
 use crate::clock::{MemberClock, Rate};
-use crate::door::{self, Put, Told};
+use crate::front_end::{self, ReplicaRequest, ReplicaResponse};
 use crate::rng::{MICRO, MILLI};
 
 pub(crate) struct Member {
@@ -26,7 +26,7 @@ pub(crate) struct Member {
     /// Its driver does not run until then.
     pub(crate) stalled_until: u64,
     pub(crate) asks: BTreeMap<u64, Asked>,
-    pub(crate) outbox: Arc<Mutex<Vec<(u64, Told)>>>,
+    pub(crate) outbox: Arc<Mutex<Vec<(u64, ReplicaResponse)>>>,
     /// Pending requests from other members.
     pub(crate) serving: Vec<Serving>,
     /// A peer request will remove a waiter from a queue at the driver's next step.
@@ -175,15 +175,15 @@ impl World {
         // A follower usually forwards the request. Sometimes it rejects it, as a lagging member
         // would.
         if !leads && !matches!(frame.call, Call::Cancel(_)) && self.rng.one_in(16) {
-            return self.answer(m, from, door::no(Code::NoLeader, Some(50)));
+            return self.answer(m, from, front_end::error_reply(Code::NoLeader, Some(50)));
         }
         let transferred = match &frame.call {
             Call::Transfer(transfer) => Some(transfer.token),
             _ => None,
         };
-        let key = self.words.index(door::name_of(&frame.call));
-        let put = self.words.put(frame.call);
-        self.ask(m, from, sent, key, transferred, put);
+        let key = self.leases.index(front_end::name_of(&frame.call));
+        let request = self.leases.request(frame.call);
+        self.ask(m, from, sent, key, transferred, request);
     }
 
     pub(crate) fn ask(
@@ -193,7 +193,7 @@ impl World {
         sent: u64,
         key: usize,
         transferred: Option<u64>,
-        put: Put,
+        request: ReplicaRequest,
     ) {
         let Some(leader) = &self.members[m].leader else { return };
         let handle = leader.handle();
@@ -201,35 +201,37 @@ impl World {
         self.ask_last += 1;
         let id = self.ask_last;
         let mut asked = Asked { from, sent, key, transferred, wait: None, due: None, since: self.now };
-        let tell = move |told| outbox.lock().unwrap_or_else(PoisonError::into_inner).push((id, told));
+        let tell = move |response| outbox.lock().unwrap_or_else(PoisonError::into_inner).push((id, response));
         let clock_now = self.members[m].rate.reads(self.now);
-        match put {
-            Put::Answered(reply) => return self.answer(m, from, reply),
-            Put::Cancel(frame) => return self.cancel(m, from, frame),
-            Put::Command(command, named, heir, deadline) => {
+        match request {
+            ReplicaRequest::Immediate(reply) => return self.answer(m, from, reply),
+            ReplicaRequest::Cancel(frame) => return self.cancel(m, from, frame),
+            ReplicaRequest::Command(command, named, heir, deadline) => {
                 asked.due = Some(Mono(clock_now).after(deadline));
                 self.note_came(m, &command);
-                let reply = Box::new(move |answer| tell(Told::Answer(answer)));
+                let reply = Box::new(move |answer| tell(ReplicaResponse::Answer(answer)));
                 handle.propose(Proposal { command, named, heir, deadline, reply });
             }
-            Put::Acquire(claim, timeout_ms) => {
+            ReplicaRequest::Acquire(claim, timeout_ms) => {
                 self.note_claim(m, &claim);
                 self.invariants.no_absent_holder.acquires(&claim);
-                let wait = handle.acquire(claim, Box::new(move |answer| tell(Told::Answer(answer))));
+                let wait =
+                    handle.acquire(claim, Box::new(move |answer| tell(ReplicaResponse::Answer(answer))));
                 asked.wait = Some((wait, Kind::Acquire));
                 self.timeout_later(m, id, timeout_ms);
             }
-            Put::Wait(key, after, timeout_ms) => {
-                let wait = handle.wait(key, after, Box::new(move |waited| tell(Told::Waited(waited))));
+            ReplicaRequest::Wait(key, after, timeout_ms) => {
+                let wait =
+                    handle.wait(key, after, Box::new(move |waited| tell(ReplicaResponse::Waited(waited))));
                 asked.wait = Some((wait, Kind::Wait));
                 self.timeout_later(m, id, timeout_ms);
             }
-            Put::Get(key) => {
+            ReplicaRequest::Get(key) => {
                 asked.due = Some(Mono(clock_now).after(lease::DEADLINE_DEFAULT));
                 let reply = Box::new(move |table: Result<(&lease::Table, replica::Reading), _>| {
                     tell(match table {
-                        Ok((table, at)) => Told::Lease(table.get(&key).map(Box::new), at),
-                        Err(why) => Told::Unavailable(why),
+                        Ok((table, at)) => ReplicaResponse::Lease(table.get(&key).map(Box::new), at),
+                        Err(why) => ReplicaResponse::Unavailable(why),
                     });
                 });
                 handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
@@ -283,10 +285,10 @@ impl World {
     pub(crate) fn drain(&mut self, m: usize) {
         self.answer_asks(m);
         let outbox = Arc::clone(&self.members[m].outbox);
-        let told = std::mem::take(&mut *outbox.lock().unwrap_or_else(PoisonError::into_inner));
-        for (id, told) in told {
+        let response = std::mem::take(&mut *outbox.lock().unwrap_or_else(PoisonError::into_inner));
+        for (id, response) in response {
             let Some(asked) = self.members[m].asks.remove(&id) else { continue };
-            let reply = door::reply(asked.key, asked.transferred, told);
+            let reply = front_end::reply(asked.key, asked.transferred, response);
             if let Reply::Granted(grant) = &reply
                 && grant.confirmed
             {
@@ -316,7 +318,7 @@ impl World {
             (_, Kind::Acquire) | (false, Kind::Wait) => self.drain(m),
             (true, Kind::Wait) => {
                 self.members[m].asks.remove(&id);
-                self.answer(m, from, door::no(Code::StillHeld, None));
+                self.answer(m, from, front_end::error_reply(Code::StillHeld, None));
             }
         }
     }
@@ -383,7 +385,7 @@ impl World {
         let late = member.asks.values().find(|asked| asked.due.is_some_and(|due| due.0 < now))?;
         Some(format!(
             "m{m} received a request for lease {} at {}, and missed its deadline",
-            door::NAMES[late.key],
+            front_end::NAMES[late.key],
             crate::clock::Shown(late.since)
         ))
     }

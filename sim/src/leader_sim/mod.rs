@@ -37,7 +37,7 @@ use self::client::Client;
 use self::log::Promise;
 use self::member::Member;
 use crate::clock::{Rate, Shown};
-use crate::door::Words;
+use crate::front_end::Leases;
 use crate::invariants::{Invariants, Kept, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
 use crate::trouble::Trouble;
@@ -128,7 +128,7 @@ pub(crate) struct World {
     pub(crate) pace: u64,
     pub(crate) peace: u64,
     pub(crate) keys: usize,
-    pub(crate) words: Words,
+    pub(crate) leases: Leases,
     pub(crate) network: Network,
     pub(crate) log: log::Shared,
     pub(crate) log_stalled_until: u64,
@@ -165,7 +165,7 @@ impl World {
             pace: rng.pick(&[200, 500, 900]),
             peace: rng.pick(&[400, 1_200, 2_500]),
             keys: rng.pick(&[1, 1, 2, 3]),
-            words: Words::new(),
+            leases: Leases::new(),
             network: Network {
                 lost: if faulty { rng.below(30) } else { 0 },
                 twice: if faulty { rng.below(30) } else { 0 },
@@ -232,7 +232,7 @@ impl World {
     pub(crate) fn first_table(&self) -> Table {
         let mut table = Table::new(0);
         let settings = NamespaceSettings { ttl_min: lease::TTL_MIN, ..NamespaceSettings::default() };
-        let change = Change::Namespace(self.words.namespace.clone(), Some(settings));
+        let change = Change::Namespace(self.leases.namespace.clone(), Some(settings));
         let command = Command::Set { version: 0, changes: vec![change] };
         let requests = vec![Request { not_after: None, command }];
         table.apply(0, &Batch { term: 0, stamp: Time::ZERO, sweep: 0, requests });
@@ -333,9 +333,9 @@ impl World {
         let leader = self.log.get().leader;
         let healthy = self.now > self.trouble.until();
         for key in 0..self.keys {
-            let free = healthy && self.table.is_free(&self.words.keys[key]);
+            let free = healthy && self.table.is_free(&self.leases.keys[key]);
             let line = match &self.members[leader].leader {
-                Some(leader) if free => leader.line(&self.words.keys[key]),
+                Some(leader) if free => leader.line(&self.leases.keys[key]),
                 _ => Vec::new(),
             };
             let in_line = line.iter().any(|waiter| waiter.live);

@@ -4,7 +4,7 @@ use lease::{Command, Ttl};
 use replica::TransferPolicy;
 
 use super::{Event, World};
-use crate::door::{NAMES, Put};
+use crate::front_end::{NAMES, ReplicaRequest};
 use crate::operates;
 use crate::rng::MILLI;
 
@@ -30,7 +30,7 @@ impl World {
     /// Removes all pins, and repeats that until shortly before the run ends.
     fn unpin_all(&mut self) {
         let pinned =
-            |key: &usize| self.table.get(&self.words.keys[*key]).is_some_and(|view| !view.pins.is_empty());
+            |key: &usize| self.table.get(&self.leases.keys[*key]).is_some_and(|view| !view.pins.is_empty());
         for key in (0..self.keys).filter(pinned).collect::<Vec<_>>() {
             let command = self.unpin_of(key);
             self.operates(key, command);
@@ -49,21 +49,28 @@ impl World {
             self.say(format!("operator to m{m}: {command:?}"));
         }
         let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
-        let named = operates::named(&command, &self.words.keys[key]);
-        self.ask(m, None, self.now, key, None, Put::Command(command, named, TransferPolicy::Claim, deadline));
+        let named = operates::named(&command, &self.leases.keys[key]);
+        self.ask(
+            m,
+            None,
+            self.now,
+            key,
+            None,
+            ReplicaRequest::Command(command, named, TransferPolicy::Claim, deadline),
+        );
     }
 
     fn pin_of(&self, key: usize) -> Command {
-        operates::pin(&self.words.keys[key])
+        operates::pin(&self.leases.keys[key])
     }
 
     fn unpin_of(&self, key: usize) -> Command {
-        operates::unpin(&self.words.keys[key])
+        operates::unpin(&self.leases.keys[key])
     }
 
     fn revoke_of(&mut self, key: usize) -> Option<Command> {
         debug_assert!(key < NAMES.len(), "a key has a name");
-        let token = self.table.get(&self.words.keys[key])?.grant?.token;
+        let token = self.table.get(&self.leases.keys[key])?.grant?.token;
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
         Some(operates::revoke(&mut self.rng, token, &holders))
     }

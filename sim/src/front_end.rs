@@ -12,17 +12,17 @@ use replica::{Answer, Named, Reading, TransferPolicy, Unavailable, Waited};
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// A request to a replica.
-pub(crate) enum Put {
+pub(crate) enum ReplicaRequest {
     Command(Command, Option<Named>, TransferPolicy, Ttl),
     Acquire(lease::Claim, Option<u64>),
     Wait(Key, Option<lease::Revision>, Option<u64>),
     Get(Key),
     Cancel(u64),
-    Answered(Reply),
+    Immediate(Reply),
 }
 
 /// A response from a replica.
-pub(crate) enum Told {
+pub(crate) enum ReplicaResponse {
     Answer(Answer),
     Waited(Waited),
     Lease(Option<Box<lease::LeaseView>>, Reading),
@@ -31,16 +31,16 @@ pub(crate) enum Told {
 
 /// The parsed namespace and keys of the simulated leases.
 #[derive(Clone)]
-pub(crate) struct Words {
+pub(crate) struct Leases {
     pub(crate) keys: Vec<Key>,
     pub(crate) namespace: Namespace,
 }
 
-impl Words {
-    pub(crate) fn new() -> Words {
+impl Leases {
+    pub(crate) fn new() -> Leases {
         let namespace = parsed(Namespace::parse(api::NAMESPACE_DEFAULT));
         let key = |name: &&str| Key { namespace: namespace.clone(), name: parsed(Name::parse(name)) };
-        Words { keys: NAMES.iter().map(key).collect(), namespace }
+        Leases { keys: NAMES.iter().map(key).collect(), namespace }
     }
 
     pub(crate) fn index(&self, name: &str) -> usize {
@@ -52,28 +52,38 @@ impl Words {
     }
 
     /// Converts a call to a replica request.
-    pub(crate) fn put(&self, call: Call) -> Put {
+    pub(crate) fn request(&self, call: Call) -> ReplicaRequest {
         match call {
             Call::Claim(claim) => {
                 let deadline = deadline(claim.deadline_ms);
                 let claim = self.claim(&claim.name, &claim.holder, claim.instance, claim.seq, claim.ttl_ms);
-                Put::Command(Command::Claim(claim), None, TransferPolicy::Wait, deadline)
+                ReplicaRequest::Command(Command::Claim(claim), None, TransferPolicy::Wait, deadline)
             }
             Call::Acquire(acquire) => {
                 let claim =
                     self.claim(&acquire.name, &acquire.holder, acquire.instance, acquire.seq, acquire.ttl_ms);
-                Put::Acquire(claim, acquire.timeout_ms)
+                ReplicaRequest::Acquire(claim, acquire.timeout_ms)
             }
             Call::Extend(extend) => {
                 let command =
                     Command::Extend { token: Token::from_u64(extend.token), ttl: ttl(extend.ttl_ms) };
                 let named = self.named(&extend.name, extend.instance);
-                Put::Command(command, Some(named), TransferPolicy::Wait, deadline(extend.deadline_ms))
+                ReplicaRequest::Command(
+                    command,
+                    Some(named),
+                    TransferPolicy::Wait,
+                    deadline(extend.deadline_ms),
+                )
             }
             Call::Release(release) => {
                 let command = Command::Release { token: Token::from_u64(release.token) };
                 let named = self.named(&release.name, release.instance);
-                Put::Command(command, Some(named), TransferPolicy::Wait, deadline(release.deadline_ms))
+                ReplicaRequest::Command(
+                    command,
+                    Some(named),
+                    TransferPolicy::Wait,
+                    deadline(release.deadline_ms),
+                )
             }
             Call::Transfer(transfer) => {
                 let to = Successor {
@@ -85,14 +95,14 @@ impl Words {
                 let heir = if transfer.force { TransferPolicy::Claim } else { TransferPolicy::Wait };
                 let command = Command::Transfer { token: Token::from_u64(transfer.token), to };
                 let named = self.named(&transfer.name, Some(transfer.instance));
-                Put::Command(command, Some(named), heir, deadline(transfer.deadline_ms))
+                ReplicaRequest::Command(command, Some(named), heir, deadline(transfer.deadline_ms))
             }
             Call::Wait(wait) => {
-                Put::Wait(self.key(&wait.name), wait.after.map(lease::Revision), wait.timeout_ms)
+                ReplicaRequest::Wait(self.key(&wait.name), wait.after.map(lease::Revision), wait.timeout_ms)
             }
-            Call::Get(get) => Put::Get(self.key(&get.name)),
-            Call::Cancel(cancel) => Put::Cancel(cancel.id),
-            _ => Put::Answered(no(Code::NotFound, None)),
+            Call::Get(get) => ReplicaRequest::Get(self.key(&get.name)),
+            Call::Cancel(cancel) => ReplicaRequest::Cancel(cancel.id),
+            _ => ReplicaRequest::Immediate(error_reply(Code::NotFound, None)),
         }
     }
 
@@ -136,13 +146,15 @@ fn deadline(deadline_ms: Option<u64>) -> Ttl {
 }
 
 /// Builds the reply to a call about lease `key`. For a transfer, `transferred` is the old token.
-pub(crate) fn reply(key: usize, transferred: Option<u64>, told: Told) -> Reply {
-    match told {
-        Told::Answer(answer) => answered(key, transferred, answer),
-        Told::Waited(Waited::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
-        Told::Waited(Waited::Ahead { .. }) => no(Code::IndexAhead, None),
-        Told::Waited(Waited::Unavailable(why)) | Told::Unavailable(why) => unavailable(why),
-        Told::Lease(view, at) => Reply::Lease(Box::new(seen(key, view, at))),
+pub(crate) fn reply(key: usize, transferred: Option<u64>, response: ReplicaResponse) -> Reply {
+    match response {
+        ReplicaResponse::Answer(answer) => answered(key, transferred, answer),
+        ReplicaResponse::Waited(Waited::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
+        ReplicaResponse::Waited(Waited::Ahead { .. }) => error_reply(Code::IndexAhead, None),
+        ReplicaResponse::Waited(Waited::Unavailable(why)) | ReplicaResponse::Unavailable(why) => {
+            unavailable(why)
+        }
+        ReplicaResponse::Lease(view, at) => Reply::Lease(Box::new(lease_info(key, view, at))),
     }
 }
 
@@ -168,13 +180,13 @@ fn answered(key: usize, transferred: Option<u64>, answer: Answer) -> Reply {
         }
         Answer::Decided { outcome: Outcome::Refused(refusal), at } => refused(refusal, at),
         Answer::Decided { .. } => Reply::Done,
-        Answer::NotYours { .. } => no(Code::NotYours, None),
-        Answer::Queued { .. } => no(Code::Queued, Some(100)),
-        Answer::NotWaiting { .. } => no(Code::NotWaiting, None),
-        Answer::NotItsTurn { .. } => no(Code::StillHeld, None),
-        Answer::Replaced { .. } => no(Code::Late, None),
+        Answer::NotYours { .. } => error_reply(Code::NotYours, None),
+        Answer::Queued { .. } => error_reply(Code::Queued, Some(100)),
+        Answer::NotWaiting { .. } => error_reply(Code::NotWaiting, None),
+        Answer::NotItsTurn { .. } => error_reply(Code::StillHeld, None),
+        Answer::Replaced { .. } => error_reply(Code::Late, None),
         Answer::Unavailable(why) | Answer::NotBegun(why) => unavailable(why),
-        Answer::Unknown => no(Code::Unknown, None),
+        Answer::Unknown => error_reply(Code::Unknown, None),
     }
 }
 
@@ -228,7 +240,7 @@ fn ended(end: lease::End, at: Reading) -> api::End {
     }
 }
 
-fn seen(key: usize, view: Option<Box<lease::LeaseView>>, at: Reading) -> api::Lease {
+fn lease_info(key: usize, view: Option<Box<lease::LeaseView>>, at: Reading) -> api::Lease {
     let grant = view.as_ref().and_then(|view| view.grant.clone());
     api::Lease {
         namespace: api::NAMESPACE_DEFAULT.to_owned(),
@@ -253,15 +265,17 @@ fn seen(key: usize, view: Option<Box<lease::LeaseView>>, at: Reading) -> api::Le
 
 fn unavailable(why: Unavailable) -> Reply {
     match why {
-        Unavailable::Overloaded { retry_after } => no(Code::Overloaded, Some(retry_after.as_millis())),
-        Unavailable::NoLeader => no(Code::NoLeader, Some(200)),
-        Unavailable::Behind | Unavailable::Unanswered => no(Code::Behind, Some(200)),
-        Unavailable::Stopping => no(Code::Stopping, Some(200)),
-        Unavailable::DiskFull | Unavailable::DiskStalled => no(Code::DiskFull, Some(200)),
+        Unavailable::Overloaded { retry_after } => {
+            error_reply(Code::Overloaded, Some(retry_after.as_millis()))
+        }
+        Unavailable::NoLeader => error_reply(Code::NoLeader, Some(200)),
+        Unavailable::Behind | Unavailable::Unanswered => error_reply(Code::Behind, Some(200)),
+        Unavailable::Stopping => error_reply(Code::Stopping, Some(200)),
+        Unavailable::DiskFull | Unavailable::DiskStalled => error_reply(Code::DiskFull, Some(200)),
     }
 }
 
-pub(crate) fn no(code: Code, retry_after_ms: Option<u64>) -> Reply {
+pub(crate) fn error_reply(code: Code, retry_after_ms: Option<u64>) -> Reply {
     let mut problem = Problem::new(code, "");
     problem.retry_after_ms = retry_after_ms;
     Reply::Error(problem)
