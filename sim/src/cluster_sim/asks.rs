@@ -12,9 +12,9 @@ use lease::Ttl;
 use replica::{Answer, Handle, Proposal, Read, Waited};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
-use super::judge;
 use crate::front_end::{self, Leases, NAMES, ReplicaRequest, ReplicaResponse};
 use crate::rng::MILLI;
 use crate::tally::Happened;
@@ -35,12 +35,12 @@ impl From {
         if let Reply::Granted(grant) = &reply
             && grant.confirmed
         {
-            judge::granted(grant.token, self.sent, grant.ttl_ms * MILLI);
+            checker::granted(grant.token, self.sent, grant.ttl_ms * MILLI);
         }
         if let Reply::Error(problem) = &reply
             && problem.code == Code::Unknown
         {
-            judge::count(Happened::Unknown);
+            checker::count(Happened::Unknown);
         }
         let to = self.clone();
         spawn_in(0, async move {
@@ -63,12 +63,12 @@ struct Owed {
 impl Owed {
     fn give(self, response: ReplicaResponse) {
         let reply = front_end::reply(self.key, self.transferred, response);
-        self.say(reply);
+        self.send_reply(reply);
     }
 
-    fn say(mut self, reply: Reply) {
+    fn send_reply(mut self, reply: Reply) {
         self.given = true;
-        judge::record_response(self.ask);
+        checker::record_response(self.ask);
         self.to.reply(reply);
     }
 }
@@ -76,7 +76,7 @@ impl Owed {
 impl Drop for Owed {
     fn drop(&mut self) {
         if !self.given {
-            judge::dropped(self.ask);
+            checker::dropped(self.ask);
         }
     }
 }
@@ -92,7 +92,7 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
     let owed = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
         Owed {
-            ask: judge::asks(incarnation, what.clone(), by),
+            ask: checker::record_request(incarnation, what.clone(), by),
             key,
             transferred,
             to: to.clone(),
@@ -106,7 +106,7 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
             let owed = owed(Some(deadline));
             let reply = Box::new(move |response| {
                 if let Answer::Decided { at, .. } = &response {
-                    judge::heard(at.revision.0);
+                    checker::record_revision(at.revision.0);
                 }
                 owed.give(ReplicaResponse::Answer(response));
             });
@@ -118,7 +118,7 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
             let reply = Box::new(move |response| {
                 drop(guard);
                 if !matches!(response, Answer::Decided { .. }) {
-                    judge::count(Happened::AcquireEnded);
+                    checker::count(Happened::AcquireEnded);
                 }
                 owed.give(ReplicaResponse::Answer(response));
             });
@@ -135,7 +135,7 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
             let answer = Arc::clone(&owed);
             let reply = Box::new(move |response| {
                 drop(guard);
-                judge::count(match response {
+                checker::count(match response {
                     Waited::Free(_) => Happened::WaitTold,
                     _ => Happened::WaitEnded,
                 });
@@ -150,9 +150,9 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
             spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
-                    judge::count(Happened::WaitEnded);
+                    checker::count(Happened::WaitEnded);
                     if let Some(owed) = taken(&owed) {
-                        owed.say(front_end::error_reply(Code::StillHeld, None));
+                        owed.send_reply(front_end::error_reply(Code::StillHeld, None));
                     }
                 }
             });
@@ -220,7 +220,7 @@ pub(crate) async fn read(cluster: Cluster) {
         let leading = cluster.leading();
         let ids = if leading.is_empty() || with_rng(|it| it.one_in(2)) { cluster.ids() } else { leading };
         let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };
-        let before = judge::heard(0);
+        let before = checker::record_revision(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };
             let kept = match at.revision.0 < before {
@@ -230,8 +230,8 @@ pub(crate) async fn read(cluster: Cluster) {
                 )),
                 false => Ok(()),
             };
-            judge::judge("no read is stale", kept);
-            judge::heard(at.revision.0);
+            checker::record_check("no read is stale", kept);
+            checker::record_revision(at.revision.0);
         });
         handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
     }

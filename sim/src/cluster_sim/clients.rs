@@ -12,9 +12,9 @@ use openraft_rt::{AsyncRuntime as _, Select2};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::asks::{self, From};
+use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
-use super::judge;
 use super::runtime::Simulated;
 use crate::caller::{Asking, Lines, Named};
 use crate::clock::Rate;
@@ -112,13 +112,13 @@ impl Client {
             token,
             until: rate.when(until.as_nanos()),
         });
-        judge::believes(self.number, &believed.collect::<Vec<_>>());
+        checker::believes(self.number, &believed.collect::<Vec<_>>());
     }
 
     fn effect(&mut self, effect: Effect) -> Option<Input> {
         let c = self.number;
         if !matches!(effect, Effect::Wake(_)) {
-            judge::say(|| format!("c{c}: {effect}"));
+            checker::trace_event(|| format!("c{c}: {effect}"));
         }
         match effect {
             Effect::Open { link, endpoint } => self.open(link, endpoint),
@@ -132,7 +132,7 @@ impl Client {
             }
             Effect::Close { link } => drop(self.links.remove(&link)),
             Effect::Done { op, result } => {
-                judge::called(c, op.0);
+                checker::record_completion(c, op.0);
                 let key = self.calls.remove(&op)?;
                 let was_busy = self.busy.get(&key) == Some(&op);
                 if was_busy {
@@ -203,13 +203,13 @@ impl Client {
     fn act(&mut self) {
         // First complete the calls that timed out while the client was paused.
         self.input(Input::Wake);
-        judge::look_at_client(self.number);
+        checker::check_client(self.number);
         let key = with_rng(|it| it.index(NAMES.len()));
         let lease = Named { name: NAMES[key], holder: self.holder, instance: self.instance };
         if let Some(op) = self.busy.get(&key).copied() {
             if with_rng(|it| it.one_in(12)) {
                 self.busy.remove(&key);
-                judge::abandons(self.number, op.0);
+                checker::record_abandon(self.number, op.0);
                 self.input(Input::Abandon { op });
             }
             return;
@@ -236,7 +236,7 @@ impl Client {
         self.op_last += 1;
         let op = OpId(self.op_last);
         let ends = self.local().after(Duration::from_nanos(within));
-        judge::calls(self.number, op.0, self.rate.when(ends.as_nanos()));
+        checker::record_call(self.number, op.0, self.rate.when(ends.as_nanos()));
         self.calls.insert(op, key);
         self.input(Input::Ask { op, ask: Ask::Call(call), ends: Some(ends) });
     }

@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use replica::{First, Handle, Peer, Status};
 
+use super::checker;
 use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, with_rng};
-use super::judge;
 use super::network::Wires;
 use super::waiters::Waiters;
 use crate::caller::Lines;
@@ -93,7 +93,7 @@ impl Cluster {
         if with_rng(|it| it.one_in(12)) {
             let stray = with_rng(|it| it.between(1, sizes.voters));
             cluster.place(stray, |place| place.strays = true);
-            judge::member_strays();
+            checker::member_strays();
         }
         cluster
     }

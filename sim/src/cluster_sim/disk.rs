@@ -15,8 +15,8 @@ use std::time::Duration;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
 
+use super::checker;
 use super::executor::{self, Incarnation, now, with_rng};
-use super::judge;
 use super::runtime::Simulated;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
@@ -200,10 +200,10 @@ impl Trap {
             let (trap, disks, struck) = (self.clone(), disks.clone(), struck.clone());
             move |act: Act<'_>| {
                 if is_log && act == Act::Remove {
-                    judge::count(Happened::SegmentPurged);
+                    checker::count(Happened::SegmentPurged);
                 }
                 if !is_log && act == Act::Rename && !disks.is_incoming() {
-                    judge::count(Happened::SnapshotTaken);
+                    checker::count(Happened::SnapshotTaken);
                 }
                 let at = match act {
                     Act::Sync if is_log => At::LogSync,

@@ -1,10 +1,10 @@
 //! Injects faults: crashes of one or all members, power cuts at critical points, pauses and
 //! partitions. Disks stall, fill up, fail and corrupt data.
 
+use super::checker;
 use super::cluster::Cluster;
 use super::disk::{self, At};
 use super::executor::{self, Incarnation, now, pause, resume, sleep, spawn_in, with_rng};
-use super::judge;
 use super::lives::Ends;
 use crate::clock::Shown;
 use crate::rng::{MICRO, MILLI};
@@ -27,8 +27,8 @@ pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u6
     for id in cluster.ids() {
         cluster.place(id, |place| place.trap.disarm());
     }
-    judge::trouble(now());
-    judge::say(|| "faults stop".to_owned());
+    checker::trouble(now());
+    checker::trace_event(|| "faults stop".to_owned());
 }
 
 async fn one(cluster: &Cluster, clients: &[Incarnation]) {
@@ -45,15 +45,15 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
         1 => crash(cluster, member, Ends::PowerCut),
         2 => {
             if until_pending(cluster, member).await {
-                judge::count(Happened::CutInSync);
+                checker::count(Happened::CutInSync);
             }
             crash(cluster, member, Ends::PowerCut);
         }
         3 => {
             // If possible, cut the power during one member's sync.
             until_pending(cluster, member).await;
-            judge::say(|| "all members lose power".to_owned());
-            judge::count(Happened::PowerCutOfAll);
+            checker::trace_event(|| "all members lose power".to_owned());
+            checker::count(Happened::PowerCutOfAll);
             cluster.ids().into_iter().for_each(|id| crash(cluster, id, Ends::PowerCut));
         }
         4 => set_trap(cluster, member, At::LogSync),
@@ -62,9 +62,9 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
         7 => hold(cluster.incarnation(member), length, Happened::Paused),
         8 => hold(with_rng(|it| it.pick(clients)), length, Happened::ClientPaused),
         9 => {
-            judge::say(|| format!("m{member}'s disk stalls for {}", Shown(length)));
-            judge::count(Happened::DiskStalled);
-            judge::trouble(now() + length);
+            checker::trace_event(|| format!("m{member}'s disk stalls for {}", Shown(length)));
+            checker::count(Happened::DiskStalled);
+            checker::trouble(now() + length);
             disk::stall(cluster.incarnation(member), now() + length);
         }
         10 => fill(cluster, member, length + 1_000 * MILLI),
@@ -77,7 +77,7 @@ fn crash(cluster: &Cluster, member: u64, how: Ends) {
     let incarnation = cluster.incarnation(member);
     // The member may have been removed since it was chosen.
     if incarnation != 0 && executor::is_alive(incarnation) {
-        judge::count(if how == Ends::Killed { Happened::Killed } else { Happened::PowerCut });
+        checker::count(if how == Ends::Killed { Happened::Killed } else { Happened::PowerCut });
         cluster.crash(member, how);
         cluster.restart_later(member);
     }
@@ -95,7 +95,7 @@ async fn until_pending(cluster: &Cluster, member: u64) -> bool {
 }
 
 fn set_trap(cluster: &Cluster, member: u64, at: At) {
-    judge::say(|| format!("m{member} will lose power at {at:?}"));
+    checker::trace_event(|| format!("m{member} will lose power at {at:?}"));
     cluster.place(member, |place| place.trap.set(at));
 }
 
@@ -104,7 +104,7 @@ fn set_trap(cluster: &Cluster, member: u64, at: At) {
 fn crash_at_vote(cluster: &Cluster) {
     let Some(leader) = cluster.leader() else { return };
     let voted = cluster.wires.await_vote();
-    judge::count(Happened::Killed);
+    checker::count(Happened::Killed);
     cluster.crash(leader, Ends::Killed);
     // Keep the old leader down until the vote. If it also voted for the candidate, a second
     // candidate could not win that term.
@@ -112,8 +112,8 @@ fn crash_at_vote(cluster: &Cluster) {
     let cluster = cluster.clone();
     spawn_in(0, async move {
         let Some((candidate, voter, answer)) = voted.await else { return };
-        judge::say(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
-        judge::count(Happened::CutAfterVote);
+        checker::trace_event(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
+        checker::count(Happened::CutAfterVote);
         cluster.crash(voter, Ends::PowerCut);
         cluster.restart_after(voter, with_rng(|it| it.millis(5, 100)));
         if !executor::is_alive(cluster.incarnation(leader)) {
@@ -133,7 +133,7 @@ fn cut_off(cluster: &Cluster, member: u64, length: u64) {
 }
 
 fn mend_later(cluster: &Cluster, length: u64) {
-    judge::trouble(now() + length);
+    checker::trouble(now() + length);
     let wires = cluster.wires.clone();
     spawn_in(0, async move {
         sleep(length).await;
@@ -146,9 +146,9 @@ fn hold(incarnation: Incarnation, length: u64, what: Happened) {
     if !executor::is_alive(incarnation) {
         return;
     }
-    judge::say(|| format!("incarnation {incarnation} is paused for {}", Shown(length)));
-    judge::count(what);
-    judge::trouble(now() + length);
+    checker::trace_event(|| format!("incarnation {incarnation} is paused for {}", Shown(length)));
+    checker::count(what);
+    checker::trouble(now() + length);
     pause(incarnation);
     spawn_in(0, async move {
         sleep(length).await;
@@ -158,9 +158,9 @@ fn hold(incarnation: Incarnation, length: u64, what: Happened) {
 
 fn fill(cluster: &Cluster, member: u64, length: u64) {
     let Some(disks) = cluster.place(member, |place| place.disks.clone()) else { return };
-    judge::say(|| format!("m{member}'s disks are full for {}", Shown(length)));
-    judge::count(Happened::DiskFull);
-    judge::trouble(now() + length);
+    checker::trace_event(|| format!("m{member}'s disks are full for {}", Shown(length)));
+    checker::count(Happened::DiskFull);
+    checker::trouble(now() + length);
     disks.set_full(true);
     spawn_in(0, async move {
         sleep(length).await;
@@ -180,15 +180,15 @@ fn decay(cluster: &Cluster, member: u64) {
     {
         return;
     }
-    judge::count(Happened::Killed);
+    checker::count(Happened::Killed);
     cluster.crash(member, Ends::Killed);
     if cluster.place(member, |place| {
         place.decayed = place.disks.decay();
         place.decayed
     }) == Some(true)
     {
-        judge::say(|| format!("a bit flips on m{member}'s disks"));
-        judge::count(Happened::DiskDecayed);
+        checker::trace_event(|| format!("a bit flips on m{member}'s disks"));
+        checker::count(Happened::DiskDecayed);
     }
     cluster.restart_later(member);
 }
@@ -197,8 +197,8 @@ fn decay(cluster: &Cluster, member: u64) {
 fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
     let other = with_rng(|it| it.pick(ids));
     let shape = with_rng(|it| it.below(3));
-    judge::say(|| format!("partition of shape {shape} at m{member} for {}", Shown(length)));
-    judge::count(Happened::NetworkCut);
+    checker::trace_event(|| format!("partition of shape {shape} at m{member} for {}", Shown(length)));
+    checker::count(Happened::NetworkCut);
     for id in ids.iter().filter(|id| **id != member) {
         match shape {
             0 => {

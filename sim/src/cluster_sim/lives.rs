@@ -10,7 +10,7 @@ use super::cluster::Cluster;
 use super::disk::At;
 use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
 use super::network::Port;
-use super::{SimWorld, judge};
+use super::{SimWorld, checker};
 use crate::clock::Rate;
 use crate::tally::Happened;
 
@@ -74,7 +74,7 @@ impl Cluster {
             on_fatal,
             on_begun,
         };
-        judge::say(|| format!("m{member} starts, incarnation {incarnation}"));
+        checker::trace_event(|| format!("m{member} starts, incarnation {incarnation}"));
         let cluster = self.clone();
         spawn_in(incarnation, async move {
             match replica::start(options, parts).await {
@@ -102,21 +102,21 @@ impl Cluster {
 
     /// Handles a failed start. It is expected if the disks are corrupt.
     fn refuses(&self, member: u64, incarnation: Incarnation, why: &str) {
-        judge::say(|| format!("m{member} rejects its disks: {why}"));
+        checker::trace_event(|| format!("m{member} rejects its disks: {why}"));
         let decayed = self.place(member, |place| {
             place.ruined |= place.decayed;
             place.decayed
         });
         match decayed {
             Some(true) => {
-                judge::count(Happened::DecayRefused);
+                checker::count(Happened::DecayRefused);
                 executor::kill(incarnation);
             }
             // A fault killed it during startup.
             _ if !executor::is_alive(incarnation) => {}
             _ => {
                 let kept = Err(format!("m{member}: {why}"));
-                judge::judge("a member restarts from intact disks", kept);
+                checker::record_check("a member restarts from intact disks", kept);
             }
         }
     }
@@ -124,8 +124,8 @@ impl Cluster {
     /// Checks a started member and connects it to the cluster. Then waits until it exits.
     async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<SimWorld>) {
         if let Some(cut) = started.cut() {
-            judge::say(|| format!("m{member} truncated its log: {cut}"));
-            judge::count(match cut.kind {
+            checker::trace_event(|| format!("m{member} truncated its log: {cut}"));
+            checker::count(match cut.kind {
                 CutKind::Torn => Happened::TailCut,
                 CutKind::Unprovable => Happened::UnprovableCut,
             });
@@ -134,18 +134,18 @@ impl Cluster {
             let matters = cut.offset > CHECKPOINT_AT && cut.bytes > SEAL_BYTES;
             if matters && self.place(member, |place| place.decayed) == Some(true) {
                 let kept = Err(format!("m{member} truncated corrupt data and continued: {cut}"));
-                judge::judge("corrupt disks are rejected", kept);
+                checker::record_check("corrupt disks are rejected", kept);
             }
         }
         let handle = started.handle();
         let upto = handle.status().applied;
-        handle.peek(|table, _| judge::restored(member, Some(upto), table));
+        handle.peek(|table, _| checker::restored(member, Some(upto), table));
         self.wires.join(member, incarnation, started.peers());
         self.place(member, |place| {
             place.decayed = false;
             (place.handle, place.up_at) = (Some(handle), now());
         });
-        judge::say(|| format!("m{member} is up"));
+        checker::trace_event(|| format!("m{member} is up"));
         let why = started.ended().await.unwrap_or_default();
         let cluster = self.clone();
         spawn_in(0, async move { cluster.die(member, incarnation, &why) });
@@ -169,13 +169,13 @@ impl Cluster {
             place.handle.take()
         });
         drop(gone);
-        judge::trouble(now());
-        judge::say(|| format!("m{member} is down"));
+        checker::trouble(now());
+        checker::trace_event(|| format!("m{member} is down"));
     }
 
     /// Ends a member after its disk trap has fired.
     fn strike(&self, member: u64, incarnation: Incarnation, at: At) {
-        judge::count(match at {
+        checker::count(match at {
             At::LogSync => Happened::SyncFailed,
             At::Rename | At::NameSync => Happened::CutInRename,
         });
@@ -183,7 +183,7 @@ impl Cluster {
     }
 
     fn die(&self, member: u64, incarnation: Incarnation, why: &str) {
-        judge::say(|| format!("m{member} dies: {why}"));
+        checker::trace_event(|| format!("m{member} dies: {why}"));
         // Kill it first, so that none of its tasks can observe the failure.
         executor::kill(incarnation);
         let cluster = self.clone();
@@ -218,6 +218,6 @@ impl Cluster {
     pub(crate) fn retire(&self, member: u64) {
         self.crash(member, Ends::Killed);
         self.leave(member);
-        judge::say(|| format!("m{member} is retired"));
+        checker::trace_event(|| format!("m{member} is retired"));
     }
 }

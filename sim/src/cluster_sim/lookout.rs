@@ -3,9 +3,9 @@
 
 use lease::Key;
 
+use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep};
-use super::judge;
 use crate::front_end::{Leases, NAMES};
 use crate::invariants::Who;
 
@@ -16,7 +16,7 @@ pub(crate) async fn look(cluster: Cluster) {
     let leases = Leases::new();
     let mut led: Option<Lead> = None;
     loop {
-        sleep(judge::POLL_INTERVAL).await;
+        sleep(checker::POLL_INTERVAL).await;
         let (mut leads, slow) = (None, cluster.wires.slow());
         let mut lives = Vec::new();
         for member in cluster.ids() {
@@ -27,7 +27,7 @@ pub(crate) async fn look(cluster: Cluster) {
                 lives.push(incarnation);
             }
             if let Some(leader) = status.leader {
-                judge::leads(member, status.term, leader);
+                checker::record_leader(member, status.term, leader);
             }
             if status.leads && leads.is_none_or(|(_, _, term)| term < status.term) {
                 leads = Some((member, incarnation, status.term));
@@ -36,8 +36,8 @@ pub(crate) async fn look(cluster: Cluster) {
                 let came = cluster.waits.oldest(&[incarnation], key);
                 let came = came.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
-                judge::waits(member, key, Who::Waiting, came.filter(|_| is_served), slow);
-                judge::stands(
+                checker::check_waiters(member, key, Who::Waiting, came.filter(|_| is_served), slow);
+                checker::check_registered_waits(
                     member,
                     key,
                     came.and_then(|_| cluster.waits.oldest_registered(incarnation, key)),
@@ -45,15 +45,15 @@ pub(crate) async fn look(cluster: Cluster) {
             }
         }
         if leads.is_none() || leads != led || !cluster.has_quorum() {
-            judge::trouble(now());
+            checker::trouble(now());
         }
         led = leads;
         for key in 0..NAMES.len() {
             let came = cluster.lines.oldest(&lives, key);
             let came = came.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
-            judge::waits(0, key, Who::InLine, came, slow);
+            checker::check_waiters(0, key, Who::InLine, came, slow);
         }
-        judge::look();
+        checker::look();
     }
 }
 

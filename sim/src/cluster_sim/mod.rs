@@ -16,15 +16,15 @@
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `lives`.
 //! * Load: `clients`, `asks`, `operator`, `steward` and `faults`.
-//! * Checks: `lookout` polls the members, and `judge` evaluates the invariants.
+//! * Checks: `lookout` polls the members, and `checker` evaluates the invariants.
 
 mod asks;
+mod checker;
 mod clients;
 mod cluster;
 mod disk;
 mod executor;
 mod faults;
-mod judge;
 mod lives;
 mod lookout;
 mod network;
@@ -61,14 +61,14 @@ impl World for SimWorld {
     }
 
     fn applied(member: u64, id: LogId, batch: &lease::Batch, applied: &lease::Applied, table: &lease::Table) {
-        judge::applied(member, id, batch, applied, table);
+        checker::applied(member, id, batch, applied, table);
     }
 
     fn installed(member: u64, last: Option<LogId>, table: &lease::Table) {
-        judge::count(Happened::SnapshotInstalled);
-        judge::say(|| format!("m{member} installs a snapshot"));
-        judge::restored(member, last.map(|id| id.index), table);
-        judge::came_upon(executor::incarnation(), table);
+        checker::count(Happened::SnapshotInstalled);
+        checker::trace_event(|| format!("m{member} installs a snapshot"));
+        checker::restored(member, last.map(|id| id.index), table);
+        checker::count_waits_at_snapshot(executor::incarnation(), table);
     }
 
     fn entries_kept() -> u64 {
@@ -105,19 +105,22 @@ fn run_here(
     end: u64,
     story: impl Future<Output = ()> + Send + 'static,
 ) -> (Ran, Result<(), Violation>) {
-    judge::begin(seed, trace);
+    checker::begin(seed, trace);
     disk::clear();
-    let lived = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, story, judge::is_over)));
+    let lived = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, story, checker::is_over)));
     if let Err(panic) = lived {
         let what = panic.downcast_ref::<String>().cloned();
         let what = what.or_else(|| panic.downcast_ref::<&str>().map(|it| (*it).to_owned()));
-        judge::judge("nothing panics", Err(what.unwrap_or_else(|| "a panic without a message".to_owned())));
+        checker::record_check(
+            "nothing panics",
+            Err(what.unwrap_or_else(|| "a panic without a message".to_owned())),
+        );
     }
     let polls = executor::polls();
-    judge::say(|| format!("the end, after {polls} polls"));
+    checker::trace_event(|| format!("the end, after {polls} polls"));
     let lived = Duration::from_nanos(executor::now());
     executor::clear();
-    let (mut ran, kept) = judge::end();
+    let (mut ran, kept) = checker::end();
     // The thread has run only this seed.
     (ran.lived, ran.took) = (lived, crate::busy());
     (ran, kept)
@@ -131,10 +134,10 @@ async fn live() {
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
         lines: it.pick(&[Lines::Often, Lines::Often, Lines::Never]),
     });
-    judge::voters(sizes.voters);
+    checker::voters(sizes.voters);
     let cluster = Cluster::new(sizes);
     let _over = Over(cluster.clone());
-    judge::watches_over(cluster.waits.clone());
+    checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     let clients = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
         .map(|number| begin_client(number, &cluster))
@@ -146,7 +149,7 @@ async fn live() {
     executor::spawn_in(0, steward::live(cluster.clone(), FAULTS));
     faults::strike(cluster.clone(), clients, FAULTS).await;
     heals(&cluster).await;
-    judge::close();
+    checker::close();
     // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;
 }
@@ -164,7 +167,7 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
     let incarnation = cluster.new_incarnation();
     let rate = match executor::with_rng(|it| it.one_in(40)) {
         true => {
-            judge::client_strays(number);
+            checker::client_strays(number);
             executor::with_rng(Rate::stray)
         }
         false => executor::with_rng(Rate::any),
@@ -178,11 +181,14 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
 async fn heals(cluster: &Cluster) {
     executor::sleep(cluster::HEALS_WITHIN).await;
     if let Some(lacks) = cluster.lacks() {
-        judge::judge("the cluster heals", Err(lacks));
+        checker::record_check("the cluster heals", Err(lacks));
     }
-    let before = judge::grants();
+    let before = checker::grants();
     executor::sleep(5 * SECOND).await;
-    if judge::grants() == before {
-        judge::judge("the cluster heals", Err("no claim and no extend was answered for 5 s".to_owned()));
+    if checker::grants() == before {
+        checker::record_check(
+            "the cluster heals",
+            Err("no claim and no extend was answered for 5 s".to_owned()),
+        );
     }
 }

@@ -12,8 +12,8 @@ use replica::{Asked, Connection, Link, Network, Peers, Unreached};
 use tokio::sync::oneshot;
 
 use super::SimWorld;
+use super::checker;
 use super::executor::{self, Incarnation, live, now, sleep_until, spawn_in, with_rng};
-use super::judge;
 use super::runtime::Simulated;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
@@ -170,8 +170,8 @@ impl Wires {
         if breaks > 0 && with_rng(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
             drop(broken);
-            judge::count(Happened::ConnectionBroken);
-            judge::trouble(now());
+            checker::count(Happened::ConnectionBroken);
+            checker::trouble(now());
             return None;
         }
         if self.is_cut(from, to) {

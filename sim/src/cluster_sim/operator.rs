@@ -2,10 +2,10 @@
 
 use replica::{Proposal, TransferPolicy};
 
+use super::checker;
 use super::clients::HOLDERS;
 use super::cluster::Cluster;
 use super::executor::{now, sleep, with_rng};
-use super::judge;
 use crate::front_end::Leases;
 use crate::operates;
 use crate::rng::MILLI;
@@ -34,7 +34,7 @@ pub(crate) async fn live(cluster: Cluster, calm: u64) {
             (_, Some(token), _) => with_rng(|it| operates::revoke(it, token, &HOLDERS)),
             (_, None, _) => continue,
         };
-        judge::say(|| format!("the operator: {command:?}"));
+        checker::trace_event(|| format!("the operator: {command:?}"));
         let named = operates::named(&command, key);
         let deadline = lease::Ttl::from_millis(with_rng(|it| it.pick(&[20, 200, 1_000, 5_000])));
         handle.propose(Proposal {

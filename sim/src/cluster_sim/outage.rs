@@ -4,7 +4,7 @@
 
 use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
 use super::executor::{self, Incarnation, now, sleep};
-use super::{begin_client, heals, judge, lookout};
+use super::{begin_client, checker, heals, lookout};
 use crate::caller::Lines;
 use crate::rng::SECOND;
 
@@ -18,10 +18,10 @@ const BEHIND: u64 = 5 * SECOND;
 pub(super) async fn live() {
     let sizes =
         Sizes { voters: 3, segment_bytes: 64 * 1_024, snapshot_log_bytes: 4_000, lines: Lines::Often };
-    judge::voters(sizes.voters);
+    checker::voters(sizes.voters);
     let cluster = Cluster::new(sizes);
     let _over = super::Over(cluster.clone());
-    judge::watches_over(cluster.waits.clone());
+    checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     (0..2).for_each(|number| {
         begin_client(number, &cluster);
@@ -29,33 +29,33 @@ pub(super) async fn live() {
     executor::spawn_in(0, lookout::look(cluster.clone()));
     sleep(HEALS_WITHIN).await;
     if let Some(lacks) = cluster.lacks() {
-        judge::judge("the cluster bootstraps", Err(lacks));
+        checker::record_check("the cluster bootstraps", Err(lacks));
     }
 
     let lives = lives(&cluster);
-    judge::trouble(now() + OUTAGE);
+    checker::trouble(now() + OUTAGE);
     let ids = cluster.ids();
     for from in &ids {
         ids.iter().filter(|to| from != *to).for_each(|to| cluster.wires.cut(*from, *to));
     }
-    judge::say(|| "all members are partitioned".to_owned());
+    checker::trace_event(|| "all members are partitioned".to_owned());
     sleep(BEHIND).await;
     for _ in 0..(OUTAGE - BEHIND) / SECOND {
         let serves = |id: &u64| cluster.handle_of(*id).is_some_and(|(_, handle)| handle.status().serving);
         if let Some(id) = ids.iter().find(|id| serves(id)) {
-            judge::judge("a member without a leader does not serve", Err(format!("m{id} serves")));
+            checker::record_check("a member without a leader does not serve", Err(format!("m{id} serves")));
         }
         sleep(SECOND).await;
     }
     cluster.wires.mend();
-    judge::trouble(now());
-    judge::say(|| "the partition heals".to_owned());
+    checker::trouble(now());
+    checker::trace_event(|| "the partition heals".to_owned());
     heals(&cluster).await;
     if self::lives(&cluster) != lives {
         let kept = Err("a member restarted".to_owned());
-        judge::judge("members recover without a restart", kept);
+        checker::record_check("members recover without a restart", kept);
     }
-    judge::close();
+    checker::close();
     // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;
 }

@@ -11,9 +11,9 @@ use lease::Ttl;
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::{First, MemberChange, MemberView, Unchanged};
 
+use super::checker;
 use super::cluster::{Cluster, address};
 use super::executor::{now, sleep, sleep_until, spawn_in, with_rng};
-use super::judge;
 use super::runtime::Simulated;
 use crate::rng::MILLI;
 use crate::tally::Happened;
@@ -75,7 +75,7 @@ impl Steward {
         let member = leader.unwrap_or(any);
         let Some((_, handle)) = self.cluster.handle_of(member) else { return Err(Unchanged::NoLeader) };
         if change != MemberChange::List {
-            judge::say(|| format!("membership request to m{member}: {change:?}"));
+            checker::trace_event(|| format!("membership request to m{member}: {change:?}"));
         }
         let votes = matches!(
             change,
@@ -101,7 +101,7 @@ impl Steward {
             _ => {}
         }
         if change != MemberChange::List {
-            judge::say(|| format!("membership response: {:?}", response.as_ref().map(Vec::len)));
+            checker::trace_event(|| format!("membership response: {:?}", response.as_ref().map(Vec::len)));
         }
         response.map(|members| members.into_iter().map(|member| (member.id, member)).collect())
     }
@@ -116,8 +116,8 @@ impl Steward {
             2 if ready.len() >= 2 && voters.len() < 5 => {
                 let pair = BTreeSet::from([ready[0], ready[1]]);
                 if self.ask(MemberChange::Promote(pair)).await.is_ok() {
-                    judge::count(Happened::VoterPromoted);
-                    judge::count(Happened::VoterPromoted);
+                    checker::count(Happened::VoterPromoted);
+                    checker::count(Happened::VoterPromoted);
                 }
             }
             3 if voters.len() >= 5 => self.remove(followers.into_iter().take(2).collect()).await,
@@ -133,7 +133,7 @@ impl Steward {
                 let again = self.ask(MemberChange::Add { id, address: address(id) }).await;
                 if again.is_ok() {
                     let kept = Err(format!("m{id} was removed, and then added again with the same id"));
-                    judge::judge("member ids are never reused", kept);
+                    checker::record_check("member ids are never reused", kept);
                 }
             }
             8 => {
@@ -150,7 +150,7 @@ impl Steward {
             _ if voters.len() > 1 => {
                 let to = with_rng(|it| (!it.one_in(3)).then(|| it.pick(&voters)));
                 if self.ask(MemberChange::Lead(to)).await.is_ok() {
-                    judge::count(Happened::LeadHandedOn);
+                    checker::count(Happened::LeadHandedOn);
                 }
             }
             _ => {}
@@ -166,7 +166,7 @@ impl Steward {
         let id = self.cluster.add(First::Added);
         self.cluster.start(id);
         match self.ask(MemberChange::Add { id, address: address(id) }).await {
-            Ok(_) => judge::count(Happened::ObserverAdded),
+            Ok(_) => checker::count(Happened::ObserverAdded),
             Err(Unchanged::Unknown) => {}
             Err(_) => self.cluster.retire(id),
         }
@@ -182,7 +182,7 @@ impl Steward {
     async fn replace(&mut self, old: u64, new: u64) {
         self.leaves(old, true);
         if self.ask(MemberChange::Replace { old, new }).await.is_ok() {
-            judge::count(Happened::VoterReplaced);
+            checker::count(Happened::VoterReplaced);
             self.removed(old);
         }
     }
@@ -193,16 +193,16 @@ impl Steward {
         let address = format!("m{id}-{}:7401", self.address_last);
         self.cluster.wires.listen(id, address.clone());
         if self.ask(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
-            judge::count(Happened::MemberMoved);
-            judge::say(|| format!("m{id} listens only at {address}"));
-            judge::trouble(now());
+            checker::count(Happened::MemberMoved);
+            checker::trace_event(|| format!("m{id} listens only at {address}"));
+            checker::trouble(now());
             self.cluster.wires.listen_only(id, address);
         }
     }
 
     async fn drain(&self, id: u64, on: bool) {
         if self.ask(MemberChange::Drain { id, on }).await.is_ok() {
-            judge::count(if on { Happened::MemberDrained } else { Happened::DrainEnded });
+            checker::count(if on { Happened::MemberDrained } else { Happened::DrainEnded });
         }
     }
 
@@ -213,7 +213,7 @@ impl Steward {
 
     /// Retires a removed member after a delay. It must not disrupt the cluster in the meantime.
     fn removed(&mut self, id: u64) {
-        judge::count(Happened::MemberRemoved);
+        checker::count(Happened::MemberRemoved);
         self.removed.push(id);
         let cluster = self.cluster.clone();
         spawn_in(0, async move {

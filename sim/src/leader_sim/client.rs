@@ -140,7 +140,7 @@ impl World {
             debug_assert!(client.beliefs.iter().all(held), "is_held agrees with the beliefs");
             self.invariants.one_believer.believes(c, &client.beliefs);
             let kept = self.invariants.one_believer.check(c, self.now, &self.invariants.ledger);
-            self.judge("one believer", kept);
+            self.record_check("one believer", kept);
         }
     }
 
@@ -148,14 +148,14 @@ impl World {
         if self.tracing() && !matches!(effect, Effect::Wake(_)) {
             match &effect {
                 Effect::Send { link, frame } => {
-                    self.say(format!(
+                    self.trace_event(format!(
                         "c{c} sends {} on connection {}: {}",
                         frame.id,
                         link.0,
                         shown(&frame.call)
                     ));
                 }
-                effect => self.say(format!("c{c}: {effect}")),
+                effect => self.trace_event(format!("c{c}: {effect}")),
             }
         }
         match effect {
@@ -175,7 +175,7 @@ impl World {
             Effect::Close { link } => self.close(c, link),
             Effect::Done { op, result } => {
                 let kept = self.invariants.ends_once.ended(c, op.0);
-                self.judge("every call ends exactly once", kept);
+                self.record_check("every call ends exactly once", kept);
                 self.done(c, op, result);
             }
             Effect::Over { token, .. } => {

@@ -55,13 +55,13 @@ impl World {
         if self.tracing() {
             let (now, events) = (self.table.now(), &applied.events);
             let line = format!("entry {index} of m{by}: now {now}, {:?}, {events:?}", applied.outcomes);
-            self.say(line);
+            self.trace_event(line);
         }
         for (claim, _) in TicketOrder::claims(&batch, &applied) {
             if let Some(leader) = &self.members[by].leader {
                 let line = leader.line(&claim.key);
                 let kept = self.invariants.ticket_order.granted(by, term, claim, &line);
-                self.judge("no claim overtakes the queue", kept);
+                self.record_check("no claim overtakes the queue", kept);
             }
         }
         let trouble = self.troubled();
@@ -75,7 +75,7 @@ impl World {
             trouble,
         };
         if let Err((invariant, what)) = self.invariants.committed(&committed) {
-            self.judge(invariant, Err(what));
+            self.record_check(invariant, Err(what));
         }
         self.log.get().entries[index].applied = Some(applied);
     }
@@ -103,7 +103,7 @@ impl World {
             member.applied = member.applied.max(upto);
         }
         if let Some(index) = differs {
-            self.judge(
+            self.record_check(
                 "nothing acknowledged is forgotten",
                 Err(format!("m{m} applied entry {index} with a different result")),
             );
@@ -165,7 +165,7 @@ impl World {
             self.trouble(self.now + after);
             self.after(after, Event::StepDown { m: old });
         }
-        self.say(format!("m{to} leads term {}", self.log.get().term));
+        self.trace_event(format!("m{to} leads term {}", self.log.get().term));
         self.last_commit = self.now;
         self.commit_later(index);
         self.step_soon(to);
@@ -204,7 +204,7 @@ impl World {
             return;
         }
         let after = self.rng.millis(20, 900);
-        self.say(format!("m{m} crashes"));
+        self.trace_event(format!("m{m} crashes"));
         self.after(after, Event::Up { m });
         self.trouble(self.now + after);
         self.members[m].asks.clear();
@@ -237,7 +237,7 @@ impl World {
         }
         self.members[m].applied = self.members[m].applied.min(self.log.get().committed);
         let table = self.replay(self.members[m].applied);
-        self.say(format!("m{m} is up"));
+        self.trace_event(format!("m{m} is up"));
         self.members[m].stalled_until = 0;
         self.members[m].wake.1 = 0;
         self.begin_member(m, table);
@@ -248,7 +248,7 @@ impl World {
             }
             None => Ok(()),
         };
-        self.judge("nothing acknowledged is forgotten", kept);
+        self.record_check("nothing acknowledged is forgotten", kept);
         self.snapshot = Some((self.log.get().committed, self.table.freeze().sections().collect()));
     }
 

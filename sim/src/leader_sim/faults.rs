@@ -49,14 +49,14 @@ impl World {
         let until = self.members[m].stalled_until.max(self.now + length);
         self.members[m].stalled_until = until;
         self.trouble(until);
-        self.say(format!("m{m} stalls until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("m{m} stalls until {}", crate::clock::Shown(until)));
     }
 
     fn stall_log(&mut self) {
         let until = self.now + self.length();
         self.log_stalled_until = self.log_stalled_until.max(until);
         self.trouble(until);
-        self.say(format!("the log stalls until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("the log stalls until {}", crate::clock::Shown(until)));
     }
 
     fn depose(&mut self) {
@@ -87,7 +87,7 @@ impl World {
         self.calm = self.calm.max(self.now + woken);
         self.end = self.end.max(self.calm + 1_500 * MILLI);
         self.trouble(self.now + woken);
-        self.say(format!("m{m} will stall, be deposed and lead again"));
+        self.trace_event(format!("m{m} will stall, be deposed and lead again"));
     }
 
     fn restart_any(&mut self) {
@@ -117,7 +117,7 @@ impl World {
         let until = self.now + self.length();
         self.network.slow_until = until;
         self.network.slow = self.rng.millis(50, 800);
-        self.say(format!("the network is slow until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("the network is slow until {}", crate::clock::Shown(until)));
     }
 
     fn pause_client(&mut self) {
@@ -126,7 +126,7 @@ impl World {
         if self.clients[c].paused_until < self.now {
             self.clients[c].paused_until = until;
             self.at(until, Event::Resume { c });
-            self.say(format!("c{c} pauses until {}", crate::clock::Shown(until)));
+            self.trace_event(format!("c{c} pauses until {}", crate::clock::Shown(until)));
         }
     }
 

@@ -141,7 +141,7 @@ impl World {
     fn check_turns(&mut self, m: usize, index: usize) {
         let Some(batch) = self.log.get().entries[index].batch.clone() else { return };
         if self.tracing() {
-            self.say(format!(
+            self.trace_event(format!(
                 "m{m} proposes entry {index}: term {} stamp {} {:?}",
                 batch.term, batch.stamp, batch.requests
             ));
@@ -161,7 +161,7 @@ impl World {
                 (&succeed.to.holder, succeed.to.instance),
                 &line,
             );
-            self.judge("queue grants follow ticket order", kept);
+            self.record_check("queue grants follow ticket order", kept);
         }
     }
 
@@ -302,7 +302,7 @@ impl World {
     fn answer(&mut self, m: usize, to: Option<(usize, LinkId, u64)>, reply: Reply) {
         let Some((c, link, frame)) = to else { return };
         if self.tracing() {
-            self.say(format!("m{m} answers c{c} {frame}: {}", shown(&reply)));
+            self.trace_event(format!("m{m} answers c{c} {frame}: {}", shown(&reply)));
         }
         let Some(after) = self.latency() else { return };
         let frame = Box::new(ServerFrame::reply(frame, reply));

@@ -254,7 +254,7 @@ impl World {
         }
         let broken = self.broken.take();
         if let Some(violation) = &broken {
-            self.say(format!("VIOLATION {violation}"));
+            self.trace_event(format!("VIOLATION {violation}"));
         }
         (self.ran, broken.map_or(Ok(()), Err))
     }
@@ -306,13 +306,13 @@ impl World {
         self.trace == Trace::Kept
     }
 
-    pub(crate) fn say(&mut self, line: String) {
+    pub(crate) fn trace_event(&mut self, line: String) {
         if self.tracing() {
             let _ = writeln!(self.ran.trace, "{} {line}", Shown(self.now));
         }
     }
 
-    pub(crate) fn judge(&mut self, invariant: &'static str, kept: Kept) {
+    pub(crate) fn record_check(&mut self, invariant: &'static str, kept: Kept) {
         if let Err(what) = kept {
             let (seed, at) = (self.seed, self.now);
             self.broken.get_or_insert(Violation { seed, at, invariant, what });
@@ -343,22 +343,22 @@ impl World {
             for (invariant, kept) in
                 self.invariants.look(key, [in_line, waiting], self.now, self.trouble.until())
             {
-                self.judge(invariant, kept);
+                self.record_check(invariant, kept);
             }
         }
         let kept = self.invariants.on_time.look(self.now, self.troubled());
-        self.judge("expiry is on time", kept);
+        self.record_check("expiry is on time", kept);
         for m in 0..self.members.len() {
             let runs =
                 self.members[m].leader.is_some() && self.members[m].stalled_until + 200 * MILLI < self.now;
             if let Some(what) = self.overdue(m).filter(|_| runs) {
-                self.judge("every request is answered", Err(what));
+                self.record_check("every request is answered", Err(what));
             }
         }
         for c in 0..self.clients.len() {
             if self.clients[c].paused_until + 50 * MILLI < self.now {
                 let kept = self.invariants.ends_once.look(c, self.now);
-                self.judge("every call ends exactly once", kept);
+                self.record_check("every call ends exactly once", kept);
             }
         }
     }
@@ -366,12 +366,12 @@ impl World {
     /// Checks that the final table is consistent, and that replaying the log reproduces it.
     fn look_back(&mut self) {
         let kept = self.table.check();
-        self.judge("the table is consistent", kept);
+        self.record_check("the table is consistent", kept);
         if self.seed.is_multiple_of(4) {
             let committed = self.log.get().committed;
             let again = self.replay(committed);
             let kept = same_bytes(&again, &self.table, "the replayed");
-            self.judge("nothing acknowledged is forgotten", kept);
+            self.record_check("nothing acknowledged is forgotten", kept);
         }
         debug_assert!(self.end < 60 * SECOND, "seeds are short");
     }

@@ -46,7 +46,7 @@ impl World {
             false => self.log.get().leader,
         };
         if self.tracing() {
-            self.say(format!("operator to m{m}: {command:?}"));
+            self.trace_event(format!("operator to m{m}: {command:?}"));
         }
         let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
         let named = operates::named(&command, &self.leases.keys[key]);

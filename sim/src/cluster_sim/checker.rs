@@ -25,7 +25,7 @@ use crate::{Ran, Trace, Violation};
 pub(crate) const POLL_INTERVAL: u64 = 20 * MILLI;
 
 #[derive(Default)]
-struct Judge {
+struct Checker {
     seed: u64,
     tracing: bool,
     ran: Ran,
@@ -47,38 +47,38 @@ struct Judge {
     stray_clients: BTreeSet<usize>,
     granted: u64,
     /// The highest revision reported to any client.
-    heard: u64,
+    max_revision: u64,
 }
 
 thread_local! {
-    static JUDGE: RefCell<Judge> = RefCell::default();
+    static CHECKER: RefCell<Checker> = RefCell::default();
 }
 
 /// Resets the checker for a new run.
 pub(crate) fn begin(seed: u64, trace: Trace) {
-    JUDGE.set(Judge { seed, tracing: trace == Trace::Kept, ..Judge::default() });
+    CHECKER.set(Checker { seed, tracing: trace == Trace::Kept, ..Checker::default() });
 }
 
 /// Returns the results of the run.
 pub(crate) fn end() -> (Ran, Result<(), Violation>) {
-    let judge = JUDGE.take();
-    (judge.ran, judge.broken.map_or(Ok(()), Err))
+    let checker = CHECKER.take();
+    (checker.ran, checker.broken.map_or(Ok(()), Err))
 }
 
 /// Marks the scenario as complete.
 pub(crate) fn close() {
-    JUDGE.with_borrow_mut(|it| it.closed = true);
+    CHECKER.with_borrow_mut(|it| it.closed = true);
 }
 
 /// Whether the scenario is complete or an invariant is violated.
 pub(crate) fn is_over() -> bool {
-    JUDGE.with_borrow(|it| it.closed || it.broken.is_some())
+    CHECKER.with_borrow(|it| it.closed || it.broken.is_some())
 }
 
 /// Counts an event, and writes its line if tracing is on.
-pub(crate) fn say(line: impl FnOnce() -> String) {
+pub(crate) fn trace_event(line: impl FnOnce() -> String) {
     let at = now();
-    JUDGE.with_borrow_mut(|it| {
+    CHECKER.with_borrow_mut(|it| {
         it.ran.events += 1;
         if it.tracing {
             let _ = writeln!(it.ran.trace, "{} {}", Shown(at), line());
@@ -88,19 +88,19 @@ pub(crate) fn say(line: impl FnOnce() -> String) {
 
 /// Records the initial number of voters.
 pub(crate) fn voters(voters: u64) {
-    JUDGE.with_borrow_mut(|it| it.ran.voters = voters);
+    CHECKER.with_borrow_mut(|it| it.ran.voters = voters);
 }
 
 /// Increments a counter.
 pub(crate) fn count(happened: Happened) {
-    JUDGE.with_borrow_mut(|it| it.ran.tally.count(happened));
+    CHECKER.with_borrow_mut(|it| it.ran.tally.count(happened));
 }
 
 /// Records the result of a check. Only the first violation is kept.
-pub(crate) fn judge(invariant: &'static str, kept: Kept) {
+pub(crate) fn record_check(invariant: &'static str, kept: Kept) {
     let Err(what) = kept else { return };
     let at = now();
-    JUDGE.with_borrow_mut(|it| {
+    CHECKER.with_borrow_mut(|it| {
         if it.tracing {
             let _ = writeln!(it.ran.trace, "{} VIOLATION {invariant}: {what}", Shown(at));
             for open in it.answers.lines() {
@@ -115,29 +115,29 @@ pub(crate) fn judge(invariant: &'static str, kept: Kept) {
 /// Records a disruption from now to `until`.
 pub(crate) fn trouble(until: u64) {
     let at = now();
-    JUDGE.with_borrow_mut(|it| it.trouble.lasts(at, until));
+    CHECKER.with_borrow_mut(|it| it.trouble.lasts(at, until));
 }
 
 /// Records that a member's clock drifts by more than rho.
 pub(crate) fn member_strays() {
     count(Happened::ClockStrayed);
-    JUDGE.with_borrow_mut(|it| it.invariants.strays = true);
+    CHECKER.with_borrow_mut(|it| it.invariants.strays = true);
 }
 
 /// Records that a client's clock drifts by more than rho.
 pub(crate) fn client_strays(client: usize) {
     count(Happened::ClockStrayed);
-    JUDGE.with_borrow_mut(|it| it.stray_clients.insert(client));
+    CHECKER.with_borrow_mut(|it| it.stray_clients.insert(client));
 }
 
 /// Checks an entry that a member has applied.
 pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, table: &Table) {
-    say(|| {
+    trace_event(|| {
         let (now, outcomes) = (table.now(), &applied.outcomes);
         format!("m{member} applies entry {id}: now {now}, {outcomes:?}")
     });
     let at = now();
-    let kept = JUDGE.with_borrow_mut(|it| {
+    let kept = CHECKER.with_borrow_mut(|it| {
         let reads = it.clock_forward.reads(member, id.index, table.now());
         reads.map_err(|what| ("the lease clock is monotonic", what))?;
         let is_first = it.replicas_agree.applied(member, id, batch, applied);
@@ -152,7 +152,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
         it.invariants.committed(&committed)
     });
     if let Err((invariant, what)) = kept {
-        judge(invariant, Err(what));
+        record_check(invariant, Err(what));
     }
 }
 
@@ -182,21 +182,21 @@ fn tally(ran: &mut Ran, batch: &Batch, applied: &Applied) {
 
 /// Checks a table that a member has loaded from its disk or from a received snapshot.
 pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
-    let kept = JUDGE.with_borrow_mut(|it| {
+    let kept = CHECKER.with_borrow_mut(|it| {
         it.clock_forward.reads(member, index.unwrap_or(0), table.now())?;
         it.replicas_agree.restored(member, index, table)
     });
-    judge("a snapshot or a restart forgets nothing", kept);
+    record_check("a snapshot or a restart forgets nothing", kept);
 }
 
 /// Gives the checker access to the pending waits.
-pub(crate) fn watches_over(waits: Waiters) {
-    JUDGE.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Leases::new().keys));
+pub(crate) fn set_waits(waits: Waiters) {
+    CHECKER.with_borrow_mut(|it| (it.waits, it.keys) = (waits, Leases::new().keys));
 }
 
 /// Counts the waits that are pending when `incarnation` installs a snapshot.
-pub(crate) fn came_upon(incarnation: Incarnation, table: &Table) {
-    JUDGE.with_borrow_mut(|it| {
+pub(crate) fn count_waits_at_snapshot(incarnation: Incarnation, table: &Table) {
+    CHECKER.with_borrow_mut(|it| {
         for (key, of) in it.keys.iter().enumerate() {
             let waits = it.waits.count(incarnation, key) as u64;
             it.ran.tally.add(Happened::WaitMetSnapshot, waits);
@@ -210,19 +210,19 @@ pub(crate) fn came_upon(incarnation: Incarnation, table: &Table) {
 /// Records and checks a client's current beliefs.
 pub(crate) fn believes(client: usize, beliefs: &[Believed]) {
     let at = now();
-    let kept = JUDGE.with_borrow_mut(|it| {
+    let kept = CHECKER.with_borrow_mut(|it| {
         if it.invariants.strays || it.stray_clients.contains(&client) {
             return Ok(());
         }
         it.invariants.one_believer.believes(client, beliefs);
         it.invariants.one_believer.check(client, at, &it.invariants.ledger)
     });
-    judge("one believer", kept);
+    record_check("one believer", kept);
 }
 
 /// Records an acknowledged grant of `ttl` nanoseconds, requested at `sent`.
 pub(crate) fn granted(token: u64, sent: u64, ttl: u64) {
-    JUDGE.with_borrow_mut(|it| {
+    CHECKER.with_borrow_mut(|it| {
         it.granted += 1;
         it.invariants.never_early.answered(Token::from_u64(token), sent, ttl);
     });
@@ -230,63 +230,63 @@ pub(crate) fn granted(token: u64, sent: u64, ttl: u64) {
 
 /// How many grants and extends were answered.
 pub(crate) fn grants() -> u64 {
-    JUDGE.with_borrow(|it| it.granted)
+    CHECKER.with_borrow(|it| it.granted)
 }
 
 /// Records a revision reported to a client. Returns the previous maximum.
-pub(crate) fn heard(revision: u64) -> u64 {
-    JUDGE.with_borrow_mut(|it| {
-        let before = it.heard;
-        it.heard = it.heard.max(revision);
+pub(crate) fn record_revision(revision: u64) -> u64 {
+    CHECKER.with_borrow_mut(|it| {
+        let before = it.max_revision;
+        it.max_revision = it.max_revision.max(revision);
         before
     })
 }
 
 /// Records a client call with deadline `by`.
-pub(crate) fn calls(client: usize, op: u64, by: u64) {
-    JUDGE.with_borrow_mut(|it| it.invariants.ends_once.asked(client, op, by));
+pub(crate) fn record_call(client: usize, op: u64, by: u64) {
+    CHECKER.with_borrow_mut(|it| it.invariants.ends_once.asked(client, op, by));
 }
 
 /// Records that a client abandoned a call.
-pub(crate) fn abandons(client: usize, op: u64) {
-    JUDGE.with_borrow_mut(|it| it.invariants.ends_once.abandoned(client, op));
+pub(crate) fn record_abandon(client: usize, op: u64) {
+    CHECKER.with_borrow_mut(|it| it.invariants.ends_once.abandoned(client, op));
 }
 
 /// Records that a call completed.
-pub(crate) fn called(client: usize, op: u64) {
-    let kept = JUDGE.with_borrow_mut(|it| it.invariants.ends_once.ended(client, op));
-    judge("every call ends exactly once", kept);
+pub(crate) fn record_completion(client: usize, op: u64) {
+    let kept = CHECKER.with_borrow_mut(|it| it.invariants.ends_once.ended(client, op));
+    record_check("every call ends exactly once", kept);
 }
 
 /// Checks a running client for overdue calls.
-pub(crate) fn look_at_client(client: usize) {
+pub(crate) fn check_client(client: usize) {
     let at = now();
-    let kept = JUDGE.with_borrow_mut(|it| it.invariants.ends_once.look(client, at));
-    judge("every call ends exactly once", kept);
+    let kept = CHECKER.with_borrow_mut(|it| it.invariants.ends_once.look(client, at));
+    record_check("every call ends exactly once", kept);
 }
 
 /// Records a request to a member, and returns its id.
-pub(crate) fn asks(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64 {
+pub(crate) fn record_request(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64 {
     let at = now();
-    JUDGE.with_borrow_mut(|it| it.answers.asked(at, incarnation, what, by))
+    CHECKER.with_borrow_mut(|it| it.answers.asked(at, incarnation, what, by))
 }
 
 /// Records the response to a request.
 pub(crate) fn record_response(ask: u64) {
-    let kept = JUDGE.with_borrow_mut(|it| it.answers.record_response(ask));
-    judge("every request is answered once", kept);
+    let kept = CHECKER.with_borrow_mut(|it| it.answers.record_response(ask));
+    record_check("every request is answered once", kept);
 }
 
 /// Records that a member dropped a request.
 pub(crate) fn dropped(ask: u64) {
-    let kept = JUDGE.with_borrow_mut(|it| it.answers.dropped(ask, executor::is_alive));
-    judge("every request is answered once", kept);
+    let kept = CHECKER.with_borrow_mut(|it| it.answers.dropped(ask, executor::is_alive));
+    record_check("every request is answered once", kept);
 }
 
 /// Checks for overdue responses and expiries.
 pub(crate) fn look() {
     let at = now();
-    let (response, on_time) = JUDGE.with_borrow_mut(|it| {
+    let (response, on_time) = CHECKER.with_borrow_mut(|it| {
         // Deadlines follow the member's clock, so excessive drift voids these checks.
         if it.invariants.strays {
             return (Ok(()), Ok(()));
@@ -294,42 +294,42 @@ pub(crate) fn look() {
         let on_time = it.invariants.on_time.look(at, it.trouble.so_far(at));
         (it.answers.look(at, executor::runs_since), on_time)
     });
-    judge("every request is answered once", response);
-    judge("expiry is on time", on_time);
+    record_check("every request is answered once", response);
+    record_check("expiry is on time", on_time);
 }
 
 /// Records a member's view of the leader. Returns true for the first report of that term.
-pub(crate) fn leads(member: u64, term: u64, leader: u64) -> bool {
-    let known = JUDGE.with_borrow_mut(|it| it.one_leader.known(member, term, leader));
+pub(crate) fn record_leader(member: u64, term: u64, leader: u64) -> bool {
+    let known = CHECKER.with_borrow_mut(|it| it.one_leader.known(member, term, leader));
     let news = known.as_ref().is_ok_and(|news| *news);
     if news {
         count(Happened::Elected);
-        say(|| format!("m{leader} leads term {term}"));
+        trace_event(|| format!("m{leader} leads term {term}"));
     }
-    judge("one leader per term", known.map(drop));
+    record_check("one leader per term", known.map(drop));
     news
 }
 
 /// Checks that a registered wait is answered as soon as `key` is free in its member's table, even
 /// during a disruption. `waits` is the arrival time of the oldest such wait.
-pub(crate) fn stands(member: u64, key: usize, waits: Option<u64>) {
+pub(crate) fn check_registered_waits(member: u64, key: usize, waits: Option<u64>) {
     let at = now();
-    let kept = JUDGE.with_borrow_mut(|it| {
+    let kept = CHECKER.with_borrow_mut(|it| {
         it.served.entry(member).or_default().look(key, Who::LookedAt, waits, at, 0, 2 * POLL_INTERVAL)
     });
-    judge("freeing a lease answers its waits", kept);
+    record_check("freeing a lease answers its waits", kept);
 }
 
 /// Checks that waiters for a free `key` are served in time. `waits` is the oldest arrival time, and
 /// `slow` is the maximum extra latency of a frame.
-pub(crate) fn waits(member: u64, key: usize, who: Who, waits: Option<u64>, slow: u64) {
+pub(crate) fn check_waiters(member: u64, key: usize, who: Who, waits: Option<u64>, slow: u64) {
     let at = now();
     // Allow for consecutive read barriers and forwards, each with several network hops.
     let bound = SERVED_WITHIN + 12 * slow;
-    let kept = JUDGE.with_borrow_mut(|it| {
+    let kept = CHECKER.with_borrow_mut(|it| {
         let calm_since = it.trouble.until();
         let waits = waits.filter(|_| calm_since < at);
         it.served.entry(member).or_default().look(key, who, waits, at, calm_since, bound)
     });
-    judge("waiters for a free lease are served", kept);
+    record_check("waiters for a free lease are served", kept);
 }
