@@ -1,6 +1,6 @@
 //! A simulated client: the real session state machine on a drifting clock. It randomly claims,
 //! acquires, waits, extends, releases and transfers. Its frames reach a member through
-//! [`super::asks`].
+//! [`super::requests`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use client::machine::{Ask, Config, Done, Effect, Input, LinkId, Machine, OpId};
 use openraft_rt::{AsyncRuntime as _, Select2};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use super::asks::{self, From};
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
+use super::requests::{self, ReplyAddress};
 use super::runtime::Simulated;
 use crate::caller::{Asking, Lines, Named};
 use crate::clock::Rate;
@@ -194,8 +194,8 @@ impl Client {
             if let Some((up, handle)) = cluster.handle_of(member)
                 && up == incarnation
             {
-                let to = From { inbox, link, frame: frame.id, sent, cluster };
-                asks::put(&leases, frame, &handle, incarnation, to);
+                let to = ReplyAddress { inbox, link, frame: frame.id, sent, cluster };
+                requests::submit(&leases, frame, &handle, incarnation, to);
             }
         });
     }

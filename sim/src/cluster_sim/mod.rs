@@ -15,10 +15,9 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `lives`.
-//! * Load: `clients`, `asks`, `operator`, `steward` and `faults`.
+//! * Load: `clients`, `requests`, `operator`, `steward` and `faults`.
 //! * Checks: `lookout` polls the members, and `checker` evaluates the invariants.
 
-mod asks;
 mod checker;
 mod clients;
 mod cluster;
@@ -30,6 +29,7 @@ mod lookout;
 mod network;
 mod operator;
 mod outage;
+mod requests;
 mod runtime;
 mod steward;
 mod waiters;
@@ -142,8 +142,8 @@ async fn live() {
     let clients = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
         .map(|number| begin_client(number, &cluster))
         .collect();
-    executor::spawn_in(0, asks::read(cluster.clone()));
-    executor::spawn_in(0, asks::stand_by(cluster.clone()));
+    executor::spawn_in(0, requests::read(cluster.clone()));
+    executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, lookout::look(cluster.clone()));
     executor::spawn_in(0, operator::live(cluster.clone(), FAULTS));
     executor::spawn_in(0, steward::live(cluster.clone(), FAULTS));

@@ -21,7 +21,7 @@ use crate::tally::Happened;
 
 /// The destination of a response.
 #[derive(Clone)]
-pub(crate) struct From {
+pub(crate) struct ReplyAddress {
     pub(crate) inbox: UnboundedSender<Input>,
     pub(crate) link: LinkId,
     pub(crate) frame: u64,
@@ -30,7 +30,7 @@ pub(crate) struct From {
     pub(crate) cluster: Cluster,
 }
 
-impl From {
+impl ReplyAddress {
     fn reply(&self, reply: Reply) {
         if let Reply::Granted(grant) = &reply
             && grant.confirmed
@@ -52,75 +52,81 @@ impl From {
 }
 
 /// Sends the one response to a request. Reports to the checker if it is dropped unused.
-struct Owed {
-    ask: u64,
+struct Responder {
+    request_id: u64,
     key: usize,
     transferred: Option<u64>,
-    to: From,
-    given: bool,
+    to: ReplyAddress,
+    responded: bool,
 }
 
-impl Owed {
-    fn give(self, response: ReplicaResponse) {
+impl Responder {
+    fn respond(self, response: ReplicaResponse) {
         let reply = front_end::reply(self.key, self.transferred, response);
         self.send_reply(reply);
     }
 
     fn send_reply(mut self, reply: Reply) {
-        self.given = true;
-        checker::record_response(self.ask);
+        self.responded = true;
+        checker::record_response(self.request_id);
         self.to.reply(reply);
     }
 }
 
-impl Drop for Owed {
+impl Drop for Responder {
     fn drop(&mut self) {
-        if !self.given {
-            checker::dropped(self.ask);
+        if !self.responded {
+            checker::dropped(self.request_id);
         }
     }
 }
 
 /// Submits a frame to a member.
-pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnation: Incarnation, to: From) {
+pub(crate) fn submit(
+    leases: &Leases,
+    frame: ClientFrame,
+    handle: &Handle,
+    incarnation: Incarnation,
+    to: ReplyAddress,
+) {
     let transferred = match &frame.call {
         Call::Transfer(transfer) => Some(transfer.token),
         _ => None,
     };
     let key = leases.index(front_end::name_of(&frame.call));
     let what = frame.call.clone();
-    let owed = |by: Option<Ttl>| {
+    let responder = |by: Option<Ttl>| {
         let by = by.map(|by| now() + by.as_nanos());
-        Owed {
-            ask: checker::record_request(incarnation, what.clone(), by),
+        Responder {
+            request_id: checker::record_request(incarnation, what.clone(), by),
             key,
             transferred,
             to: to.clone(),
-            given: false,
+            responded: false,
         }
     };
     match leases.request(frame.call) {
         ReplicaRequest::Immediate(reply) => to.reply(reply),
         ReplicaRequest::Cancel(_) => to.reply(Reply::Cancelled),
         ReplicaRequest::Command(command, named, heir, deadline) => {
-            let owed = owed(Some(deadline));
+            let responder = responder(Some(deadline));
             let reply = Box::new(move |response| {
                 if let Answer::Decided { at, .. } = &response {
                     checker::record_revision(at.revision.0);
                 }
-                owed.give(ReplicaResponse::Answer(response));
+                responder.respond(ReplicaResponse::Answer(response));
             });
             handle.propose(Proposal { command, named, heir, deadline, reply });
         }
         ReplicaRequest::Acquire(claim, timeout_ms) => {
-            let owed = owed(None);
+            let responder = responder(None);
             let guard = to.cluster.lines.insert(incarnation, key);
             let reply = Box::new(move |response| {
                 drop(guard);
                 if !matches!(response, Answer::Decided { .. }) {
                     checker::count(Happened::AcquireEnded);
                 }
-                owed.give(ReplicaResponse::Answer(response));
+                responder.respond(ReplicaResponse::Answer(response));
             });
             let wait = handle.acquire(claim, reply);
             let handle = handle.clone();
@@ -130,17 +136,17 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
             });
         }
         ReplicaRequest::Wait(of, after, timeout_ms) => {
-            let owed = Arc::new(Mutex::new(Some(owed(None))));
+            let responder = Arc::new(Mutex::new(Some(responder(None))));
             let guard = to.cluster.waits.insert(incarnation, key);
-            let answer = Arc::clone(&owed);
+            let answer = Arc::clone(&responder);
             let reply = Box::new(move |response| {
                 drop(guard);
                 checker::count(match response {
                     Waited::Free(_) => Happened::WaitTold,
                     _ => Happened::WaitEnded,
                 });
-                if let Some(owed) = taken(&answer) {
-                    owed.give(ReplicaResponse::Waited(response));
+                if let Some(responder) = taken(&answer) {
+                    responder.respond(ReplicaResponse::Waited(response));
                 }
             });
             let wait = handle.wait(of, after, reply);
@@ -151,16 +157,16 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
                     checker::count(Happened::WaitEnded);
-                    if let Some(owed) = taken(&owed) {
-                        owed.send_reply(front_end::error_reply(Code::StillHeld, None));
+                    if let Some(responder) = taken(&responder) {
+                        responder.send_reply(front_end::error_reply(Code::StillHeld, None));
                     }
                 }
             });
         }
         ReplicaRequest::Get(of) => {
-            let owed = owed(Some(lease::DEADLINE_DEFAULT));
+            let responder = responder(Some(lease::DEADLINE_DEFAULT));
             let reply = Box::new(move |table: Result<(&lease::Table, replica::Reading), _>| {
-                owed.give(match table {
+                responder.respond(match table {
                     Ok((table, at)) => ReplicaResponse::Lease(table.get(&of).map(Box::new), at),
                     Err(why) => ReplicaResponse::Unavailable(why),
                 });
@@ -170,13 +176,13 @@ pub(crate) fn put(leases: &Leases, frame: ClientFrame, handle: &Handle, incarnat
     }
 }
 
-fn taken(owed: &Mutex<Option<Owed>>) -> Option<Owed> {
-    owed.lock().unwrap_or_else(PoisonError::into_inner).take()
+fn taken(responder: &Mutex<Option<Responder>>) -> Option<Responder> {
+    responder.lock().unwrap_or_else(PoisonError::into_inner).take()
 }
 
 /// Keeps a long wait pending for every lease at every member. On a partitioned member, such a wait
 /// may have to be answered from a snapshot instead of an entry.
-pub(crate) async fn stand_by(cluster: Cluster) {
+pub(crate) async fn keep_waits_pending(cluster: Cluster) {
     let leases = Leases::new();
     let pace = with_rng(|it| it.pick(&[200, 1_000, 3_000]));
     loop {
@@ -197,12 +203,12 @@ pub(crate) async fn stand_by(cluster: Cluster) {
 fn wait_long(cluster: &Cluster, leases: &Leases, name: &str, handle: &Handle, incarnation: Incarnation) {
     // The response is discarded. The checker sees it when it is sent.
     let (inbox, _) = unbounded_channel();
-    let to = From { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
+    let to = ReplyAddress { inbox, link: LinkId(0), frame: 0, sent: now(), cluster: cluster.clone() };
     let timeout_ms = Some(with_rng(|it| it.pick(&[2_000, 10_000, 30_000])));
     let key = leases.index(name);
     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), name.to_owned());
     let call = Call::Wait(api::Wait { namespace, name, after: None, timeout_ms });
-    put(leases, ClientFrame { id: 0, call }, handle, incarnation, to);
+    submit(leases, ClientFrame { id: 0, call }, handle, incarnation, to);
     let registered = cluster.waits.newest(incarnation, key);
     let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
         if let (Ok(_), Some(wait)) = (read, registered) {
