@@ -15,7 +15,7 @@
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `lives`.
-//! * Load: `clients`, `requests`, `operator`, `steward` and `faults`.
+//! * Load: `clients`, `requests`, `operator`, `membership_operator` and `faults`.
 //! * Checks: `lookout` polls the members, and `checker` evaluates the invariants.
 
 mod checker;
@@ -26,12 +26,12 @@ mod executor;
 mod faults;
 mod lives;
 mod lookout;
+mod membership_operator;
 mod network;
 mod operator;
 mod outage;
 mod requests;
 mod runtime;
-mod steward;
 mod waiters;
 
 use std::cell::Cell;
@@ -146,7 +146,7 @@ async fn live() {
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, lookout::look(cluster.clone()));
     executor::spawn_in(0, operator::live(cluster.clone(), FAULTS));
-    executor::spawn_in(0, steward::live(cluster.clone(), FAULTS));
+    executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
     faults::strike(cluster.clone(), clients, FAULTS).await;
     heals(&cluster).await;
     checker::close();

@@ -21,9 +21,9 @@ use crate::tally::Happened;
 /// Maximum number of members at a time.
 const MEMBERS_MAX: usize = 7;
 /// An observer is promoted only if it lags by fewer entries than this.
-const LACKS_MAX: u64 = 50;
+const LAG_MAX: u64 = 50;
 
-struct Steward {
+struct MembershipOperator {
     cluster: Cluster,
     /// Members with an acknowledged removal.
     removed: Vec<u64>,
@@ -38,30 +38,31 @@ struct Steward {
 type Members = BTreeMap<u64, MemberView>;
 
 /// Makes random changes until `calm`, and only repairs after that.
-pub(crate) async fn live(cluster: Cluster, calm: u64) {
+pub(crate) async fn run(cluster: Cluster, calm: u64) {
     let ends_drains = with_rng(|it| it.one_in(2));
-    let mut steward = Steward { cluster, removed: Vec::new(), address_last: 0, ends_drains, calm };
+    let mut operator =
+        MembershipOperator { cluster, removed: Vec::new(), address_last: 0, ends_drains, calm };
     let pace = with_rng(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
     loop {
         let next = now() + with_rng(|it| it.millis(50, pace));
         sleep_until(next.min(calm.max(now() + 200 * MILLI))).await;
-        let is_calm = steward.is_calm();
-        let Ok(members) = steward.ask(MemberChange::List).await else { continue };
-        steward.cluster.note_members(members.iter().map(|(id, member)| (*id, member.is_voter)).collect());
-        members.keys().for_each(|id| steward.leaves(*id, false));
-        let ruined = steward.cluster.ruined();
+        let is_calm = operator.is_calm();
+        let Ok(members) = operator.request(MemberChange::List).await else { continue };
+        operator.cluster.note_members(members.iter().map(|(id, member)| (*id, member.is_voter)).collect());
+        members.keys().for_each(|id| operator.set_leaving(*id, false));
+        let ruined = operator.cluster.ruined();
         if is_calm {
-            steward.tidy(&members).await;
+            operator.reconcile(&members).await;
         }
         match ruined.first() {
-            Some(ruined) => steward.mend(&members, *ruined).await,
-            None if !is_calm => steward.change(&members).await,
+            Some(ruined) => operator.repair(&members, *ruined).await,
+            None if !is_calm => operator.change(&members).await,
             None => {}
         }
     }
 }
 
-impl Steward {
+impl MembershipOperator {
     fn is_calm(&self) -> bool {
         now() >= self.calm
     }
@@ -69,7 +70,7 @@ impl Steward {
     /// Sends a change to the leader or a random member. After faults stop, it always prefers the
     /// leader. A host that never joined would wait until the deadline, and use up the recovery
     /// time.
-    async fn ask(&self, change: MemberChange) -> Result<Members, Unchanged> {
+    async fn request(&self, change: MemberChange) -> Result<Members, Unchanged> {
         let any = with_rng(|it| it.pick(&self.cluster.ids()));
         let leader = self.cluster.leader().filter(|_| with_rng(|it| !it.one_in(4)) || self.is_calm());
         let member = leader.unwrap_or(any);
@@ -112,10 +113,10 @@ impl Steward {
         let followers: Vec<u64> = voters.iter().copied().filter(|id| !members[id].leads).collect();
         let ready: Vec<u64> = observers.iter().copied().filter(|id| is_ready(&members[id])).collect();
         match with_rng(|it| it.below(12)) {
-            0..2 if members.len() < MEMBERS_MAX => self.observe().await,
+            0..2 if members.len() < MEMBERS_MAX => self.add_observer().await,
             2 if ready.len() >= 2 && voters.len() < 5 => {
                 let pair = BTreeSet::from([ready[0], ready[1]]);
-                if self.ask(MemberChange::Promote(pair)).await.is_ok() {
+                if self.request(MemberChange::Promote(pair)).await.is_ok() {
                     checker::count(Happened::VoterPromoted);
                     checker::count(Happened::VoterPromoted);
                 }
@@ -130,7 +131,7 @@ impl Steward {
             }
             7 if !self.removed.is_empty() => {
                 let id = with_rng(|it| it.pick(&self.removed));
-                let again = self.ask(MemberChange::Add { id, address: address(id) }).await;
+                let again = self.request(MemberChange::Add { id, address: address(id) }).await;
                 if again.is_ok() {
                     let kept = Err(format!("m{id} was removed, and then added again with the same id"));
                     checker::record_check("member ids are never reused", kept);
@@ -149,7 +150,7 @@ impl Steward {
             }
             _ if voters.len() > 1 => {
                 let to = with_rng(|it| (!it.one_in(3)).then(|| it.pick(&voters)));
-                if self.ask(MemberChange::Lead(to)).await.is_ok() {
+                if self.request(MemberChange::Lead(to)).await.is_ok() {
                     checker::count(Happened::LeadHandedOn);
                 }
             }
@@ -162,10 +163,10 @@ impl Steward {
     }
 
     /// Starts a new member and adds it as an observer.
-    async fn observe(&mut self) {
+    async fn add_observer(&mut self) {
         let id = self.cluster.add(First::Added);
         self.cluster.start(id);
-        match self.ask(MemberChange::Add { id, address: address(id) }).await {
+        match self.request(MemberChange::Add { id, address: address(id) }).await {
             Ok(_) => checker::count(Happened::ObserverAdded),
             Err(Unchanged::Unknown) => {}
             Err(_) => self.cluster.retire(id),
@@ -173,15 +174,15 @@ impl Steward {
     }
 
     async fn remove(&mut self, ids: BTreeSet<u64>) {
-        ids.iter().for_each(|id| self.leaves(*id, true));
-        if self.ask(MemberChange::Remove(ids.clone())).await.is_ok() {
+        ids.iter().for_each(|id| self.set_leaving(*id, true));
+        if self.request(MemberChange::Remove(ids.clone())).await.is_ok() {
             ids.into_iter().for_each(|id| self.removed(id));
         }
     }
 
     async fn replace(&mut self, old: u64, new: u64) {
-        self.leaves(old, true);
-        if self.ask(MemberChange::Replace { old, new }).await.is_ok() {
+        self.set_leaving(old, true);
+        if self.request(MemberChange::Replace { old, new }).await.is_ok() {
             checker::count(Happened::VoterReplaced);
             self.removed(old);
         }
@@ -192,7 +193,7 @@ impl Steward {
         self.address_last += 1;
         let address = format!("m{id}-{}:7401", self.address_last);
         self.cluster.wires.listen(id, address.clone());
-        if self.ask(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
+        if self.request(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
             checker::count(Happened::MemberMoved);
             checker::trace_event(|| format!("m{id} listens only at {address}"));
             checker::trouble(now());
@@ -201,13 +202,13 @@ impl Steward {
     }
 
     async fn drain(&self, id: u64, on: bool) {
-        if self.ask(MemberChange::Drain { id, on }).await.is_ok() {
+        if self.request(MemberChange::Drain { id, on }).await.is_ok() {
             checker::count(if on { Happened::MemberDrained } else { Happened::DrainEnded });
         }
     }
 
     /// Marks a member as possibly removed, which exempts it from liveness checks.
-    fn leaves(&self, id: u64, leaves: bool) {
+    fn set_leaving(&self, id: u64, leaves: bool) {
         self.cluster.place(id, |place| place.leaves = leaves);
     }
 
@@ -223,7 +224,7 @@ impl Steward {
     }
 
     /// Replaces a member that has rejected its disks. The new member has empty disks and a new id.
-    async fn mend(&mut self, members: &Members, ruined: u64) {
+    async fn repair(&mut self, members: &Members, ruined: u64) {
         let is_ruined = self.cluster.place(ruined, |place| place.ruined).unwrap_or(false);
         let Some(member) = members.get(&ruined).filter(|_| is_ruined) else { return };
         if !member.is_voter {
@@ -233,13 +234,13 @@ impl Steward {
         let coming = members.values().any(|it| !it.is_voter && self.cluster.handle_of(it.id).is_some());
         match ready {
             Some(new) => self.replace(ruined, new.id).await,
-            None if !coming => self.observe().await,
+            None if !coming => self.add_observer().await,
             None => {}
         }
     }
 
     /// Reconciles the membership with the existing hosts.
-    async fn tidy(&mut self, members: &Members) {
+    async fn reconcile(&mut self, members: &Members) {
         if self.ends_drains
             && let Some(draining) = members.values().find(|it| it.drains)
         {
@@ -258,5 +259,5 @@ impl Steward {
 }
 
 fn is_ready(member: &MemberView) -> bool {
-    member.lacks.is_some_and(|lacks| lacks < LACKS_MAX)
+    member.lacks.is_some_and(|lacks| lacks < LAG_MAX)
 }
