@@ -16,7 +16,7 @@
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
 //! * Members: `cluster` and `lives`.
 //! * Load: `clients`, `requests`, `operator`, `membership_operator` and `faults`.
-//! * Checks: `lookout` polls the members, and `checker` evaluates the invariants.
+//! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 
 mod checker;
 mod clients;
@@ -25,8 +25,8 @@ mod disk;
 mod executor;
 mod faults;
 mod lives;
-mod lookout;
 mod membership_operator;
+mod monitor;
 mod network;
 mod operator;
 mod outage;
@@ -144,7 +144,7 @@ async fn live() {
         .collect();
     executor::spawn_in(0, requests::read(cluster.clone()));
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
-    executor::spawn_in(0, lookout::look(cluster.clone()));
+    executor::spawn_in(0, monitor::run(cluster.clone()));
     executor::spawn_in(0, operator::live(cluster.clone(), FAULTS));
     executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
     faults::strike(cluster.clone(), clients, FAULTS).await;

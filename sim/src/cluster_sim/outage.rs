@@ -4,7 +4,7 @@
 
 use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
 use super::executor::{self, Incarnation, now, sleep};
-use super::{begin_client, checker, heals, lookout};
+use super::{begin_client, checker, heals, monitor};
 use crate::caller::Lines;
 use crate::rng::SECOND;
 
@@ -26,7 +26,7 @@ pub(super) async fn live() {
     (0..2).for_each(|number| {
         begin_client(number, &cluster);
     });
-    executor::spawn_in(0, lookout::look(cluster.clone()));
+    executor::spawn_in(0, monitor::run(cluster.clone()));
     sleep(HEALS_WITHIN).await;
     if let Some(lacks) = cluster.lacks() {
         checker::record_check("the cluster bootstraps", Err(lacks));

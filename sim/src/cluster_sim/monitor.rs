@@ -10,11 +10,11 @@ use crate::front_end::{Leases, NAMES};
 use crate::invariants::Who;
 
 /// The leader's id, incarnation and term.
-type Lead = (u64, Incarnation, u64);
+type LeaderId = (u64, Incarnation, u64);
 
-pub(crate) async fn look(cluster: Cluster) {
+pub(crate) async fn run(cluster: Cluster) {
     let leases = Leases::new();
-    let mut led: Option<Lead> = None;
+    let mut led: Option<LeaderId> = None;
     loop {
         sleep(checker::POLL_INTERVAL).await;
         let (mut leads, slow) = (None, cluster.wires.slow());
@@ -58,7 +58,7 @@ pub(crate) async fn look(cluster: Cluster) {
 }
 
 /// Whether the lease is free in the leader's table.
-fn is_free(cluster: &Cluster, leads: Option<Lead>, key: &Key) -> bool {
+fn is_free(cluster: &Cluster, leads: Option<LeaderId>, key: &Key) -> bool {
     let leader = leads.and_then(|(member, _, _)| cluster.handle_of(member));
     leader.is_some_and(|(_, handle)| handle.peek(|table, _| table.is_free(key)))
 }
