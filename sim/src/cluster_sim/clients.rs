@@ -49,7 +49,7 @@ struct Client {
 }
 
 /// Runs one client.
-pub(crate) async fn live(number: usize, rate: Rate, cluster: Cluster) {
+pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
     let (instance, seed) = with_rng(|it| (it.next() | 1, it.next()));
     let holder = HOLDERS[if with_rng(|it| it.one_in(4)) { 0 } else { number }];
     let endpoints = cluster.ids().iter().map(|id| format!("m{id}")).collect();
@@ -168,14 +168,14 @@ impl Client {
             Some((incarnation, _)) => {
                 self.links.insert(link, (member, incarnation));
                 self.later(Input::Opened { link });
-                self.watch_life(link, member, incarnation);
+                self.watch_incarnation(link, member, incarnation);
             }
             None => self.later(Input::Lost { link, cause: String::new() }),
         }
     }
 
     /// Breaks the connection when the member's incarnation ends.
-    fn watch_life(&self, link: LinkId, member: u64, incarnation: Incarnation) {
+    fn watch_incarnation(&self, link: LinkId, member: u64, incarnation: Incarnation) {
         let (inbox, cluster) = (self.inbox.clone(), self.cluster.clone());
         spawn_in(0, async move {
             while cluster.handle_of(member).is_some_and(|(up, _)| up == incarnation) && !inbox.is_closed() {

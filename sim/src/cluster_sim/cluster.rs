@@ -64,7 +64,7 @@ pub(crate) struct Cluster {
     pub(crate) sizes: Sizes,
     places: Arc<Mutex<BTreeMap<u64, Place>>>,
     ids_last: Arc<Mutex<u64>>,
-    lives: Arc<Mutex<Incarnation>>,
+    last_incarnation: Arc<Mutex<Incarnation>>,
     /// The membership as last listed. The value is true for voters.
     members: Arc<Mutex<BTreeMap<u64, bool>>>,
     /// A change of voters may be in progress.
@@ -81,7 +81,7 @@ impl Cluster {
             sizes,
             places: Arc::default(),
             ids_last: Arc::default(),
-            lives: Arc::default(),
+            last_incarnation: Arc::default(),
             members: Arc::new(Mutex::new((1..=sizes.voters).map(|id| (id, true)).collect())),
             revoting: Arc::default(),
         };
@@ -120,7 +120,7 @@ impl Cluster {
     }
 
     pub(crate) fn new_incarnation(&self) -> Incarnation {
-        next(&self.lives)
+        next(&self.last_incarnation)
     }
 
     fn places(&self) -> MutexGuard<'_, BTreeMap<u64, Place>> {

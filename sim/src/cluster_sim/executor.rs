@@ -128,7 +128,7 @@ pub(crate) fn spawn_in(incarnation: Incarnation, body: impl Future<Output = ()> 
 }
 
 /// Runs `act` with `incarnation` as the current incarnation.
-pub(crate) fn live<T>(incarnation: Incarnation, act: impl FnOnce() -> T) -> T {
+pub(crate) fn run_as<T>(incarnation: Incarnation, act: impl FnOnce() -> T) -> T {
     let before = with(|it| std::mem::replace(&mut it.incarnation, incarnation));
     let done = act();
     with(|it| it.incarnation = before);

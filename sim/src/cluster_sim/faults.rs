@@ -5,7 +5,7 @@ use super::checker;
 use super::cluster::Cluster;
 use super::disk::{self, At};
 use super::executor::{self, Incarnation, now, pause, resume, sleep, spawn_in, with_rng};
-use super::lives::Ends;
+use super::restarts::CrashKind;
 use crate::clock::Shown;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
@@ -41,20 +41,20 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
         false => it.millis(20, 500),
     });
     match with_rng(|it| it.below(14)) {
-        0 => crash(cluster, member, Ends::Killed),
-        1 => crash(cluster, member, Ends::PowerCut),
+        0 => crash(cluster, member, CrashKind::Killed),
+        1 => crash(cluster, member, CrashKind::PowerCut),
         2 => {
             if until_pending(cluster, member).await {
                 checker::count(Happened::CutInSync);
             }
-            crash(cluster, member, Ends::PowerCut);
+            crash(cluster, member, CrashKind::PowerCut);
         }
         3 => {
             // If possible, cut the power during one member's sync.
             until_pending(cluster, member).await;
             checker::trace_event(|| "all members lose power".to_owned());
             checker::count(Happened::PowerCutOfAll);
-            cluster.ids().into_iter().for_each(|id| crash(cluster, id, Ends::PowerCut));
+            cluster.ids().into_iter().for_each(|id| crash(cluster, id, CrashKind::PowerCut));
         }
         4 => set_trap(cluster, member, At::LogSync),
         5 => set_trap(cluster, member, with_rng(|it| it.pick(&[At::Rename, At::NameSync]))),
@@ -73,11 +73,11 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
     }
 }
 
-fn crash(cluster: &Cluster, member: u64, how: Ends) {
+fn crash(cluster: &Cluster, member: u64, how: CrashKind) {
     let incarnation = cluster.incarnation(member);
     // The member may have been removed since it was chosen.
     if incarnation != 0 && executor::is_alive(incarnation) {
-        checker::count(if how == Ends::Killed { Happened::Killed } else { Happened::PowerCut });
+        checker::count(if how == CrashKind::Killed { Happened::Killed } else { Happened::PowerCut });
         cluster.crash(member, how);
         cluster.restart_later(member);
     }
@@ -105,7 +105,7 @@ fn crash_at_vote(cluster: &Cluster) {
     let Some(leader) = cluster.leader() else { return };
     let voted = cluster.wires.await_vote();
     checker::count(Happened::Killed);
-    cluster.crash(leader, Ends::Killed);
+    cluster.crash(leader, CrashKind::Killed);
     // Keep the old leader down until the vote. If it also voted for the candidate, a second
     // candidate could not win that term.
     cluster.restart_after(leader, with_rng(|it| it.millis(2_000, 4_000)));
@@ -114,7 +114,7 @@ fn crash_at_vote(cluster: &Cluster) {
         let Some((candidate, voter, answer)) = voted.await else { return };
         checker::trace_event(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
         checker::count(Happened::CutAfterVote);
-        cluster.crash(voter, Ends::PowerCut);
+        cluster.crash(voter, CrashKind::PowerCut);
         cluster.restart_after(voter, with_rng(|it| it.millis(5, 100)));
         if !executor::is_alive(cluster.incarnation(leader)) {
             cluster.restart_after(leader, with_rng(|it| it.millis(50, 300)));
@@ -181,7 +181,7 @@ fn decay(cluster: &Cluster, member: u64) {
         return;
     }
     checker::count(Happened::Killed);
-    cluster.crash(member, Ends::Killed);
+    cluster.crash(member, CrashKind::Killed);
     if cluster.place(member, |place| {
         place.decayed = place.disks.decay();
         place.decayed

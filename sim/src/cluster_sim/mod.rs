@@ -14,7 +14,7 @@
 //! limit.
 //!
 //! * Environment: `executor`, its adapter for openraft in `runtime`, `network` and `disk`.
-//! * Members: `cluster` and `lives`.
+//! * Members: `cluster` and `restarts`.
 //! * Load: `clients`, `requests`, `operator`, `membership_operator` and `faults`.
 //! * Checks: `monitor` polls the members, and `checker` evaluates the invariants.
 
@@ -24,13 +24,13 @@ mod cluster;
 mod disk;
 mod executor;
 mod faults;
-mod lives;
 mod membership_operator;
 mod monitor;
 mod network;
 mod operator;
 mod outage;
 mod requests;
+mod restarts;
 mod runtime;
 mod waiters;
 
@@ -86,12 +86,12 @@ const FAULTS: u64 = 60 * SECOND;
 /// Runs one seed on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
     let end = FAULTS + 2 * cluster::HEALS_WITHIN;
-    on_a_thread(seed, || run_here(seed, trace, end, live()))
+    on_a_thread(seed, || run_here(seed, trace, end, random_scenario()))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
 pub fn run_outage(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
-    on_a_thread(seed, || run_here(seed, trace, outage::END, outage::live()))
+    on_a_thread(seed, || run_here(seed, trace, outage::END, outage::run()))
 }
 
 fn on_a_thread<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
@@ -103,11 +103,11 @@ fn run_here(
     seed: u64,
     trace: Trace,
     end: u64,
-    story: impl Future<Output = ()> + Send + 'static,
+    scenario: impl Future<Output = ()> + Send + 'static,
 ) -> (Ran, Result<(), Violation>) {
     checker::begin(seed, trace);
     disk::clear();
-    let lived = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, story, checker::is_over)));
+    let lived = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, scenario, checker::is_over)));
     if let Err(panic) = lived {
         let what = panic.downcast_ref::<String>().cloned();
         let what = what.or_else(|| panic.downcast_ref::<&str>().map(|it| (*it).to_owned()));
@@ -126,7 +126,7 @@ fn run_here(
     (ran, kept)
 }
 
-async fn live() {
+async fn random_scenario() {
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
     let sizes = executor::with_rng(|it| Sizes {
         voters: it.pick(&[1, 3, 3, 3, 5]),
@@ -136,7 +136,7 @@ async fn live() {
     });
     checker::voters(sizes.voters);
     let cluster = Cluster::new(sizes);
-    let _over = Over(cluster.clone());
+    let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     let clients = (0..executor::with_rng(|it| it.between(2, clients::CLIENTS_MAX as u64)) as usize)
@@ -145,7 +145,7 @@ async fn live() {
     executor::spawn_in(0, requests::read(cluster.clone()));
     executor::spawn_in(0, requests::keep_waits_pending(cluster.clone()));
     executor::spawn_in(0, monitor::run(cluster.clone()));
-    executor::spawn_in(0, operator::live(cluster.clone(), FAULTS));
+    executor::spawn_in(0, operator::run(cluster.clone(), FAULTS));
     executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
     faults::strike(cluster.clone(), clients, FAULTS).await;
     heals(&cluster).await;
@@ -155,9 +155,9 @@ async fn live() {
 }
 
 /// Frees the cluster when dropped, however the run ends.
-struct Over(Cluster);
+struct ClusterGuard(Cluster);
 
-impl Drop for Over {
+impl Drop for ClusterGuard {
     fn drop(&mut self) {
         self.0.end();
     }
@@ -172,7 +172,7 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
         }
         false => executor::with_rng(Rate::any),
     };
-    executor::spawn_in(incarnation, clients::live(number, rate, cluster.clone()));
+    executor::spawn_in(incarnation, clients::run(number, rate, cluster.clone()));
     incarnation
 }
 

@@ -18,13 +18,13 @@ pub(crate) async fn run(cluster: Cluster) {
     loop {
         sleep(checker::POLL_INTERVAL).await;
         let (mut leads, slow) = (None, cluster.wires.slow());
-        let mut lives = Vec::new();
+        let mut incarnations = Vec::new();
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
             let status = handle.status();
             let stays = cluster.stays(member);
             if stays {
-                lives.push(incarnation);
+                incarnations.push(incarnation);
             }
             if let Some(leader) = status.leader {
                 checker::record_leader(member, status.term, leader);
@@ -49,7 +49,7 @@ pub(crate) async fn run(cluster: Cluster) {
         }
         led = leads;
         for key in 0..NAMES.len() {
-            let came = cluster.lines.oldest(&lives, key);
+            let came = cluster.lines.oldest(&incarnations, key);
             let came = came.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
             checker::check_waiters(0, key, Who::InLine, came, slow);
         }

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use super::SimWorld;
 use super::checker;
-use super::executor::{self, Incarnation, live, now, sleep_until, spawn_in, with_rng};
+use super::executor::{self, Incarnation, now, run_as, sleep_until, spawn_in, with_rng};
 use super::runtime::Simulated;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
@@ -104,7 +104,7 @@ impl Port {
         }
         let Some((incarnation, connection)) = self.wires.connection(self.from, self.to) else { return };
         let answering =
-            live(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
+            run_as(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
         let answering = answering.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
         let aim = if asks_for_vote(&frame) { self.wires.state().aim.take() } else { None };
         spawn_in(incarnation, async move {
@@ -179,7 +179,7 @@ impl Wires {
         }
         let (incarnation, peers) = self.state().up.get(&to)?.clone();
         if self.state().connections.get(&(from, to)).is_none_or(|wire| wire.incarnation != incarnation) {
-            let connection = Arc::new(Mutex::new(live(incarnation, || peers.connection(from))));
+            let connection = Arc::new(Mutex::new(run_as(incarnation, || peers.connection(from))));
             let old = self.state().connections.insert((from, to), Wire { incarnation, connection });
             drop(old);
         }

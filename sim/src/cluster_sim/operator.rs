@@ -11,7 +11,7 @@ use crate::operates;
 use crate::rng::MILLI;
 
 /// Sends random commands until `calm`, and then removes all pins.
-pub(crate) async fn live(cluster: Cluster, calm: u64) {
+pub(crate) async fn run(cluster: Cluster, calm: u64) {
     let leases = Leases::new();
     let pace = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
     loop {

@@ -15,12 +15,12 @@ pub(super) const END: u64 = OUTAGE + 4 * HEALS_WITHIN;
 /// A member must stop serving after this long without a leader.
 const BEHIND: u64 = 5 * SECOND;
 
-pub(super) async fn live() {
+pub(super) async fn run() {
     let sizes =
         Sizes { voters: 3, segment_bytes: 64 * 1_024, snapshot_log_bytes: 4_000, lines: Lines::Often };
     checker::voters(sizes.voters);
     let cluster = Cluster::new(sizes);
-    let _over = super::Over(cluster.clone());
+    let _over = super::ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
     (0..2).for_each(|number| {
@@ -32,7 +32,7 @@ pub(super) async fn live() {
         checker::record_check("the cluster bootstraps", Err(lacks));
     }
 
-    let lives = lives(&cluster);
+    let incarnations = incarnations(&cluster);
     checker::trouble(now() + OUTAGE);
     let ids = cluster.ids();
     for from in &ids {
@@ -51,7 +51,7 @@ pub(super) async fn live() {
     checker::trouble(now());
     checker::trace_event(|| "the partition heals".to_owned());
     heals(&cluster).await;
-    if self::lives(&cluster) != lives {
+    if self::incarnations(&cluster) != incarnations {
         let kept = Err("a member restarted".to_owned());
         checker::record_check("members recover without a restart", kept);
     }
@@ -60,7 +60,7 @@ pub(super) async fn live() {
     std::future::pending::<()>().await;
 }
 
-fn lives(cluster: &Cluster) -> Vec<(Incarnation, bool)> {
+fn incarnations(cluster: &Cluster) -> Vec<(Incarnation, bool)> {
     let incarnation = |id| (cluster.incarnation(id), executor::is_alive(cluster.incarnation(id)));
     cluster.ids().into_iter().map(incarnation).collect()
 }

@@ -60,9 +60,9 @@ impl Waiters {
     }
 
     /// The arrival time of the oldest waiter for a lease in any of these incarnations.
-    pub(crate) fn oldest(&self, lives: &[Incarnation], key: usize) -> Option<u64> {
+    pub(crate) fn oldest(&self, incarnations: &[Incarnation], key: usize) -> Option<u64> {
         let state = self.state();
-        let firsts = lives.iter().filter_map(|incarnation| {
+        let firsts = incarnations.iter().filter_map(|incarnation| {
             state.waits.range((*incarnation, key, 0)..(*incarnation, key + 1, 0)).next()
         });
         firsts.map(|(_, waiter)| waiter.arrived).min()

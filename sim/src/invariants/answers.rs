@@ -48,9 +48,9 @@ impl Answers {
     }
 
     /// Records a dropped request. This is a violation if its incarnation is still alive.
-    pub(crate) fn dropped(&mut self, ask: u64, lives: impl Fn(u64) -> bool) -> Kept {
+    pub(crate) fn dropped(&mut self, ask: u64, is_alive: impl Fn(u64) -> bool) -> Kept {
         match self.open.remove(&ask) {
-            Some(open) if lives(open.incarnation) => {
+            Some(open) if is_alive(open.incarnation) => {
                 Err(format!("{:?} was dropped without a response", open.what))
             }
             _ => Ok(()),

@@ -33,11 +33,11 @@ impl OneBeliever {
     /// Checks one client against all others. Calling this after each input is enough, because only
     /// an input can start a belief.
     pub(crate) fn check(&self, client: usize, now: u64, ledger: &Ledger) -> Kept {
-        let lives =
+        let is_alive =
             |belief: &&Believed| now < belief.until && !ledger.cut.contains(&Token::from_u64(belief.token));
-        for mine in self.clients[client].iter().filter(lives) {
+        for mine in self.clients[client].iter().filter(is_alive) {
             for (other, beliefs) in self.clients.iter().enumerate().filter(|(other, _)| *other != client) {
-                if let Some(theirs) = beliefs.iter().filter(lives).find(|theirs| theirs.key == mine.key) {
+                if let Some(theirs) = beliefs.iter().filter(is_alive).find(|theirs| theirs.key == mine.key) {
                     return Err(format!(
                         "clients {client} and {other} both believe that they hold lease {}: under token {} until {}, and under \
                          token {} until {}",

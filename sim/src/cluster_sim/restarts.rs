@@ -15,12 +15,12 @@ use crate::clock::Rate;
 use crate::tally::Happened;
 
 /// The clock that a member's replica reads.
-struct Skewed {
+struct DriftingClock {
     rate: Rate,
     strays: bool,
 }
 
-impl Clock for Skewed {
+impl Clock for DriftingClock {
     fn now(&self) -> Mono {
         Mono(self.rate.reads(now()))
     }
@@ -37,7 +37,7 @@ const SEAL_BYTES: u64 = 64;
 
 /// How a member's process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ends {
+pub(crate) enum CrashKind {
     /// All written data survives.
     Killed,
     /// Only synced data is sure to survive.
@@ -53,7 +53,7 @@ impl Cluster {
         });
         let Some((disks, trap, first, begun, decayed)) = begin else { return };
         let struck = self.clone();
-        trap.watch(&disks, move |at| struck.strike(member, incarnation, at));
+        trap.watch(&disks, move |at| struck.on_trap(member, incarnation, at));
         let options = self.options(member, first, begun, decayed);
         let on_fatal = {
             let cluster = self.clone();
@@ -67,7 +67,7 @@ impl Cluster {
         });
         let (rate, strays) = self.clock_rate(member);
         let parts = Parts::<SimWorld> {
-            clock: Arc::new(Skewed { rate, strays }),
+            clock: Arc::new(DriftingClock { rate, strays }),
             log_disk: Arc::new(disks.log),
             snapshot_disk: Arc::new(disks.snapshots),
             network: Port { from: member, to: member, address: String::new(), wires: self.wires.clone() },
@@ -78,8 +78,8 @@ impl Cluster {
         let cluster = self.clone();
         spawn_in(incarnation, async move {
             match replica::start(options, parts).await {
-                Ok(started) => cluster.is_up(member, incarnation, started).await,
-                Err(error) => cluster.refuses(member, incarnation, &error.to_string()),
+                Ok(started) => cluster.supervise(member, incarnation, started).await,
+                Err(error) => cluster.on_start_failure(member, incarnation, &error.to_string()),
             }
         });
     }
@@ -101,7 +101,7 @@ impl Cluster {
     }
 
     /// Handles a failed start. It is expected if the disks are corrupt.
-    fn refuses(&self, member: u64, incarnation: Incarnation, why: &str) {
+    fn on_start_failure(&self, member: u64, incarnation: Incarnation, why: &str) {
         checker::trace_event(|| format!("m{member} rejects its disks: {why}"));
         let decayed = self.place(member, |place| {
             place.ruined |= place.decayed;
@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     /// Checks a started member and connects it to the cluster. Then waits until it exits.
-    async fn is_up(&self, member: u64, incarnation: Incarnation, mut started: Member<SimWorld>) {
+    async fn supervise(&self, member: u64, incarnation: Incarnation, mut started: Member<SimWorld>) {
         if let Some(cut) = started.cut() {
             checker::trace_event(|| format!("m{member} truncated its log: {cut}"));
             checker::count(match cut.kind {
@@ -152,7 +152,7 @@ impl Cluster {
     }
 
     /// Ends a member's process.
-    pub(crate) fn crash(&self, member: u64, how: Ends) {
+    pub(crate) fn crash(&self, member: u64, how: CrashKind) {
         match self.incarnation(member) {
             // The member has never started, or has been removed.
             0 => return,
@@ -163,8 +163,8 @@ impl Cluster {
             place.disks.calm();
             place.disks = match (place.trap.take(), how) {
                 (Some(left), _) => left,
-                (None, Ends::PowerCut) => place.disks.power_cut(),
-                (None, Ends::Killed) => place.disks.killed(),
+                (None, CrashKind::PowerCut) => place.disks.power_cut(),
+                (None, CrashKind::Killed) => place.disks.killed(),
             };
             place.handle.take()
         });
@@ -174,7 +174,7 @@ impl Cluster {
     }
 
     /// Ends a member after its disk trap has fired.
-    fn strike(&self, member: u64, incarnation: Incarnation, at: At) {
+    fn on_trap(&self, member: u64, incarnation: Incarnation, at: At) {
         checker::count(match at {
             At::LogSync => Happened::SyncFailed,
             At::Rename | At::NameSync => Happened::CutInRename,
@@ -189,7 +189,7 @@ impl Cluster {
         let cluster = self.clone();
         spawn_in(0, async move {
             if cluster.incarnation(member) == incarnation {
-                cluster.crash(member, Ends::PowerCut);
+                cluster.crash(member, CrashKind::PowerCut);
                 cluster.restart_later(member);
             }
         });
@@ -216,7 +216,7 @@ impl Cluster {
 
     /// Stops a member and deletes its host.
     pub(crate) fn retire(&self, member: u64) {
-        self.crash(member, Ends::Killed);
+        self.crash(member, CrashKind::Killed);
         self.leave(member);
         checker::trace_event(|| format!("m{member} is retired"));
     }
