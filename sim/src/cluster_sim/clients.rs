@@ -15,7 +15,7 @@ use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
 use super::requests::{self, ReplyAddress};
-use super::runtime::Simulated;
+use super::runtime::SimRuntime;
 use crate::caller::{Asking, Lines, Named};
 use crate::clock::Rate;
 use crate::front_end::{Leases, NAMES};
@@ -61,7 +61,7 @@ pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
         rate,
         holder,
         instance,
-        lines: cluster.sizes.lines,
+        lines: cluster.parameters.lines,
         cluster,
         leases: Leases::new(),
         inbox,
@@ -81,7 +81,7 @@ impl Client {
         loop {
             let wake = self.machine.next_wake().map_or(u64::MAX, |at| self.rate.when(at.as_nanos()));
             let wake = wake.max(now() + 10 * MICRO);
-            let input = Simulated::select2(Box::pin(inputs.recv()), sleep_until(wake.min(act_at))).await;
+            let input = SimRuntime::select2(Box::pin(inputs.recv()), sleep_until(wake.min(act_at))).await;
             match input {
                 Select2::First(Some(input)) => self.input(input),
                 Select2::First(None) => return,

@@ -23,10 +23,10 @@ use crate::rng::MILLI;
 use crate::trouble::AFTERMATH;
 
 /// Time allowed for the cluster to recover after faults stop.
-pub(crate) const HEALS_WITHIN: u64 = 15_000 * MILLI;
+pub(crate) const RECOVERY_TIMEOUT: u64 = 15_000 * MILLI;
 
 /// A member's machine: the state that outlasts its incarnations.
-pub(crate) struct Place {
+pub(crate) struct Host {
     pub(crate) disks: Disks,
     pub(crate) trap: Trap,
     pub(crate) incarnation: Incarnation,
@@ -36,18 +36,18 @@ pub(crate) struct Place {
     pub(crate) first: First,
     pub(crate) begun: bool,
     /// A bit on its disks has flipped since its last successful start.
-    pub(crate) decayed: bool,
+    pub(crate) corrupted: bool,
     /// It has rejected its corrupt disks and will not restart.
-    pub(crate) ruined: bool,
+    pub(crate) unbootable: bool,
     /// It may have been removed.
-    pub(crate) leaves: bool,
+    pub(crate) leaving: bool,
     /// Its clocks run at a rate outside rho.
     pub(crate) strays: bool,
 }
 
 /// The parameters of a run, drawn from the seed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sizes {
+pub(crate) struct Parameters {
     pub(crate) voters: u64,
     pub(crate) segment_bytes: u64,
     pub(crate) snapshot_log_bytes: u64,
@@ -61,38 +61,38 @@ pub(crate) struct Cluster {
     /// Pending acquires, and pending waits.
     pub(crate) lines: Waiters,
     pub(crate) waits: Waiters,
-    pub(crate) sizes: Sizes,
-    places: Arc<Mutex<BTreeMap<u64, Place>>>,
+    pub(crate) parameters: Parameters,
+    hosts: Arc<Mutex<BTreeMap<u64, Host>>>,
     ids_last: Arc<Mutex<u64>>,
     last_incarnation: Arc<Mutex<Incarnation>>,
     /// The membership as last listed. The value is true for voters.
     members: Arc<Mutex<BTreeMap<u64, bool>>>,
     /// A change of voters may be in progress.
-    revoting: Arc<AtomicBool>,
+    reconfiguring: Arc<AtomicBool>,
 }
 
 impl Cluster {
     /// Creates the initial voters without starting them.
-    pub(crate) fn new(sizes: Sizes) -> Cluster {
+    pub(crate) fn new(parameters: Parameters) -> Cluster {
         let cluster = Cluster {
             wires: Wires::default(),
             lines: Waiters::default(),
             waits: Waiters::default(),
-            sizes,
-            places: Arc::default(),
+            parameters,
+            hosts: Arc::default(),
             ids_last: Arc::default(),
             last_incarnation: Arc::default(),
-            members: Arc::new(Mutex::new((1..=sizes.voters).map(|id| (id, true)).collect())),
-            revoting: Arc::default(),
+            members: Arc::new(Mutex::new((1..=parameters.voters).map(|id| (id, true)).collect())),
+            reconfiguring: Arc::default(),
         };
         let peer = |id| (id, Peer::at(address(id)));
-        let voters: BTreeMap<u64, Peer> = (1..=sizes.voters).map(peer).collect();
-        for _ in 0..sizes.voters {
+        let voters: BTreeMap<u64, Peer> = (1..=parameters.voters).map(peer).collect();
+        for _ in 0..parameters.voters {
             cluster.add(First::With(voters.clone()));
         }
         if with_rng(|it| it.one_in(12)) {
-            let stray = with_rng(|it| it.between(1, sizes.voters));
-            cluster.place(stray, |place| place.strays = true);
+            let stray = with_rng(|it| it.between(1, parameters.voters));
+            cluster.host(stray, |host| host.strays = true);
             checker::member_strays();
         }
         cluster
@@ -101,7 +101,7 @@ impl Cluster {
     /// Adds a host with empty disks, and returns its new member id.
     pub(crate) fn add(&self, first: First) -> u64 {
         let id = next(&self.ids_last);
-        let place = Place {
+        let host = Host {
             disks: Disks::default(),
             trap: Trap::default(),
             incarnation: 0,
@@ -109,12 +109,12 @@ impl Cluster {
             up_at: 0,
             first,
             begun: false,
-            decayed: false,
-            ruined: false,
-            leaves: false,
+            corrupted: false,
+            unbootable: false,
+            leaving: false,
             strays: false,
         };
-        self.places().insert(id, place);
+        self.hosts().insert(id, host);
         self.wires.listen(id, address(id));
         id
     }
@@ -123,31 +123,31 @@ impl Cluster {
         next(&self.last_incarnation)
     }
 
-    fn places(&self) -> MutexGuard<'_, BTreeMap<u64, Place>> {
-        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    fn hosts(&self) -> MutexGuard<'_, BTreeMap<u64, Host>> {
+        self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Calls `act` on a member's host. Returns `None` if the host has been deleted.
-    pub(crate) fn place<T>(&self, member: u64, act: impl FnOnce(&mut Place) -> T) -> Option<T> {
-        self.places().get_mut(&member).map(act)
+    pub(crate) fn host<T>(&self, member: u64, act: impl FnOnce(&mut Host) -> T) -> Option<T> {
+        self.hosts().get_mut(&member).map(act)
     }
 
     /// Breaks reference cycles at the end of a run, so that its memory is freed.
     pub(crate) fn end(&self) {
-        self.places().values().for_each(|place| place.disks.calm());
-        let places = std::mem::take(&mut *self.places());
-        drop(places);
+        self.hosts().values().for_each(|host| host.disks.clear_hooks());
+        let hosts = std::mem::take(&mut *self.hosts());
+        drop(hosts);
         self.wires.end();
     }
 
     /// Deletes a member's host.
     pub(crate) fn leave(&self, member: u64) {
-        let gone = self.places().remove(&member);
+        let gone = self.hosts().remove(&member);
         drop(gone);
     }
 
     pub(crate) fn ids(&self) -> Vec<u64> {
-        self.places().keys().copied().collect()
+        self.hosts().keys().copied().collect()
     }
 
     fn members(&self) -> MutexGuard<'_, BTreeMap<u64, bool>> {
@@ -160,12 +160,12 @@ impl Cluster {
 
     /// Whether a member belongs to the cluster, and is not about to leave it.
     pub(crate) fn stays(&self, member: u64) -> bool {
-        self.members().contains_key(&member) && self.place(member, |place| !place.leaves) == Some(true)
+        self.members().contains_key(&member) && self.host(member, |host| !host.leaving) == Some(true)
     }
 
     /// Whether a member has been up for long enough to have heard of its leader.
     pub(crate) fn is_settled(&self, member: u64) -> bool {
-        self.place(member, |place| place.up_at + AFTERMATH < executor::now()) == Some(true)
+        self.host(member, |host| host.up_at + AFTERMATH < executor::now()) == Some(true)
     }
 
     /// Records the membership. The value is true for voters.
@@ -175,12 +175,12 @@ impl Cluster {
 
     /// Whether the cluster may be in joint consensus, which also needs a majority of the old
     /// voters.
-    pub(crate) fn is_revoting(&self) -> bool {
-        self.revoting.load(Ordering::Relaxed)
+    pub(crate) fn is_reconfiguring(&self) -> bool {
+        self.reconfiguring.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn note_revoting(&self, revoting: bool) {
-        self.revoting.store(revoting, Ordering::Relaxed);
+    pub(crate) fn set_reconfiguring(&self, reconfiguring: bool) {
+        self.reconfiguring.store(reconfiguring, Ordering::Relaxed);
     }
 
     /// Whether a majority of the voters runs.
@@ -193,19 +193,19 @@ impl Cluster {
     }
 
     /// The members with corrupt disks, rejected or not yet read.
-    pub(crate) fn ruined(&self) -> BTreeSet<u64> {
-        self.places().iter().filter(|(_, place)| place.ruined || place.decayed).map(|(id, _)| *id).collect()
+    pub(crate) fn corrupted_members(&self) -> BTreeSet<u64> {
+        self.hosts().iter().filter(|(_, host)| host.unbootable || host.corrupted).map(|(id, _)| *id).collect()
     }
 
     /// The incarnation and handle of a member, if it is up.
     pub(crate) fn handle_of(&self, member: u64) -> Option<(Incarnation, Handle)> {
-        let places = self.places();
-        let place = places.get(&member)?;
-        place.handle.as_ref().map(|handle| (place.incarnation, handle.clone()))
+        let hosts = self.hosts();
+        let host = hosts.get(&member)?;
+        host.handle.as_ref().map(|handle| (host.incarnation, handle.clone()))
     }
 
     pub(crate) fn incarnation(&self, member: u64) -> Incarnation {
-        self.places().get(&member).map_or(0, |place| place.incarnation)
+        self.hosts().get(&member).map_or(0, |host| host.incarnation)
     }
 
     /// The leader with the highest term.
@@ -227,7 +227,7 @@ impl Cluster {
 
     /// Explains why the cluster is unhealthy. Returns `None` if all members serve and have caught
     /// up.
-    pub(crate) fn lacks(&self) -> Option<String> {
+    pub(crate) fn health_problem(&self) -> Option<String> {
         let status = self.status();
         let newest = status.values().flatten().map(|it| it.applied).max().unwrap_or(0);
         if self.leader().is_none() {
@@ -255,7 +255,7 @@ impl Cluster {
     }
 
     pub(crate) fn clock_rate(&self, member: u64) -> (Rate, bool) {
-        let strays = self.place(member, |place| place.strays).unwrap_or(false);
+        let strays = self.host(member, |host| host.strays).unwrap_or(false);
         (with_rng(if strays { Rate::stray } else { Rate::any }), strays)
     }
 }

@@ -17,7 +17,7 @@ use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynce
 
 use super::checker;
 use super::executor::{self, Incarnation, now, with_rng};
-use super::runtime::Simulated;
+use super::runtime::SimRuntime;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
@@ -67,7 +67,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
         match log.no_room() {
             // Retry even with an empty queue, because nothing is queued while the disk is full.
             Some(_) => {
-                let _: Select2<(), ()> = Simulated::select2(work, executor::sleep(ROOM_RETRY)).await;
+                let _: Select2<(), ()> = SimRuntime::select2(work, executor::sleep(ROOM_RETRY)).await;
                 pump.retry_room();
             }
             None => work.await,
@@ -103,7 +103,7 @@ pub(crate) struct Disks {
 
 impl Disks {
     /// Removes the hooks, which form reference cycles with the disks.
-    pub(crate) fn calm(&self) {
+    pub(crate) fn clear_hooks(&self) {
         self.log.calm();
         self.snapshots.calm();
     }
@@ -138,7 +138,7 @@ impl Disks {
     }
 
     /// Flips a random stored bit. Returns false if the chosen disk has no files.
-    pub(crate) fn decay(&self) -> bool {
+    pub(crate) fn corrupt(&self) -> bool {
         let disk = if with_rng(|it| it.one_in(3)) { &self.snapshots } else { &self.log };
         let names = disk.list().unwrap_or_default();
         let Some(name) = with_rng(|it| (!names.is_empty()).then(|| it.index(names.len()))) else {
@@ -158,7 +158,7 @@ impl Disks {
 
 /// The disk operation at which the power fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum At {
+pub(crate) enum CrashPoint {
     /// The next sync of the log, which fails.
     LogSync,
     /// Just before a snapshot is renamed.
@@ -169,15 +169,15 @@ pub(crate) enum At {
 
 /// A scheduled power cut, and the state of the disks once it has happened.
 #[derive(Clone, Default)]
-pub(crate) struct Trap(Arc<Mutex<(Option<At>, Option<Disks>)>>);
+pub(crate) struct Trap(Arc<Mutex<(Option<CrashPoint>, Option<Disks>)>>);
 
 impl Trap {
-    fn state(&self) -> MutexGuard<'_, (Option<At>, Option<Disks>)> {
+    fn state(&self) -> MutexGuard<'_, (Option<CrashPoint>, Option<Disks>)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Arms the trap, replacing any earlier setting.
-    pub(crate) fn set(&self, at: At) {
+    pub(crate) fn set(&self, at: CrashPoint) {
         self.state().0 = Some(at);
     }
 
@@ -195,7 +195,7 @@ impl Trap {
 
     /// Installs the hooks on an incarnation's disks. When the trap fires, `struck` must end the
     /// incarnation.
-    pub(crate) fn watch(&self, disks: &Disks, struck: impl Fn(At) + Clone + Send + Sync + 'static) {
+    pub(crate) fn watch(&self, disks: &Disks, struck: impl Fn(CrashPoint) + Clone + Send + Sync + 'static) {
         let hook = |is_log: bool| {
             let (trap, disks, struck) = (self.clone(), disks.clone(), struck.clone());
             move |act: Act<'_>| {
@@ -206,9 +206,9 @@ impl Trap {
                     checker::count(Happened::SnapshotTaken);
                 }
                 let at = match act {
-                    Act::Sync if is_log => At::LogSync,
-                    Act::Rename if !is_log => At::Rename,
-                    Act::SyncFolder if !is_log => At::NameSync,
+                    Act::Sync if is_log => CrashPoint::LogSync,
+                    Act::Rename if !is_log => CrashPoint::Rename,
+                    Act::SyncFolder if !is_log => CrashPoint::NameSync,
                     _ => return Ok(()),
                 };
                 let is_struck = trap.state().0.take_if(|trapped| *trapped == at).is_some();

@@ -32,13 +32,13 @@ pub(crate) type Incarnation = u64;
 #[derive(Default)]
 struct Ready(Mutex<BTreeSet<u64>>);
 
-struct Bell {
+struct TaskWaker {
     task: u64,
     ready: Arc<Ready>,
 }
 
-impl Wake for Bell {
-    fn wake(self: Arc<Bell>) {
+impl Wake for TaskWaker {
+    fn wake(self: Arc<TaskWaker>) {
         self.ready.0.lock().unwrap_or_else(PoisonError::into_inner).insert(self.task);
     }
 }
@@ -121,7 +121,7 @@ pub(crate) fn spawn(body: impl Future<Output = ()> + Send + 'static) {
 pub(crate) fn spawn_in(incarnation: Incarnation, body: impl Future<Output = ()> + Send + 'static) {
     with(|it| {
         it.last += 1;
-        let waker = Waker::from(Arc::new(Bell { task: it.last, ready: Arc::clone(&it.ready) }));
+        let waker = Waker::from(Arc::new(TaskWaker { task: it.last, ready: Arc::clone(&it.ready) }));
         waker.wake_by_ref();
         it.tasks.insert(it.last, Task { incarnation, body: Some(Box::pin(body)), waker });
     });

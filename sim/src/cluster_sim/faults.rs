@@ -3,35 +3,35 @@
 
 use super::checker;
 use super::cluster::Cluster;
-use super::disk::{self, At};
+use super::disk::{self, CrashPoint};
 use super::executor::{self, Incarnation, now, pause, resume, sleep, spawn_in, with_rng};
 use super::restarts::CrashKind;
 use crate::clock::Shown;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
-/// Injects random faults until `calm`.
-pub(crate) async fn strike(cluster: Cluster, clients: Vec<Incarnation>, calm: u64) {
+/// Injects random faults until `faults_end`.
+pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_end: u64) {
     let (breaks, slow) = with_rng(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.wires.worsen(breaks, slow);
     let peace = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
     loop {
         sleep(with_rng(|it| it.millis(100, peace))).await;
-        if now() >= calm {
+        if now() >= faults_end {
             break;
         }
-        one(&cluster, &clients).await;
+        inject_one(&cluster, &clients).await;
     }
     cluster.wires.mend();
     cluster.wires.worsen(0, 0);
     for id in cluster.ids() {
-        cluster.place(id, |place| place.trap.disarm());
+        cluster.host(id, |host| host.trap.disarm());
     }
     checker::trouble(now());
     checker::trace_event(|| "faults stop".to_owned());
 }
 
-async fn one(cluster: &Cluster, clients: &[Incarnation]) {
+async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
     let ids = cluster.ids();
     let any = with_rng(|it| it.pick(&ids));
     // Aim half of the faults at the leader.
@@ -56,11 +56,11 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
             checker::count(Happened::PowerCutOfAll);
             cluster.ids().into_iter().for_each(|id| crash(cluster, id, CrashKind::PowerCut));
         }
-        4 => set_trap(cluster, member, At::LogSync),
-        5 => set_trap(cluster, member, with_rng(|it| it.pick(&[At::Rename, At::NameSync]))),
+        4 => set_trap(cluster, member, CrashPoint::LogSync),
+        5 => set_trap(cluster, member, with_rng(|it| it.pick(&[CrashPoint::Rename, CrashPoint::NameSync]))),
         6 => crash_at_vote(cluster),
-        7 => hold(cluster.incarnation(member), length, Happened::Paused),
-        8 => hold(with_rng(|it| it.pick(clients)), length, Happened::ClientPaused),
+        7 => pause_for(cluster.incarnation(member), length, Happened::Paused),
+        8 => pause_for(with_rng(|it| it.pick(clients)), length, Happened::ClientPaused),
         9 => {
             checker::trace_event(|| format!("m{member}'s disk stalls for {}", Shown(length)));
             checker::count(Happened::DiskStalled);
@@ -68,7 +68,7 @@ async fn one(cluster: &Cluster, clients: &[Incarnation]) {
             disk::stall(cluster.incarnation(member), now() + length);
         }
         10 => fill(cluster, member, length + 1_000 * MILLI),
-        11 => decay(cluster, member),
+        11 => corrupt(cluster, member),
         _ => cut(cluster, &ids, member, length),
     }
 }
@@ -94,9 +94,9 @@ async fn until_pending(cluster: &Cluster, member: u64) -> bool {
     false
 }
 
-fn set_trap(cluster: &Cluster, member: u64, at: At) {
+fn set_trap(cluster: &Cluster, member: u64, at: CrashPoint) {
     checker::trace_event(|| format!("m{member} will lose power at {at:?}"));
-    cluster.place(member, |place| place.trap.set(at));
+    cluster.host(member, |host| host.trap.set(at));
 }
 
 /// Tests that votes are durable. Kills the leader, cuts the first voter's power as it responds, and
@@ -142,7 +142,7 @@ fn mend_later(cluster: &Cluster, length: u64) {
 }
 
 /// Pauses a process for `length`, like SIGSTOP followed by SIGCONT.
-fn hold(incarnation: Incarnation, length: u64, what: Happened) {
+fn pause_for(incarnation: Incarnation, length: u64, what: Happened) {
     if !executor::is_alive(incarnation) {
         return;
     }
@@ -157,7 +157,7 @@ fn hold(incarnation: Incarnation, length: u64, what: Happened) {
 }
 
 fn fill(cluster: &Cluster, member: u64, length: u64) {
-    let Some(disks) = cluster.place(member, |place| place.disks.clone()) else { return };
+    let Some(disks) = cluster.host(member, |host| host.disks.clone()) else { return };
     checker::trace_event(|| format!("m{member}'s disks are full for {}", Shown(length)));
     checker::count(Happened::DiskFull);
     checker::trouble(now() + length);
@@ -170,21 +170,21 @@ fn fill(cluster: &Cluster, member: u64, length: u64) {
 
 /// Kills a member and flips a bit on its disks. At most one member is corrupt at a time, and the
 /// others must form a majority.
-fn decay(cluster: &Cluster, member: u64) {
+fn corrupt(cluster: &Cluster, member: u64) {
     // A member that is lost during bootstrap cannot be replaced.
     if cluster.leader().is_none()
         || cluster.voters().len() < 3
-        || cluster.is_revoting()
-        || !cluster.ruined().is_empty()
+        || cluster.is_reconfiguring()
+        || !cluster.corrupted_members().is_empty()
         || !executor::is_alive(cluster.incarnation(member))
     {
         return;
     }
     checker::count(Happened::Killed);
     cluster.crash(member, CrashKind::Killed);
-    if cluster.place(member, |place| {
-        place.decayed = place.disks.decay();
-        place.decayed
+    if cluster.host(member, |host| {
+        host.corrupted = host.disks.corrupt();
+        host.corrupted
     }) == Some(true)
     {
         checker::trace_event(|| format!("a bit flips on m{member}'s disks"));

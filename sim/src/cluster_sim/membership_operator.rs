@@ -14,7 +14,7 @@ use replica::{First, MemberChange, MemberView, Unchanged};
 use super::checker;
 use super::cluster::{Cluster, address};
 use super::executor::{now, sleep, sleep_until, spawn_in, with_rng};
-use super::runtime::Simulated;
+use super::runtime::SimRuntime;
 use crate::rng::MILLI;
 use crate::tally::Happened;
 
@@ -32,30 +32,30 @@ struct MembershipOperator {
     /// Whether to end all drains after faults stop.
     ends_drains: bool,
     /// When faults stop.
-    calm: u64,
+    faults_end: u64,
 }
 
 type Members = BTreeMap<u64, MemberView>;
 
-/// Makes random changes until `calm`, and only repairs after that.
-pub(crate) async fn run(cluster: Cluster, calm: u64) {
+/// Makes random changes until `faults_end`, and only repairs after that.
+pub(crate) async fn run(cluster: Cluster, faults_end: u64) {
     let ends_drains = with_rng(|it| it.one_in(2));
     let mut operator =
-        MembershipOperator { cluster, removed: Vec::new(), address_last: 0, ends_drains, calm };
+        MembershipOperator { cluster, removed: Vec::new(), address_last: 0, ends_drains, faults_end };
     let pace = with_rng(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
     loop {
         let next = now() + with_rng(|it| it.millis(50, pace));
-        sleep_until(next.min(calm.max(now() + 200 * MILLI))).await;
+        sleep_until(next.min(faults_end.max(now() + 200 * MILLI))).await;
         let is_calm = operator.is_calm();
         let Ok(members) = operator.request(MemberChange::List).await else { continue };
         operator.cluster.note_members(members.iter().map(|(id, member)| (*id, member.is_voter)).collect());
         members.keys().for_each(|id| operator.set_leaving(*id, false));
-        let ruined = operator.cluster.ruined();
+        let unbootable = operator.cluster.corrupted_members();
         if is_calm {
             operator.reconcile(&members).await;
         }
-        match ruined.first() {
-            Some(ruined) => operator.repair(&members, *ruined).await,
+        match unbootable.first() {
+            Some(unbootable) => operator.repair(&members, *unbootable).await,
             None if !is_calm => operator.change(&members).await,
             None => {}
         }
@@ -64,7 +64,7 @@ pub(crate) async fn run(cluster: Cluster, calm: u64) {
 
 impl MembershipOperator {
     fn is_calm(&self) -> bool {
-        now() >= self.calm
+        now() >= self.faults_end
     }
 
     /// Sends a change to the leader or a random member. After faults stop, it always prefers the
@@ -82,23 +82,23 @@ impl MembershipOperator {
             change,
             MemberChange::Promote(_) | MemberChange::Remove(_) | MemberChange::Replace { .. }
         );
-        let before = self.cluster.is_revoting();
-        self.cluster.note_revoting(before || votes);
+        let before = self.cluster.is_reconfiguring();
+        self.cluster.set_reconfiguring(before || votes);
         let (answer, answered) = tokio::sync::oneshot::channel();
         let reply = Box::new(move |response| {
             let _ = answer.send(response);
         });
         handle.change_members(change.clone(), Ttl::from_millis(5_000), reply);
         // A crashed member never responds.
-        let response = Simulated::select2(answered, sleep(6_000 * MILLI)).await;
+        let response = SimRuntime::select2(answered, sleep(6_000 * MILLI)).await;
         let response = match response {
             Select2::First(Ok(response)) => response,
             _ => Err(Unchanged::Unknown),
         };
         match &response {
             // Changes do not overlap, so success means that none is in progress.
-            Ok(_) if votes => self.cluster.note_revoting(false),
-            Err(Unchanged::Refused(_) | Unchanged::NoLeader) => self.cluster.note_revoting(before),
+            Ok(_) if votes => self.cluster.set_reconfiguring(false),
+            Err(Unchanged::Refused(_) | Unchanged::NoLeader) => self.cluster.set_reconfiguring(before),
             _ => {}
         }
         if change != MemberChange::List {
@@ -208,8 +208,8 @@ impl MembershipOperator {
     }
 
     /// Marks a member as possibly removed, which exempts it from liveness checks.
-    fn set_leaving(&self, id: u64, leaves: bool) {
-        self.cluster.place(id, |place| place.leaves = leaves);
+    fn set_leaving(&self, id: u64, leaving: bool) {
+        self.cluster.host(id, |host| host.leaving = leaving);
     }
 
     /// Retires a removed member after a delay. It must not disrupt the cluster in the meantime.
@@ -224,16 +224,16 @@ impl MembershipOperator {
     }
 
     /// Replaces a member that has rejected its disks. The new member has empty disks and a new id.
-    async fn repair(&mut self, members: &Members, ruined: u64) {
-        let is_ruined = self.cluster.place(ruined, |place| place.ruined).unwrap_or(false);
-        let Some(member) = members.get(&ruined).filter(|_| is_ruined) else { return };
+    async fn repair(&mut self, members: &Members, unbootable: u64) {
+        let is_ruined = self.cluster.host(unbootable, |host| host.unbootable).unwrap_or(false);
+        let Some(member) = members.get(&unbootable).filter(|_| is_ruined) else { return };
         if !member.is_voter {
-            return self.remove(BTreeSet::from([ruined])).await;
+            return self.remove(BTreeSet::from([unbootable])).await;
         }
         let ready = members.values().find(|member| !member.is_voter && is_ready(member));
         let coming = members.values().any(|it| !it.is_voter && self.cluster.handle_of(it.id).is_some());
         match ready {
-            Some(new) => self.replace(ruined, new.id).await,
+            Some(new) => self.replace(unbootable, new.id).await,
             None if !coming => self.add_observer().await,
             None => {}
         }

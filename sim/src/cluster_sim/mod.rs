@@ -41,7 +41,7 @@ use std::time::Duration;
 use replica::World;
 use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 
-use self::cluster::{Cluster, Sizes};
+use self::cluster::{Cluster, Parameters};
 use self::executor::Incarnation;
 use crate::caller::Lines;
 use crate::clock::Rate;
@@ -53,7 +53,7 @@ use crate::{Ran, Trace, Violation};
 pub(crate) struct SimWorld;
 
 impl World for SimWorld {
-    type Runtime = runtime::Simulated;
+    type Runtime = runtime::SimRuntime;
     type Network = network::Port;
 
     fn start_log(writer: Writer, on_fatal: OnFatal) -> Result<Log, OpenError> {
@@ -85,7 +85,7 @@ const FAULTS: u64 = 60 * SECOND;
 
 /// Runs one seed on a new thread.
 pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
-    let end = FAULTS + 2 * cluster::HEALS_WITHIN;
+    let end = FAULTS + 2 * cluster::RECOVERY_TIMEOUT;
     on_a_thread(seed, || run_here(seed, trace, end, random_scenario()))
 }
 
@@ -128,14 +128,14 @@ fn run_here(
 
 async fn random_scenario() {
     ENTRIES_KEPT.set(executor::with_rng(|it| it.pick(&[0, 10, 100, 1_000])));
-    let sizes = executor::with_rng(|it| Sizes {
+    let parameters = executor::with_rng(|it| Parameters {
         voters: it.pick(&[1, 3, 3, 3, 5]),
         segment_bytes: it.pick(&[16, 64]) * 1_024,
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
         lines: it.pick(&[Lines::Often, Lines::Often, Lines::Never]),
     });
-    checker::voters(sizes.voters);
-    let cluster = Cluster::new(sizes);
+    checker::voters(parameters.voters);
+    let cluster = Cluster::new(parameters);
     let _over = ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
@@ -147,8 +147,8 @@ async fn random_scenario() {
     executor::spawn_in(0, monitor::run(cluster.clone()));
     executor::spawn_in(0, operator::run(cluster.clone(), FAULTS));
     executor::spawn_in(0, membership_operator::run(cluster.clone(), FAULTS));
-    faults::strike(cluster.clone(), clients, FAULTS).await;
-    heals(&cluster).await;
+    faults::inject(cluster.clone(), clients, FAULTS).await;
+    check_recovery(&cluster).await;
     checker::close();
     // Keep the cluster alive until the executor is cleared.
     std::future::pending::<()>().await;
@@ -178,10 +178,10 @@ fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
 
 /// Checks that the cluster recovers in time after faults stop. Only the membership operator may
 /// help it.
-async fn heals(cluster: &Cluster) {
-    executor::sleep(cluster::HEALS_WITHIN).await;
-    if let Some(lacks) = cluster.lacks() {
-        checker::record_check("the cluster heals", Err(lacks));
+async fn check_recovery(cluster: &Cluster) {
+    executor::sleep(cluster::RECOVERY_TIMEOUT).await;
+    if let Some(problem) = cluster.health_problem() {
+        checker::record_check("the cluster heals", Err(problem));
     }
     let before = checker::grants();
     executor::sleep(5 * SECOND).await;

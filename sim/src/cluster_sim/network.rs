@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use super::SimWorld;
 use super::checker;
 use super::executor::{self, Incarnation, now, run_as, sleep_until, spawn_in, with_rng};
-use super::runtime::Simulated;
+use super::runtime::SimRuntime;
 use crate::rng::{MICRO, MILLI};
 use crate::tally::Happened;
 
@@ -89,7 +89,7 @@ impl Link for Port {
         let lost = || Unreached::unanswered("the connection is lost");
         Box::pin(async move {
             // Model the socket's read timeout.
-            match Simulated::select2(answered, executor::sleep(3_000 * MILLI)).await {
+            match SimRuntime::select2(answered, executor::sleep(3_000 * MILLI)).await {
                 Select2::First(Ok(answer)) => Ok(answer),
                 _ => Err(lost()),
             }

@@ -10,8 +10,8 @@ use crate::front_end::Leases;
 use crate::operates;
 use crate::rng::MILLI;
 
-/// Sends random commands until `calm`, and then removes all pins.
-pub(crate) async fn run(cluster: Cluster, calm: u64) {
+/// Sends random commands until `faults_end`, and then removes all pins.
+pub(crate) async fn run(cluster: Cluster, faults_end: u64) {
     let leases = Leases::new();
     let pace = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
     loop {
@@ -25,7 +25,7 @@ pub(crate) async fn run(cluster: Cluster, calm: u64) {
             let pinned = leases.keys.iter().find(|key| table.get(key).is_some_and(|it| !it.pins.is_empty()));
             (view.and_then(|it| it.grant).map(|it| it.token), pinned.cloned())
         });
-        let is_calm = now() >= calm;
+        let is_calm = now() >= faults_end;
         let command = match (with_rng(|it| it.below(10)), token, pinned) {
             (_, _, None) if is_calm => continue,
             (_, _, Some(pinned)) if is_calm => operates::unpin(&pinned),

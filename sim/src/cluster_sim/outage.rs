@@ -2,24 +2,24 @@
 //! restarts its Raft worker after a minute without a leader. Tenure's members must recover without
 //! a restart.
 
-use super::cluster::{Cluster, HEALS_WITHIN, Sizes};
+use super::cluster::{Cluster, Parameters, RECOVERY_TIMEOUT};
 use super::executor::{self, Incarnation, now, sleep};
-use super::{begin_client, checker, heals, monitor};
+use super::{begin_client, check_recovery, checker, monitor};
 use crate::caller::Lines;
 use crate::rng::SECOND;
 
 /// Duration of the partition.
 const OUTAGE: u64 = 75 * SECOND;
 /// Time limit of the scenario. Bootstrap gets as long as recovery.
-pub(super) const END: u64 = OUTAGE + 4 * HEALS_WITHIN;
+pub(super) const END: u64 = OUTAGE + 4 * RECOVERY_TIMEOUT;
 /// A member must stop serving after this long without a leader.
 const BEHIND: u64 = 5 * SECOND;
 
 pub(super) async fn run() {
-    let sizes =
-        Sizes { voters: 3, segment_bytes: 64 * 1_024, snapshot_log_bytes: 4_000, lines: Lines::Often };
-    checker::voters(sizes.voters);
-    let cluster = Cluster::new(sizes);
+    let parameters =
+        Parameters { voters: 3, segment_bytes: 64 * 1_024, snapshot_log_bytes: 4_000, lines: Lines::Often };
+    checker::voters(parameters.voters);
+    let cluster = Cluster::new(parameters);
     let _over = super::ClusterGuard(cluster.clone());
     checker::set_waits(cluster.waits.clone());
     cluster.ids().into_iter().for_each(|id| cluster.start(id));
@@ -27,9 +27,9 @@ pub(super) async fn run() {
         begin_client(number, &cluster);
     });
     executor::spawn_in(0, monitor::run(cluster.clone()));
-    sleep(HEALS_WITHIN).await;
-    if let Some(lacks) = cluster.lacks() {
-        checker::record_check("the cluster bootstraps", Err(lacks));
+    sleep(RECOVERY_TIMEOUT).await;
+    if let Some(problem) = cluster.health_problem() {
+        checker::record_check("the cluster bootstraps", Err(problem));
     }
 
     let incarnations = incarnations(&cluster);
@@ -50,7 +50,7 @@ pub(super) async fn run() {
     cluster.wires.mend();
     checker::trouble(now());
     checker::trace_event(|| "the partition heals".to_owned());
-    heals(&cluster).await;
+    check_recovery(&cluster).await;
     if self::incarnations(&cluster) != incarnations {
         let kept = Err("a member restarted".to_owned());
         checker::record_check("members recover without a restart", kept);

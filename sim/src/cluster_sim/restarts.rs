@@ -7,7 +7,7 @@ use replica::log::{CutKind, UnprovableTail};
 use replica::{Clock, First, Member, Mono, Options, Parts, Window};
 
 use super::cluster::Cluster;
-use super::disk::At;
+use super::disk::CrashPoint;
 use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
 use super::network::Port;
 use super::{SimWorld, checker};
@@ -47,14 +47,14 @@ pub(crate) enum CrashKind {
 impl Cluster {
     pub(crate) fn start(&self, member: u64) {
         let incarnation = self.new_incarnation();
-        let begin = self.place(member, |place| {
-            place.incarnation = incarnation;
-            (place.disks.clone(), place.trap.clone(), place.first.clone(), place.begun, place.decayed)
+        let begin = self.host(member, |host| {
+            host.incarnation = incarnation;
+            (host.disks.clone(), host.trap.clone(), host.first.clone(), host.begun, host.corrupted)
         });
-        let Some((disks, trap, first, begun, decayed)) = begin else { return };
+        let Some((disks, trap, first, begun, corrupted)) = begin else { return };
         let struck = self.clone();
         trap.watch(&disks, move |at| struck.on_trap(member, incarnation, at));
-        let options = self.options(member, first, begun, decayed);
+        let options = self.options(member, first, begun, corrupted);
         let on_fatal = {
             let cluster = self.clone();
             Box::new(move |error: &std::io::Error| cluster.die(member, incarnation, &error.to_string()))
@@ -62,7 +62,7 @@ impl Cluster {
         let marked = self.clone();
         let on_begun = Arc::new(move || {
             // A dead incarnation cannot write the mark.
-            marked.place(member, |place| place.begun |= place.incarnation == incarnation);
+            marked.host(member, |host| host.begun |= host.incarnation == incarnation);
             Ok(())
         });
         let (rate, strays) = self.clock_rate(member);
@@ -84,7 +84,7 @@ impl Cluster {
         });
     }
 
-    fn options(&self, member: u64, first: First, begun: bool, decayed: bool) -> Options {
+    fn options(&self, member: u64, first: First, begun: bool, corrupted: bool) -> Options {
         Options {
             cluster: 7,
             member,
@@ -92,10 +92,10 @@ impl Cluster {
             begun,
             // An operator allows truncating an unprovable tail after a power cut, but must not
             // after corruption.
-            unprovable_tail: if decayed { UnprovableTail::Refuse } else { UnprovableTail::Cut },
-            segment_bytes: Some(self.sizes.segment_bytes),
+            unprovable_tail: if corrupted { UnprovableTail::Refuse } else { UnprovableTail::Cut },
+            segment_bytes: Some(self.parameters.segment_bytes),
             window: Window { events: 0, bytes: 0, ..Window::default() },
-            snapshot_log_bytes: self.sizes.snapshot_log_bytes,
+            snapshot_log_bytes: self.parameters.snapshot_log_bytes,
             commands: lease::QUEUE_MAX,
         }
     }
@@ -103,11 +103,11 @@ impl Cluster {
     /// Handles a failed start. It is expected if the disks are corrupt.
     fn on_start_failure(&self, member: u64, incarnation: Incarnation, why: &str) {
         checker::trace_event(|| format!("m{member} rejects its disks: {why}"));
-        let decayed = self.place(member, |place| {
-            place.ruined |= place.decayed;
-            place.decayed
+        let corrupted = self.host(member, |host| {
+            host.unbootable |= host.corrupted;
+            host.corrupted
         });
-        match decayed {
+        match corrupted {
             Some(true) => {
                 checker::count(Happened::DecayRefused);
                 executor::kill(incarnation);
@@ -132,7 +132,7 @@ impl Cluster {
             // A segment's checkpoint is redundant and a seal has no records, so truncating them
             // loses nothing.
             let matters = cut.offset > CHECKPOINT_AT && cut.bytes > SEAL_BYTES;
-            if matters && self.place(member, |place| place.decayed) == Some(true) {
+            if matters && self.host(member, |host| host.corrupted) == Some(true) {
                 let kept = Err(format!("m{member} truncated corrupt data and continued: {cut}"));
                 checker::record_check("corrupt disks are rejected", kept);
             }
@@ -141,9 +141,9 @@ impl Cluster {
         let upto = handle.status().applied;
         handle.peek(|table, _| checker::restored(member, Some(upto), table));
         self.wires.join(member, incarnation, started.peers());
-        self.place(member, |place| {
-            place.decayed = false;
-            (place.handle, place.up_at) = (Some(handle), now());
+        self.host(member, |host| {
+            host.corrupted = false;
+            (host.handle, host.up_at) = (Some(handle), now());
         });
         checker::trace_event(|| format!("m{member} is up"));
         let why = started.ended().await.unwrap_or_default();
@@ -159,14 +159,14 @@ impl Cluster {
             incarnation => executor::kill(incarnation),
         }
         self.wires.leave(member);
-        let gone = self.place(member, |place| {
-            place.disks.calm();
-            place.disks = match (place.trap.take(), how) {
+        let gone = self.host(member, |host| {
+            host.disks.clear_hooks();
+            host.disks = match (host.trap.take(), how) {
                 (Some(left), _) => left,
-                (None, CrashKind::PowerCut) => place.disks.power_cut(),
-                (None, CrashKind::Killed) => place.disks.killed(),
+                (None, CrashKind::PowerCut) => host.disks.power_cut(),
+                (None, CrashKind::Killed) => host.disks.killed(),
             };
-            place.handle.take()
+            host.handle.take()
         });
         drop(gone);
         checker::trouble(now());
@@ -174,10 +174,10 @@ impl Cluster {
     }
 
     /// Ends a member after its disk trap has fired.
-    fn on_trap(&self, member: u64, incarnation: Incarnation, at: At) {
+    fn on_trap(&self, member: u64, incarnation: Incarnation, at: CrashPoint) {
         checker::count(match at {
-            At::LogSync => Happened::SyncFailed,
-            At::Rename | At::NameSync => Happened::CutInRename,
+            CrashPoint::LogSync => Happened::SyncFailed,
+            CrashPoint::Rename | CrashPoint::NameSync => Happened::CutInRename,
         });
         self.die(member, incarnation, &format!("the power failed at {at:?}"));
     }
@@ -207,7 +207,7 @@ impl Cluster {
         debug_assert!(!executor::is_alive(incarnation), "incarnations do not overlap");
         spawn_in(0, async move {
             sleep(after).await;
-            let is_down = cluster.place(member, |place| place.incarnation == incarnation && !place.ruined);
+            let is_down = cluster.host(member, |host| host.incarnation == incarnation && !host.unbootable);
             if is_down == Some(true) {
                 cluster.start(member);
             }

@@ -15,12 +15,12 @@ use super::executor;
 
 /// The runtime of a simulated member.
 #[derive(Debug)]
-pub(crate) struct Simulated;
+pub(crate) struct SimRuntime;
 
 /// A simulated instant, in nanoseconds. It has a large offset, so that subtracting a duration stays
 /// positive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment(u64);
+pub(crate) struct SimInstant(u64);
 
 const BEGIN: u64 = 1_000_000_000_000;
 
@@ -28,52 +28,52 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4)
 }
 
-impl Add<Duration> for Moment {
-    type Output = Moment;
+impl Add<Duration> for SimInstant {
+    type Output = SimInstant;
 
-    fn add(self, more: Duration) -> Moment {
-        Moment(self.0.saturating_add(nanos(more)))
+    fn add(self, more: Duration) -> SimInstant {
+        SimInstant(self.0.saturating_add(nanos(more)))
     }
 }
 
-impl Sub<Duration> for Moment {
-    type Output = Moment;
+impl Sub<Duration> for SimInstant {
+    type Output = SimInstant;
 
-    fn sub(self, less: Duration) -> Moment {
-        Moment(self.0.saturating_sub(nanos(less)))
+    fn sub(self, less: Duration) -> SimInstant {
+        SimInstant(self.0.saturating_sub(nanos(less)))
     }
 }
 
-impl Sub for Moment {
+impl Sub for SimInstant {
     type Output = Duration;
 
-    fn sub(self, earlier: Moment) -> Duration {
+    fn sub(self, earlier: SimInstant) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 }
 
-impl AddAssign<Duration> for Moment {
+impl AddAssign<Duration> for SimInstant {
     fn add_assign(&mut self, more: Duration) {
         *self = *self + more;
     }
 }
 
-impl SubAssign<Duration> for Moment {
+impl SubAssign<Duration> for SimInstant {
     fn sub_assign(&mut self, less: Duration) {
         *self = *self - less;
     }
 }
 
-impl openraft_rt::Instant for Moment {
-    fn now() -> Moment {
-        Moment(BEGIN + executor::now())
+impl openraft_rt::Instant for SimInstant {
+    fn now() -> SimInstant {
+        SimInstant(BEGIN + executor::now())
     }
 }
 
 /// Resolves to a task's output.
-pub(crate) struct Joining<T>(tokio::sync::oneshot::Receiver<T>);
+pub(crate) struct JoinHandle<T>(tokio::sync::oneshot::Receiver<T>);
 
-impl<T> Future for Joining<T> {
+impl<T> Future for JoinHandle<T> {
     type Output = Result<T, io::Error>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -121,11 +121,11 @@ impl rand::TryRng for RuntimeRng {
     }
 }
 
-impl AsyncRuntime for Simulated {
+impl AsyncRuntime for SimRuntime {
     type JoinError = io::Error;
-    type JoinHandle<T: OptionalSend + 'static> = Joining<T>;
+    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
     type Sleep = executor::Sleep;
-    type Instant = Moment;
+    type Instant = SimInstant;
     type TimeoutError = io::Error;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
     type ThreadLocalRng = RuntimeRng;
@@ -144,14 +144,14 @@ impl AsyncRuntime for Simulated {
             // The join handle may have been dropped.
             let _ = sender.send(future.await);
         });
-        Joining(receiver)
+        JoinHandle(receiver)
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {
         executor::sleep(nanos(duration))
     }
 
-    fn sleep_until(deadline: Moment) -> Self::Sleep {
+    fn sleep_until(deadline: SimInstant) -> Self::Sleep {
         executor::sleep_until(deadline.0.saturating_sub(BEGIN))
     }
 
@@ -163,7 +163,7 @@ impl AsyncRuntime for Simulated {
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
-        deadline: Moment,
+        deadline: SimInstant,
         future: F,
     ) -> Self::Timeout<R, F> {
         Timeout { future: Box::pin(future), sleep: Self::sleep_until(deadline) }
@@ -177,8 +177,8 @@ impl AsyncRuntime for Simulated {
         RuntimeRng
     }
 
-    fn new(_: usize) -> Simulated {
-        Simulated
+    fn new(_: usize) -> SimRuntime {
+        SimRuntime
     }
 
     fn block_on<F, T>(&mut self, _: F) -> T
