@@ -153,7 +153,7 @@ impl Client {
     }
 
     fn later(&self, input: Input) {
-        let (inbox, after) = (self.inbox.clone(), self.cluster.wires.latency());
+        let (inbox, after) = (self.inbox.clone(), self.cluster.network.latency());
         spawn_in(0, async move {
             sleep(after).await;
             let _ = inbox.send(input);
@@ -190,7 +190,7 @@ impl Client {
         let (cluster, leases) = (self.cluster.clone(), self.leases.clone());
         let (inbox, sent) = (self.inbox.clone(), now());
         spawn_in(0, async move {
-            sleep(cluster.wires.latency()).await;
+            sleep(cluster.network.latency()).await;
             if let Some((up, handle)) = cluster.handle_of(member)
                 && up == incarnation
             {

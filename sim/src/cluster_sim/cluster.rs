@@ -15,7 +15,7 @@ use replica::{First, Handle, Peer, Status};
 use super::checker;
 use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, with_rng};
-use super::network::Wires;
+use super::network::SimNetwork;
 use super::waiters::Waiters;
 use crate::caller::Lines;
 use crate::clock::Rate;
@@ -57,7 +57,7 @@ pub(crate) struct Parameters {
 /// The simulated cluster. Clones share its state.
 #[derive(Clone)]
 pub(crate) struct Cluster {
-    pub(crate) wires: Wires,
+    pub(crate) network: SimNetwork,
     /// Pending acquires, and pending waits.
     pub(crate) lines: Waiters,
     pub(crate) waits: Waiters,
@@ -75,7 +75,7 @@ impl Cluster {
     /// Creates the initial voters without starting them.
     pub(crate) fn new(parameters: Parameters) -> Cluster {
         let cluster = Cluster {
-            wires: Wires::default(),
+            network: SimNetwork::default(),
             lines: Waiters::default(),
             waits: Waiters::default(),
             parameters,
@@ -115,7 +115,7 @@ impl Cluster {
             strays: false,
         };
         self.hosts().insert(id, host);
-        self.wires.listen(id, address(id));
+        self.network.listen(id, address(id));
         id
     }
 
@@ -137,7 +137,7 @@ impl Cluster {
         self.hosts().values().for_each(|host| host.disks.clear_hooks());
         let hosts = std::mem::take(&mut *self.hosts());
         drop(hosts);
-        self.wires.end();
+        self.network.end();
     }
 
     /// Deletes a member's host.

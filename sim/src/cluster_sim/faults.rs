@@ -13,7 +13,7 @@ use crate::tally::Happened;
 /// Injects random faults until `faults_end`.
 pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_end: u64) {
     let (breaks, slow) = with_rng(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
-    cluster.wires.worsen(breaks, slow);
+    cluster.network.set_faults(breaks, slow);
     let peace = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
     loop {
         sleep(with_rng(|it| it.millis(100, peace))).await;
@@ -22,8 +22,8 @@ pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_e
         }
         inject_one(&cluster, &clients).await;
     }
-    cluster.wires.mend();
-    cluster.wires.worsen(0, 0);
+    cluster.network.heal();
+    cluster.network.set_faults(0, 0);
     for id in cluster.ids() {
         cluster.host(id, |host| host.trap.disarm());
     }
@@ -103,7 +103,7 @@ fn set_trap(cluster: &Cluster, member: u64, at: CrashPoint) {
 /// isolates the candidate. If the vote is lost, the term can have two leaders.
 fn crash_at_vote(cluster: &Cluster) {
     let Some(leader) = cluster.leader() else { return };
-    let voted = cluster.wires.await_vote();
+    let voted = cluster.network.await_vote();
     checker::count(Happened::Killed);
     cluster.crash(leader, CrashKind::Killed);
     // Keep the old leader down until the vote. If it also voted for the candidate, a second
@@ -126,18 +126,18 @@ fn crash_at_vote(cluster: &Cluster) {
 
 fn cut_off(cluster: &Cluster, member: u64, length: u64) {
     for id in cluster.ids().into_iter().filter(|id| *id != member) {
-        cluster.wires.cut(id, member);
-        cluster.wires.cut(member, id);
+        cluster.network.cut(id, member);
+        cluster.network.cut(member, id);
     }
-    mend_later(cluster, length);
+    heal_later(cluster, length);
 }
 
-fn mend_later(cluster: &Cluster, length: u64) {
+fn heal_later(cluster: &Cluster, length: u64) {
     checker::trouble(now() + length);
-    let wires = cluster.wires.clone();
+    let network = cluster.network.clone();
     spawn_in(0, async move {
         sleep(length).await;
-        wires.mend();
+        network.heal();
     });
 }
 
@@ -202,16 +202,16 @@ fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
     for id in ids.iter().filter(|id| **id != member) {
         match shape {
             0 => {
-                cluster.wires.cut(*id, member);
-                cluster.wires.cut(member, *id);
+                cluster.network.cut(*id, member);
+                cluster.network.cut(member, *id);
             }
-            1 => cluster.wires.cut(member, *id),
+            1 => cluster.network.cut(member, *id),
             _ if *id != other => {
-                cluster.wires.cut(*id, member);
-                cluster.wires.cut(member, *id);
+                cluster.network.cut(*id, member);
+                cluster.network.cut(member, *id);
             }
             _ => {}
         }
     }
-    mend_later(cluster, length);
+    heal_later(cluster, length);
 }

@@ -192,12 +192,12 @@ impl MembershipOperator {
     async fn move_to_another(&mut self, id: u64) {
         self.address_last += 1;
         let address = format!("m{id}-{}:7401", self.address_last);
-        self.cluster.wires.listen(id, address.clone());
+        self.cluster.network.listen(id, address.clone());
         if self.request(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
             checker::count(Happened::MemberMoved);
             checker::trace_event(|| format!("m{id} listens only at {address}"));
             checker::trouble(now());
-            self.cluster.wires.listen_only(id, address);
+            self.cluster.network.listen_only(id, address);
         }
     }
 

@@ -17,7 +17,7 @@ pub(crate) async fn run(cluster: Cluster) {
     let mut led: Option<LeaderId> = None;
     loop {
         sleep(checker::POLL_INTERVAL).await;
-        let (mut leads, slow) = (None, cluster.wires.slow());
+        let (mut leads, slow) = (None, cluster.network.slow());
         let mut incarnations = Vec::new();
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };

@@ -20,14 +20,14 @@ use crate::tally::Happened;
 
 /// The network. Clones share its state.
 #[derive(Clone, Default)]
-pub(crate) struct Wires(Arc<Mutex<State>>);
+pub(crate) struct SimNetwork(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     up: BTreeMap<u64, (Incarnation, Peers<SimWorld>)>,
-    connections: BTreeMap<(u64, u64), Wire>,
+    connections: BTreeMap<(u64, u64), OpenConnection>,
     /// Delivery state for each sender and receiver, even before they connect.
-    ways: BTreeMap<(u64, u64), Way>,
+    routes: BTreeMap<(u64, u64), Route>,
     /// Partitioned pairs of sender and receiver.
     cut: BTreeSet<(u64, u64)>,
     /// The addresses of each member. A member has two while it moves.
@@ -37,21 +37,21 @@ struct State {
     /// Maximum extra latency of a frame, in nanoseconds.
     slow: u64,
     /// Receives the next vote.
-    aim: Option<oneshot::Sender<Voted>>,
+    vote_listener: Option<oneshot::Sender<Vote>>,
 }
 
 /// The candidate, the voter, and the latency of the response in nanoseconds.
-type Voted = (u64, u64, u64);
+type Vote = (u64, u64, u64);
 
-struct Wire {
+struct OpenConnection {
     incarnation: Incarnation,
     connection: Arc<Mutex<Connection<SimWorld>>>,
 }
 
 #[derive(Default)]
-struct Way {
+struct Route {
     /// Number of closed connections. Frames sent on a closed connection are lost.
-    over: u64,
+    generation: u64,
     /// The arrival time of the last frame. Later frames must not overtake it.
     last: u64,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Port {
     pub(crate) to: u64,
     /// The address to connect to.
     pub(crate) address: String,
-    pub(crate) wires: Wires,
+    pub(crate) network: SimNetwork,
 }
 
 impl Network for Port {
@@ -78,11 +78,11 @@ impl Link for Port {
     fn ask(&self, frame: Vec<u8>) -> Asked {
         let (answer, answered) = oneshot::channel();
         let port = self.clone();
-        let (at, over) = self.wires.arrives(self.from, self.to);
+        let (at, generation) = self.network.arrives(self.from, self.to);
         // A frame in flight survives its sender's crash.
         spawn_in(0, async move {
             sleep_until(at).await;
-            if port.wires.over(port.from, port.to) == over {
+            if port.network.generation(port.from, port.to) == generation {
                 port.deliver(frame, answer);
             }
         });
@@ -99,23 +99,25 @@ impl Link for Port {
 
 impl Port {
     fn deliver(self, frame: Vec<u8>, answer: oneshot::Sender<Vec<u8>>) {
-        if !self.wires.listens(self.to, &self.address) {
+        if !self.network.listens(self.to, &self.address) {
             return;
         }
-        let Some((incarnation, connection)) = self.wires.connection(self.from, self.to) else { return };
+        let Some((incarnation, connection)) = self.network.connection(self.from, self.to) else { return };
         let answering =
             run_as(incarnation, || connection.lock().unwrap_or_else(PoisonError::into_inner).take(&frame));
         let answering = answering.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
-        let aim = if asks_for_vote(&frame) { self.wires.state().aim.take() } else { None };
+        let vote_listener =
+            if asks_for_vote(&frame) { self.network.state().vote_listener.take() } else { None };
         spawn_in(incarnation, async move {
-            let said = answering.await;
+            let response = answering.await;
             let (from, to) = (self.to, self.from);
-            let after = self.wires.latency();
-            let _: Option<Result<(), Voted>> = aim.map(|aim| aim.send((to, from, after)));
+            let after = self.network.latency();
+            let _: Option<Result<(), Vote>> =
+                vote_listener.map(|vote_listener| vote_listener.send((to, from, after)));
             spawn_in(0, async move {
                 executor::sleep(after).await;
-                if !self.wires.is_cut(from, to) {
-                    let _ = answer.send(said);
+                if !self.network.is_cut(from, to) {
+                    let _ = answer.send(response);
                 }
             });
         });
@@ -123,13 +125,13 @@ impl Port {
 }
 
 impl State {
-    fn close(&mut self, pair: (u64, u64)) -> Option<Wire> {
-        self.ways.entry(pair).or_default().over += 1;
+    fn close(&mut self, pair: (u64, u64)) -> Option<OpenConnection> {
+        self.routes.entry(pair).or_default().generation += 1;
         self.connections.remove(&pair)
     }
 }
 
-impl Wires {
+impl SimNetwork {
     /// Breaks the reference cycle between the network and the members at the end of a run.
     pub(crate) fn end(&self) {
         let state = std::mem::take(&mut *self.state());
@@ -154,14 +156,14 @@ impl Wires {
     fn arrives(&self, from: u64, to: u64) -> (u64, u64) {
         let at = now() + self.latency();
         let mut state = self.state();
-        let way = state.ways.entry((from, to)).or_default();
+        let route = state.routes.entry((from, to)).or_default();
         // Frames that arrived at the same instant could be reordered.
-        way.last = at.max(way.last + 1);
-        (way.last, way.over)
+        route.last = at.max(route.last + 1);
+        (route.last, route.generation)
     }
 
-    fn over(&self, from: u64, to: u64) -> u64 {
-        self.state().ways.get(&(from, to)).map_or(0, |way| way.over)
+    fn generation(&self, from: u64, to: u64) -> u64 {
+        self.state().routes.get(&(from, to)).map_or(0, |route| route.generation)
     }
 
     /// Returns the connection for a frame, or `None` if the frame is lost.
@@ -180,16 +182,16 @@ impl Wires {
         let (incarnation, peers) = self.state().up.get(&to)?.clone();
         if self.state().connections.get(&(from, to)).is_none_or(|wire| wire.incarnation != incarnation) {
             let connection = Arc::new(Mutex::new(run_as(incarnation, || peers.connection(from))));
-            let old = self.state().connections.insert((from, to), Wire { incarnation, connection });
+            let old = self.state().connections.insert((from, to), OpenConnection { incarnation, connection });
             drop(old);
         }
         self.state().connections.get(&(from, to)).map(|wire| (incarnation, Arc::clone(&wire.connection)))
     }
 
     /// Waits for the next response to a vote request.
-    pub(crate) fn await_vote(&self) -> impl Future<Output = Option<Voted>> + Send + use<> {
-        let (aim, voted) = oneshot::channel();
-        let old = self.state().aim.replace(aim);
+    pub(crate) fn await_vote(&self) -> impl Future<Output = Option<Vote>> + Send + use<> {
+        let (vote_listener, voted) = oneshot::channel();
+        let old = self.state().vote_listener.replace(vote_listener);
         drop(old);
         async move { voted.await.ok() }
     }
@@ -220,9 +222,9 @@ impl Wires {
         let gone = {
             let mut state = self.state();
             let gone: Vec<_> =
-                state.ways.keys().filter(|(a, b)| *a == member || *b == member).copied().collect();
-            let wires: Vec<_> = gone.iter().filter_map(|pair| state.close(*pair)).collect();
-            (state.up.remove(&member), wires)
+                state.routes.keys().filter(|(a, b)| *a == member || *b == member).copied().collect();
+            let network: Vec<_> = gone.iter().filter_map(|pair| state.close(*pair)).collect();
+            (state.up.remove(&member), network)
         };
         drop(gone);
     }
@@ -233,12 +235,12 @@ impl Wires {
     }
 
     /// Heals all partitions.
-    pub(crate) fn mend(&self) {
+    pub(crate) fn heal(&self) {
         self.state().cut.clear();
     }
 
     /// Sets the rate of broken connections and the extra latency.
-    pub(crate) fn worsen(&self, breaks: u64, slow: u64) {
+    pub(crate) fn set_faults(&self, breaks: u64, slow: u64) {
         let mut state = self.state();
         (state.breaks, state.slow) = (breaks, slow);
     }

@@ -36,7 +36,7 @@ pub(super) async fn run() {
     checker::trouble(now() + OUTAGE);
     let ids = cluster.ids();
     for from in &ids {
-        ids.iter().filter(|to| from != *to).for_each(|to| cluster.wires.cut(*from, *to));
+        ids.iter().filter(|to| from != *to).for_each(|to| cluster.network.cut(*from, *to));
     }
     checker::trace_event(|| "all members are partitioned".to_owned());
     sleep(BEHIND).await;
@@ -47,7 +47,7 @@ pub(super) async fn run() {
         }
         sleep(SECOND).await;
     }
-    cluster.wires.mend();
+    cluster.network.heal();
     checker::trouble(now());
     checker::trace_event(|| "the partition heals".to_owned());
     check_recovery(&cluster).await;

@@ -44,7 +44,7 @@ impl ReplyAddress {
         }
         let to = self.clone();
         spawn_in(0, async move {
-            sleep(to.cluster.wires.latency()).await;
+            sleep(to.cluster.network.latency()).await;
             let frame = ServerFrame::reply(to.frame, reply);
             let _ = to.inbox.send(Input::Answer { link: to.link, frame });
         });

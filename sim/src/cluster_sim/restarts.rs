@@ -70,7 +70,7 @@ impl Cluster {
             clock: Arc::new(DriftingClock { rate, strays }),
             log_disk: Arc::new(disks.log),
             snapshot_disk: Arc::new(disks.snapshots),
-            network: Port { from: member, to: member, address: String::new(), wires: self.wires.clone() },
+            network: Port { from: member, to: member, address: String::new(), network: self.network.clone() },
             on_fatal,
             on_begun,
         };
@@ -140,7 +140,7 @@ impl Cluster {
         let handle = started.handle();
         let upto = handle.status().applied;
         handle.peek(|table, _| checker::restored(member, Some(upto), table));
-        self.wires.join(member, incarnation, started.peers());
+        self.network.join(member, incarnation, started.peers());
         self.host(member, |host| {
             host.corrupted = false;
             (host.handle, host.up_at) = (Some(handle), now());
@@ -158,7 +158,7 @@ impl Cluster {
             0 => return,
             incarnation => executor::kill(incarnation),
         }
-        self.wires.leave(member);
+        self.network.leave(member);
         let gone = self.host(member, |host| {
             host.disks.clear_hooks();
             host.disks = match (host.trap.take(), how) {
