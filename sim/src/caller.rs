@@ -6,7 +6,7 @@ use crate::rng::{MILLI, Rng};
 
 /// A lease name and the identity of the client that uses it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Named<'a> {
+pub(crate) struct Caller<'a> {
     pub(crate) name: &'a str,
     pub(crate) holder: &'a str,
     pub(crate) instance: u64,
@@ -14,7 +14,7 @@ pub(crate) struct Named<'a> {
 
 /// Whether callers join queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lines {
+pub(crate) enum QueueUse {
     /// Callers acquire as often as they claim.
     Often,
     /// Callers only claim and wait, so leases sometimes stay free for a while.
@@ -22,17 +22,17 @@ pub(crate) enum Lines {
 }
 
 /// A call and its timeout in nanoseconds.
-pub(crate) type Asking = (Call, u64);
+pub(crate) type TimedCall = (Call, u64);
 
-impl Named<'_> {
+impl Caller<'_> {
     /// Picks a call for a client that does not hold the lease: a claim, an acquire or a wait.
-    pub(crate) fn want(self, rng: &mut Rng, ttl_ms: u64, lines: Lines) -> Asking {
+    pub(crate) fn request_lease(self, rng: &mut Rng, ttl_ms: u64, queue_use: QueueUse) -> TimedCall {
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.name.to_owned());
         let (holder, ttl_ms) = (self.holder.to_owned(), Some(ttl_ms));
         let within_ms = rng.pick(&[100, 500, 1_500, 4_000]);
         let timeout_ms = Some(within_ms);
         let call = match rng.below(10) {
-            4..8 if lines == Lines::Never => {
+            4..8 if queue_use == QueueUse::Never => {
                 Call::Wait(api::Wait { namespace, name, after: None, timeout_ms })
             }
             0..4 => Call::Claim(api::Claim { namespace, name, holder, ttl_ms, ..api::Claim::default() }),
@@ -50,7 +50,12 @@ impl Named<'_> {
     }
 
     /// Picks a call for the holder: a release, a transfer to one of `holders`, or none.
-    pub(crate) fn let_go<H: AsRef<str>>(self, rng: &mut Rng, token: u64, holders: &[H]) -> Option<Asking> {
+    pub(crate) fn release_or_transfer<H: AsRef<str>>(
+        self,
+        rng: &mut Rng,
+        token: u64,
+        holders: &[H],
+    ) -> Option<TimedCall> {
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.name.to_owned());
         let within = rng.pick(&[100, 300, 1_000, 5_000]) * MILLI;
         let call = match rng.below(10) {

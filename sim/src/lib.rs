@@ -8,7 +8,7 @@
 //! *True time* is the simulator's clock. Every member and client has its own clock, which normally
 //! drifts by at most *rho* ([`lease::RHO_PER_MILLE`]).
 //!
-//! Both simulations share the `invariants`, the random requests of `caller` and `operates`, and the
+//! Both simulations share the `invariants`, the random requests of `caller` and `operator_commands`, and the
 //! `front_end`.
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
@@ -20,7 +20,7 @@ pub mod command;
 mod front_end;
 mod invariants;
 pub mod leader_sim;
-mod operates;
+mod operator_commands;
 mod rng;
 pub mod tally;
 mod trouble;

@@ -16,7 +16,7 @@ use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, sleep_until, spawn_in, with_rng};
 use super::requests::{self, ReplyAddress};
 use super::runtime::SimRuntime;
-use crate::caller::{Asking, Lines, Named};
+use crate::caller::{Caller, QueueUse, TimedCall};
 use crate::clock::Rate;
 use crate::front_end::{Leases, NAMES};
 use crate::invariants::Believed;
@@ -45,7 +45,7 @@ struct Client {
     busy: BTreeMap<usize, OpId>,
     held: BTreeMap<usize, u64>,
     pace: u64,
-    lines: Lines,
+    queue_use: QueueUse,
 }
 
 /// Runs one client.
@@ -61,7 +61,7 @@ pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
         rate,
         holder,
         instance,
-        lines: cluster.parameters.lines,
+        queue_use: cluster.parameters.queue_use,
         cluster,
         leases: Leases::new(),
         inbox,
@@ -205,7 +205,7 @@ impl Client {
         self.input(Input::Wake);
         checker::check_client(self.number);
         let key = with_rng(|it| it.index(NAMES.len()));
-        let lease = Named { name: NAMES[key], holder: self.holder, instance: self.instance };
+        let lease = Caller { name: NAMES[key], holder: self.holder, instance: self.instance };
         if let Some(op) = self.busy.get(&key).copied() {
             if with_rng(|it| it.one_in(12)) {
                 self.busy.remove(&key);
@@ -215,24 +215,24 @@ impl Client {
             return;
         }
         let Some(token) = self.held.get(&key).copied() else {
-            let lines = self.lines;
-            let asking = with_rng(|it| {
+            let queue_use = self.queue_use;
+            let call = with_rng(|it| {
                 let ttl_ms = it.between(1_000, 4_000);
-                lease.want(it, ttl_ms, lines)
+                lease.request_lease(it, ttl_ms, queue_use)
             });
             self.busy.insert(key, OpId(self.op_last + 1));
-            return self.call(key, asking);
+            return self.call(key, call);
         };
         // Release rarely, or no grant would last long enough to be extended.
         if with_rng(|it| it.one_in(3))
-            && let Some(asking) = with_rng(|it| lease.let_go(it, token, &HOLDERS))
+            && let Some(call) = with_rng(|it| lease.release_or_transfer(it, token, &HOLDERS))
         {
             self.held.remove(&key);
-            self.call(key, asking);
+            self.call(key, call);
         }
     }
 
-    fn call(&mut self, key: usize, (call, within): Asking) {
+    fn call(&mut self, key: usize, (call, within): TimedCall) {
         self.op_last += 1;
         let op = OpId(self.op_last);
         let ends = self.local().after(Duration::from_nanos(within));

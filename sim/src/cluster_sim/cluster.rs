@@ -17,7 +17,7 @@ use super::disk::{Disks, Trap};
 use super::executor::{self, Incarnation, with_rng};
 use super::network::SimNetwork;
 use super::waiters::Waiters;
-use crate::caller::Lines;
+use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::rng::MILLI;
 use crate::trouble::AFTERMATH;
@@ -51,7 +51,7 @@ pub(crate) struct Parameters {
     pub(crate) voters: u64,
     pub(crate) segment_bytes: u64,
     pub(crate) snapshot_log_bytes: u64,
-    pub(crate) lines: Lines,
+    pub(crate) queue_use: QueueUse,
 }
 
 /// The simulated cluster. Clones share its state.
@@ -59,7 +59,7 @@ pub(crate) struct Parameters {
 pub(crate) struct Cluster {
     pub(crate) network: SimNetwork,
     /// Pending acquires, and pending waits.
-    pub(crate) lines: Waiters,
+    pub(crate) acquires: Waiters,
     pub(crate) waits: Waiters,
     pub(crate) parameters: Parameters,
     hosts: Arc<Mutex<BTreeMap<u64, Host>>>,
@@ -76,7 +76,7 @@ impl Cluster {
     pub(crate) fn new(parameters: Parameters) -> Cluster {
         let cluster = Cluster {
             network: SimNetwork::default(),
-            lines: Waiters::default(),
+            acquires: Waiters::default(),
             waits: Waiters::default(),
             parameters,
             hosts: Arc::default(),

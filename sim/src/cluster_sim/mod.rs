@@ -43,7 +43,7 @@ use replica::log::{Log, LogId, OnFatal, OpenError, Writer};
 
 use self::cluster::{Cluster, Parameters};
 use self::executor::Incarnation;
-use crate::caller::Lines;
+use crate::caller::QueueUse;
 use crate::clock::Rate;
 use crate::rng::SECOND;
 use crate::tally::Happened;
@@ -132,7 +132,7 @@ async fn random_scenario() {
         voters: it.pick(&[1, 3, 3, 3, 5]),
         segment_bytes: it.pick(&[16, 64]) * 1_024,
         snapshot_log_bytes: it.pick(&[1_000, 4_000, 20_000]),
-        lines: it.pick(&[Lines::Often, Lines::Often, Lines::Never]),
+        queue_use: it.pick(&[QueueUse::Often, QueueUse::Often, QueueUse::Never]),
     });
     checker::voters(parameters.voters);
     let cluster = Cluster::new(parameters);

@@ -49,7 +49,7 @@ pub(crate) async fn run(cluster: Cluster) {
         }
         led = leads;
         for key in 0..NAMES.len() {
-            let came = cluster.lines.oldest(&incarnations, key);
+            let came = cluster.acquires.oldest(&incarnations, key);
             let came = came.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
             checker::check_waiters(0, key, Who::InLine, came, slow);
         }

@@ -7,7 +7,7 @@ use super::clients::HOLDERS;
 use super::cluster::Cluster;
 use super::executor::{now, sleep, with_rng};
 use crate::front_end::Leases;
-use crate::operates;
+use crate::operator_commands;
 use crate::rng::MILLI;
 
 /// Sends random commands until `faults_end`, and then removes all pins.
@@ -28,14 +28,14 @@ pub(crate) async fn run(cluster: Cluster, faults_end: u64) {
         let is_calm = now() >= faults_end;
         let command = match (with_rng(|it| it.below(10)), token, pinned) {
             (_, _, None) if is_calm => continue,
-            (_, _, Some(pinned)) if is_calm => operates::unpin(&pinned),
-            (0..3, _, _) => operates::pin(key),
-            (3..6, _, _) => operates::unpin(key),
-            (_, Some(token), _) => with_rng(|it| operates::revoke(it, token, &HOLDERS)),
+            (_, _, Some(pinned)) if is_calm => operator_commands::unpin(&pinned),
+            (0..3, _, _) => operator_commands::pin(key),
+            (3..6, _, _) => operator_commands::unpin(key),
+            (_, Some(token), _) => with_rng(|it| operator_commands::revoke(it, token, &HOLDERS)),
             (_, None, _) => continue,
         };
         checker::trace_event(|| format!("the operator: {command:?}"));
-        let named = operates::named(&command, key);
+        let named = operator_commands::named(&command, key);
         let deadline = lease::Ttl::from_millis(with_rng(|it| it.pick(&[20, 200, 1_000, 5_000])));
         handle.propose(Proposal {
             command,

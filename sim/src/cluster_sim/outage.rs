@@ -5,7 +5,7 @@
 use super::cluster::{Cluster, Parameters, RECOVERY_TIMEOUT};
 use super::executor::{self, Incarnation, now, sleep};
 use super::{begin_client, check_recovery, checker, monitor};
-use crate::caller::Lines;
+use crate::caller::QueueUse;
 use crate::rng::SECOND;
 
 /// Duration of the partition.
@@ -16,8 +16,12 @@ pub(super) const END: u64 = OUTAGE + 4 * RECOVERY_TIMEOUT;
 const BEHIND: u64 = 5 * SECOND;
 
 pub(super) async fn run() {
-    let parameters =
-        Parameters { voters: 3, segment_bytes: 64 * 1_024, snapshot_log_bytes: 4_000, lines: Lines::Often };
+    let parameters = Parameters {
+        voters: 3,
+        segment_bytes: 64 * 1_024,
+        snapshot_log_bytes: 4_000,
+        queue_use: QueueUse::Often,
+    };
     checker::voters(parameters.voters);
     let cluster = Cluster::new(parameters);
     let _over = super::ClusterGuard(cluster.clone());

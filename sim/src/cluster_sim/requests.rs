@@ -120,7 +120,7 @@ pub(crate) fn submit(
         }
         ReplicaRequest::Acquire(claim, timeout_ms) => {
             let responder = responder(None);
-            let guard = to.cluster.lines.insert(incarnation, key);
+            let guard = to.cluster.acquires.insert(incarnation, key);
             let reply = Box::new(move |response| {
                 drop(guard);
                 if !matches!(response, Answer::Decided { .. }) {

@@ -274,7 +274,7 @@ impl World {
         }
         match self.clients[c].held[key] {
             Some(held) => self.use_held(c, key, held),
-            None => self.want(c, key),
+            None => self.request_lease(c, key),
         }
         if let Some(input) = self.clients[c].todo.pop() {
             self.input(c, input);
@@ -284,18 +284,18 @@ impl World {
     fn use_held(&mut self, c: usize, key: usize, held: Held) {
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
         let (holder, instance) = (holders[c], self.clients[c].instance);
-        let lease = caller::Named { name: NAMES[key], holder, instance };
-        if let Some((call, within)) = lease.let_go(&mut self.rng, held.token, &holders) {
+        let lease = caller::Caller { name: NAMES[key], holder, instance };
+        if let Some((call, within)) = lease.release_or_transfer(&mut self.rng, held.token, &holders) {
             self.clients[c].held[key] = None;
             self.call(c, key, call, within);
         }
     }
 
-    fn want(&mut self, c: usize, key: usize) {
+    fn request_lease(&mut self, c: usize, key: usize) {
         let ttl_ms = self.ttl_ms();
         let (holder, instance) = (&self.clients[c].holder, self.clients[c].instance);
-        let lease = caller::Named { name: NAMES[key], holder, instance };
-        let (call, within) = lease.want(&mut self.rng, ttl_ms, caller::Lines::Often);
+        let lease = caller::Caller { name: NAMES[key], holder, instance };
+        let (call, within) = lease.request_lease(&mut self.rng, ttl_ms, caller::QueueUse::Often);
         let op = self.call(c, key, call, within);
         self.clients[c].busy[key] = Some(op);
     }
@@ -322,7 +322,7 @@ impl World {
                     self.after(ttl_ms * MILLI / 3, Event::Hand { c, key, token });
                 }
             }
-            Ok(Done::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => self.want(c, key),
+            Ok(Done::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => self.request_lease(c, key),
             _ => {}
         }
     }

@@ -1,11 +1,11 @@
-//! The simulated operator. Its commands ([`operates`]) reach a member after a random delay.
+//! The simulated operator. Its commands ([`operator_commands`]) reach a member after a random delay.
 
 use lease::{Command, Ttl};
 use replica::TransferPolicy;
 
 use super::{Event, World};
 use crate::front_end::{NAMES, ReplicaRequest};
-use crate::operates;
+use crate::operator_commands;
 use crate::rng::MILLI;
 
 impl World {
@@ -21,7 +21,7 @@ impl World {
         };
         if let Some(command) = command {
             let after = if self.rng.one_in(2) { self.rng.millis(0, 5) } else { self.rng.millis(0, 1_500) };
-            self.after(after, Event::Operates { key, command: Box::new(command) });
+            self.after(after, Event::OperatorCommand { key, command: Box::new(command) });
         }
         let next = self.rng.millis(100, 1_200);
         self.after(next, Event::Operator);
@@ -33,14 +33,14 @@ impl World {
             |key: &usize| self.table.get(&self.leases.keys[*key]).is_some_and(|view| !view.pins.is_empty());
         for key in (0..self.keys).filter(pinned).collect::<Vec<_>>() {
             let command = self.unpin_of(key);
-            self.operates(key, command);
+            self.submit_operator_command(key, command);
         }
         if self.now + 500 * MILLI < self.end {
             self.after(100 * MILLI, Event::Operator);
         }
     }
 
-    pub(crate) fn operates(&mut self, key: usize, command: Command) {
+    pub(crate) fn submit_operator_command(&mut self, key: usize, command: Command) {
         let m = match self.rng.one_in(4) {
             true => self.rng.index(self.members.len()),
             false => self.log.get().leader,
@@ -49,7 +49,7 @@ impl World {
             self.trace_event(format!("operator to m{m}: {command:?}"));
         }
         let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
-        let named = operates::named(&command, &self.leases.keys[key]);
+        let named = operator_commands::named(&command, &self.leases.keys[key]);
         self.ask(
             m,
             None,
@@ -61,17 +61,17 @@ impl World {
     }
 
     fn pin_of(&self, key: usize) -> Command {
-        operates::pin(&self.leases.keys[key])
+        operator_commands::pin(&self.leases.keys[key])
     }
 
     fn unpin_of(&self, key: usize) -> Command {
-        operates::unpin(&self.leases.keys[key])
+        operator_commands::unpin(&self.leases.keys[key])
     }
 
     fn revoke_of(&mut self, key: usize) -> Option<Command> {
         debug_assert!(key < NAMES.len(), "a key has a name");
         let token = self.table.get(&self.leases.keys[key])?.grant?.token;
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
-        Some(operates::revoke(&mut self.rng, token, &holders))
+        Some(operator_commands::revoke(&mut self.rng, token, &holders))
     }
 }
