@@ -17,13 +17,13 @@ mod caller;
 mod clock;
 pub mod cluster_sim;
 pub mod command;
+mod disruption;
 mod front_end;
 mod invariants;
 pub mod leader_sim;
 mod operator_commands;
 mod rng;
 pub mod tally;
-mod trouble;
 
 use std::fmt;
 use std::time::Duration;

@@ -11,6 +11,7 @@ use replica::log::LogId;
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
 use crate::clock::Shown;
+use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
     Answers, AsModel, Believed, ClockForward, Committed, Invariants, Kept, OneLeader, ReplicasAgree,
@@ -18,7 +19,6 @@ use crate::invariants::{
 };
 use crate::rng::MILLI;
 use crate::tally::Happened;
-use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};
 
 /// Interval between two runs of the liveness checks.
@@ -39,7 +39,7 @@ struct Checker {
     answers: Answers,
     /// Keyed by member. Key 0 is the leader's queue.
     served: BTreeMap<u64, Served>,
-    trouble: Trouble,
+    disruption: Disruption,
     /// The pending waits.
     waits: Waiters,
     keys: Vec<Key>,
@@ -113,9 +113,9 @@ pub(crate) fn record_check(invariant: &'static str, kept: Kept) {
 }
 
 /// Records a disruption from now to `until`.
-pub(crate) fn trouble(until: u64) {
+pub(crate) fn record_disruption(until: u64) {
     let at = now();
-    CHECKER.with_borrow_mut(|it| it.trouble.lasts(at, until));
+    CHECKER.with_borrow_mut(|it| it.disruption.lasts(at, until));
 }
 
 /// Records that a member's clock drifts by more than rho.
@@ -145,8 +145,8 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
             return Ok(());
         }
         tally(&mut it.ran, batch, applied);
-        let trouble = it.trouble.so_far(at);
-        let committed = Committed { at, term: id.term, by: 0, batch, applied, table, trouble };
+        let disruption = it.disruption.so_far(at);
+        let committed = Committed { at, term: id.term, by: 0, batch, applied, table, disruption };
         let modelled = it.as_model.committed(&committed);
         modelled.map_err(|what| ("every entry matches the reference model", what))?;
         it.invariants.committed(&committed)
@@ -291,7 +291,7 @@ pub(crate) fn look() {
         if it.invariants.strays {
             return (Ok(()), Ok(()));
         }
-        let on_time = it.invariants.on_time.look(at, it.trouble.so_far(at));
+        let on_time = it.invariants.on_time.look(at, it.disruption.so_far(at));
         (it.answers.look(at, executor::runs_since), on_time)
     });
     record_check("every request is answered once", response);
@@ -327,7 +327,7 @@ pub(crate) fn check_waiters(member: u64, key: usize, who: Who, waits: Option<u64
     // Allow for consecutive read barriers and forwards, each with several network hops.
     let bound = SERVED_WITHIN + 12 * slow;
     let kept = CHECKER.with_borrow_mut(|it| {
-        let calm_since = it.trouble.until();
+        let calm_since = it.disruption.until();
         let waits = waits.filter(|_| calm_since < at);
         it.served.entry(member).or_default().look(key, who, waits, at, calm_since, bound)
     });

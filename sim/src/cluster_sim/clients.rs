@@ -44,7 +44,7 @@ struct Client {
     /// The pending claim, acquire or wait for each lease.
     busy: BTreeMap<usize, OpId>,
     held: BTreeMap<usize, u64>,
-    pace: u64,
+    interval_ms: u64,
     queue_use: QueueUse,
 }
 
@@ -70,7 +70,7 @@ pub(crate) async fn run(number: usize, rate: Rate, cluster: Cluster) {
         calls: BTreeMap::new(),
         busy: BTreeMap::new(),
         held: BTreeMap::new(),
-        pace: with_rng(|it| it.pick(&[60, 300, 800, 2_000])),
+        interval_ms: with_rng(|it| it.pick(&[60, 300, 800, 2_000])),
     };
     client.run(inputs).await;
 }
@@ -86,7 +86,7 @@ impl Client {
                 Select2::First(Some(input)) => self.input(input),
                 Select2::First(None) => return,
                 Select2::Second(()) if now() >= act_at => {
-                    act_at = now() + with_rng(|it| it.millis(20, self.pace));
+                    act_at = now() + with_rng(|it| it.millis(20, self.interval_ms));
                     self.act();
                 }
                 Select2::Second(()) => self.input(Input::Wake),

@@ -19,8 +19,8 @@ use super::network::SimNetwork;
 use super::waiters::Waiters;
 use crate::caller::QueueUse;
 use crate::clock::Rate;
+use crate::disruption::RECOVERY_TIME;
 use crate::rng::MILLI;
-use crate::trouble::AFTERMATH;
 
 /// Time allowed for the cluster to recover after faults stop.
 pub(crate) const RECOVERY_TIMEOUT: u64 = 15_000 * MILLI;
@@ -165,7 +165,7 @@ impl Cluster {
 
     /// Whether a member has been up for long enough to have heard of its leader.
     pub(crate) fn is_settled(&self, member: u64) -> bool {
-        self.host(member, |host| host.up_at + AFTERMATH < executor::now()) == Some(true)
+        self.host(member, |host| host.up_at + RECOVERY_TIME < executor::now()) == Some(true)
     }
 
     /// Records the membership. The value is true for voters.

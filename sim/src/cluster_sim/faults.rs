@@ -14,9 +14,9 @@ use crate::tally::Happened;
 pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_end: u64) {
     let (breaks, slow) = with_rng(|it| (it.pick(&[0, 0, 3, 20]), it.pick(&[0, 0, 5, 40]) * MILLI));
     cluster.network.set_faults(breaks, slow);
-    let peace = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
+    let fault_interval_ms = with_rng(|it| it.pick(&[1_500, 4_000, 12_000]));
     loop {
-        sleep(with_rng(|it| it.millis(100, peace))).await;
+        sleep(with_rng(|it| it.millis(100, fault_interval_ms))).await;
         if now() >= faults_end {
             break;
         }
@@ -27,7 +27,7 @@ pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_e
     for id in cluster.ids() {
         cluster.host(id, |host| host.trap.disarm());
     }
-    checker::trouble(now());
+    checker::record_disruption(now());
     checker::trace_event(|| "faults stop".to_owned());
 }
 
@@ -64,7 +64,7 @@ async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
         9 => {
             checker::trace_event(|| format!("m{member}'s disk stalls for {}", Shown(length)));
             checker::count(Happened::DiskStalled);
-            checker::trouble(now() + length);
+            checker::record_disruption(now() + length);
             disk::stall(cluster.incarnation(member), now() + length);
         }
         10 => fill(cluster, member, length + 1_000 * MILLI),
@@ -133,7 +133,7 @@ fn cut_off(cluster: &Cluster, member: u64, length: u64) {
 }
 
 fn heal_later(cluster: &Cluster, length: u64) {
-    checker::trouble(now() + length);
+    checker::record_disruption(now() + length);
     let network = cluster.network.clone();
     spawn_in(0, async move {
         sleep(length).await;
@@ -148,7 +148,7 @@ fn pause_for(incarnation: Incarnation, length: u64, what: Happened) {
     }
     checker::trace_event(|| format!("incarnation {incarnation} is paused for {}", Shown(length)));
     checker::count(what);
-    checker::trouble(now() + length);
+    checker::record_disruption(now() + length);
     pause(incarnation);
     spawn_in(0, async move {
         sleep(length).await;
@@ -160,7 +160,7 @@ fn fill(cluster: &Cluster, member: u64, length: u64) {
     let Some(disks) = cluster.host(member, |host| host.disks.clone()) else { return };
     checker::trace_event(|| format!("m{member}'s disks are full for {}", Shown(length)));
     checker::count(Happened::DiskFull);
-    checker::trouble(now() + length);
+    checker::record_disruption(now() + length);
     disks.set_full(true);
     spawn_in(0, async move {
         sleep(length).await;

@@ -42,9 +42,9 @@ pub(crate) async fn run(cluster: Cluster, faults_end: u64) {
     let ends_drains = with_rng(|it| it.one_in(2));
     let mut operator =
         MembershipOperator { cluster, removed: Vec::new(), address_last: 0, ends_drains, faults_end };
-    let pace = with_rng(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
+    let interval_ms = with_rng(|it| it.pick(&[1_500, 5_000, 5_000, 20_000]));
     loop {
-        let next = now() + with_rng(|it| it.millis(50, pace));
+        let next = now() + with_rng(|it| it.millis(50, interval_ms));
         sleep_until(next.min(faults_end.max(now() + 200 * MILLI))).await;
         let is_calm = operator.is_calm();
         let Ok(members) = operator.request(MemberChange::List).await else { continue };
@@ -196,7 +196,7 @@ impl MembershipOperator {
         if self.request(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
             checker::count(Happened::MemberMoved);
             checker::trace_event(|| format!("m{id} listens only at {address}"));
-            checker::trouble(now());
+            checker::record_disruption(now());
             self.cluster.network.listen_only(id, address);
         }
     }

@@ -45,7 +45,7 @@ pub(crate) async fn run(cluster: Cluster) {
             }
         }
         if leads.is_none() || leads != led || !cluster.has_quorum() {
-            checker::trouble(now());
+            checker::record_disruption(now());
         }
         led = leads;
         for key in 0..NAMES.len() {

@@ -173,7 +173,7 @@ impl SimNetwork {
             let broken = self.state().close((from, to));
             drop(broken);
             checker::count(Happened::ConnectionBroken);
-            checker::trouble(now());
+            checker::record_disruption(now());
             return None;
         }
         if self.is_cut(from, to) {

@@ -13,9 +13,9 @@ use crate::rng::MILLI;
 /// Sends random commands until `faults_end`, and then removes all pins.
 pub(crate) async fn run(cluster: Cluster, faults_end: u64) {
     let leases = Leases::new();
-    let pace = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
+    let interval_ms = with_rng(|it| it.pick(&[1_000, 4_000, 15_000]));
     loop {
-        sleep(with_rng(|it| it.millis(100, pace))).await;
+        sleep(with_rng(|it| it.millis(100, interval_ms))).await;
         let ids = cluster.ids();
         let Some((_, handle)) = cluster.handle_of(with_rng(|it| it.pick(&ids))) else { continue };
         let key = with_rng(|it| it.pick(&[0, 1, 2]));

@@ -37,7 +37,7 @@ pub(super) async fn run() {
     }
 
     let incarnations = incarnations(&cluster);
-    checker::trouble(now() + OUTAGE);
+    checker::record_disruption(now() + OUTAGE);
     let ids = cluster.ids();
     for from in &ids {
         ids.iter().filter(|to| from != *to).for_each(|to| cluster.network.cut(*from, *to));
@@ -52,7 +52,7 @@ pub(super) async fn run() {
         sleep(SECOND).await;
     }
     cluster.network.heal();
-    checker::trouble(now());
+    checker::record_disruption(now());
     checker::trace_event(|| "the partition heals".to_owned());
     check_recovery(&cluster).await;
     if self::incarnations(&cluster) != incarnations {

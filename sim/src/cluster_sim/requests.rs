@@ -184,9 +184,9 @@ fn taken(responder: &Mutex<Option<Responder>>) -> Option<Responder> {
 /// may have to be answered from a snapshot instead of an entry.
 pub(crate) async fn keep_waits_pending(cluster: Cluster) {
     let leases = Leases::new();
-    let pace = with_rng(|it| it.pick(&[200, 1_000, 3_000]));
+    let interval_ms = with_rng(|it| it.pick(&[200, 1_000, 3_000]));
     loop {
-        sleep(with_rng(|it| it.millis(50, pace))).await;
+        sleep(with_rng(|it| it.millis(50, interval_ms))).await;
         for member in cluster.ids() {
             let Some((incarnation, handle)) = cluster.handle_of(member) else { continue };
             for name in NAMES {

@@ -169,7 +169,7 @@ impl Cluster {
             host.handle.take()
         });
         drop(gone);
-        checker::trouble(now());
+        checker::record_disruption(now());
         checker::trace_event(|| format!("m{member} is down"));
     }
 

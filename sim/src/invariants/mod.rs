@@ -53,7 +53,7 @@ pub(crate) struct Committed<'a> {
     /// The table after the entry.
     pub(crate) table: &'a Table,
     /// Total time of disruption so far.
-    pub(crate) trouble: u64,
+    pub(crate) disruption: u64,
 }
 
 impl Committed<'_> {

@@ -14,7 +14,7 @@ const SLACK: u64 = 600 * MILLI;
 
 struct Due {
     by: u64,
-    trouble: u64,
+    disruption: u64,
 }
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ impl OnTime {
                 What::Granted { token, .. } => self.set(entry, *token),
                 What::Ended { end, .. } => {
                     if let Some(due) = self.due.remove(&end.token) {
-                        check(end.token, &due, entry.at, entry.trouble)?;
+                        check(end.token, &due, entry.at, entry.disruption)?;
                     }
                 }
                 // Stop tracking a grant once its pins change.
@@ -47,8 +47,8 @@ impl OnTime {
     }
 
     /// Checks for overdue grants.
-    pub(crate) fn look(&self, now: u64, trouble: u64) -> Kept {
-        self.due.iter().try_for_each(|(token, due)| check(*token, due, now, trouble))
+    pub(crate) fn look(&self, now: u64, disruption: u64) -> Kept {
+        self.due.iter().try_for_each(|(token, due)| check(*token, due, now, disruption))
     }
 
     fn set(&mut self, entry: &Committed<'_>, token: Token) {
@@ -59,12 +59,12 @@ impl OnTime {
         }
         let left = entry.table.now().until(grant.deadline).as_nanos();
         let most = u128::from(left) * 1_000 / u128::from(1_000 - lease::RHO_PER_MILLE);
-        self.due.insert(token, Due { by: entry.at + most as u64 + SLACK, trouble: entry.trouble });
+        self.due.insert(token, Due { by: entry.at + most as u64 + SLACK, disruption: entry.disruption });
     }
 }
 
-fn check(token: Token, due: &Due, now: u64, trouble: u64) -> Kept {
-    let by = due.by + (trouble - due.trouble);
+fn check(token: Token, due: &Due, now: u64, disruption: u64) -> Kept {
+    let by = due.by + (disruption - due.disruption);
     match now > by {
         true => Err(format!(
             "the grant of token {token} lasted until {}, but was due to end by {}",

@@ -253,7 +253,7 @@ impl World {
     /// Makes a random call and schedules the next.
     pub(crate) fn caller(&mut self, c: usize) {
         if self.now + 300 * MILLI < self.end {
-            let next = self.rng.millis(30, self.pace);
+            let next = self.rng.millis(30, self.interval_ms);
             self.after(next, Event::Caller { c });
         }
         self.act(c);

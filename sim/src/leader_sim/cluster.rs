@@ -64,7 +64,7 @@ impl World {
                 self.record_check("no claim overtakes the queue", kept);
             }
         }
-        let trouble = self.troubled();
+        let disruption = self.disruption_time();
         let committed = Committed {
             at: self.now,
             term,
@@ -72,7 +72,7 @@ impl World {
             batch: &batch,
             applied: &applied,
             table: &self.table,
-            trouble,
+            disruption,
         };
         if let Err((invariant, what)) = self.invariants.committed(&committed) {
             self.record_check(invariant, Err(what));
@@ -138,7 +138,7 @@ impl World {
         let all: Vec<usize> = (0..self.members.len()).filter(up).collect();
         let Some(first) = all.first().copied() else { return self.after(50 * MILLI, Event::Elect { m: to }) };
         let to = to.filter(up).unwrap_or(if all.len() > 1 { self.rng.pick(&all) } else { first });
-        self.trouble(self.now);
+        self.record_disruption(self.now);
         let old = self.log.get().leader;
         self.step_down_now(to);
         let index = {
@@ -162,7 +162,7 @@ impl World {
         if old != to && self.members[old].leader.is_some() {
             self.members[old].sees = self.log.get().committed;
             let after = if self.rng.one_in(3) { 0 } else { self.rng.millis(0, 1_500) };
-            self.trouble(self.now + after);
+            self.record_disruption(self.now + after);
             self.after(after, Event::StepDown { m: old });
         }
         self.trace_event(format!("m{to} leads term {}", self.log.get().term));
@@ -206,7 +206,7 @@ impl World {
         let after = self.rng.millis(20, 900);
         self.trace_event(format!("m{m} crashes"));
         self.after(after, Event::Up { m });
-        self.trouble(self.now + after);
+        self.record_disruption(self.now + after);
         self.members[m].asks.clear();
         self.lose_asks(m);
         self.members[m].sees = usize::MAX;
@@ -226,7 +226,7 @@ impl World {
         if was_leader {
             let after = self.rng.millis(250, 1_200);
             self.log_stalled_until = self.log_stalled_until.max(self.now + after);
-            self.trouble(self.now + after);
+            self.record_disruption(self.now + after);
             self.after(after, Event::Elect { m: None });
         }
     }

@@ -8,7 +8,7 @@ use crate::rng::MILLI;
 
 impl World {
     pub(crate) fn fault(&mut self) {
-        if self.now >= self.calm {
+        if self.now >= self.faults_end {
             return;
         }
         match self.rng.below(10) {
@@ -26,7 +26,7 @@ impl World {
                 self.after(self.log_stalled_until - self.now, Event::Elect { m: None });
             }
         }
-        let next = self.rng.millis(100, self.peace);
+        let next = self.rng.millis(100, self.fault_interval_ms);
         self.after(next, Event::Fault);
     }
 
@@ -48,14 +48,14 @@ impl World {
     pub(crate) fn stall(&mut self, m: usize, length: u64) {
         let until = self.members[m].stalled_until.max(self.now + length);
         self.members[m].stalled_until = until;
-        self.trouble(until);
+        self.record_disruption(until);
         self.trace_event(format!("m{m} stalls until {}", crate::clock::Shown(until)));
     }
 
     fn stall_log(&mut self) {
         let until = self.now + self.length();
         self.log_stalled_until = self.log_stalled_until.max(until);
-        self.trouble(until);
+        self.record_disruption(until);
         self.trace_event(format!("the log stalls until {}", crate::clock::Shown(until)));
     }
 
@@ -84,9 +84,9 @@ impl World {
         self.after(full, Event::Stall { m, length: woken - full });
         self.after(away, Event::Elect { m: Some((m + 1) % self.members.len()) });
         self.after(back, Event::Elect { m: Some(m) });
-        self.calm = self.calm.max(self.now + woken);
-        self.end = self.end.max(self.calm + 1_500 * MILLI);
-        self.trouble(self.now + woken);
+        self.faults_end = self.faults_end.max(self.now + woken);
+        self.end = self.end.max(self.faults_end + 1_500 * MILLI);
+        self.record_disruption(self.now + woken);
         self.trace_event(format!("m{m} will stall, be deposed and lead again"));
     }
 
@@ -132,14 +132,16 @@ impl World {
 
     /// Draws the latency of a message, or `None` if it is lost.
     pub(crate) fn latency(&mut self) -> Option<u64> {
-        if self.now < self.calm && self.rng.below(1_000) < self.network.lost {
+        if self.now < self.faults_end && self.rng.below(1_000) < self.network.lost {
             return None;
         }
         Some(match () {
             () if self.now < self.network.slow_until && self.rng.one_in(2) => {
                 self.rng.between(0, self.network.slow)
             }
-            () if self.now < self.calm && self.rng.below(100) < self.network.late => self.rng.millis(0, 300),
+            () if self.now < self.faults_end && self.rng.below(100) < self.network.late => {
+                self.rng.millis(0, 300)
+            }
             () => self.rng.between(50_000, 2 * MILLI),
         })
     }

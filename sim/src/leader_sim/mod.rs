@@ -37,10 +37,10 @@ use self::client::Client;
 use self::log::Promise;
 use self::member::Member;
 use crate::clock::{Rate, Shown};
+use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{Invariants, Kept, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
-use crate::trouble::Trouble;
 use crate::{Ran, Trace, Violation};
 
 /// Runs one seed.
@@ -122,11 +122,11 @@ pub(crate) struct World {
     queue: BinaryHeap<Reverse<Item>>,
     queued: u64,
     /// When faults stop.
-    pub(crate) calm: u64,
+    pub(crate) faults_end: u64,
     pub(crate) end: u64,
     /// Maximum milliseconds between two calls of a client, and between two faults.
-    pub(crate) pace: u64,
-    pub(crate) peace: u64,
+    pub(crate) interval_ms: u64,
+    pub(crate) fault_interval_ms: u64,
     pub(crate) keys: usize,
     pub(crate) leases: Leases,
     pub(crate) network: Network,
@@ -141,7 +141,7 @@ pub(crate) struct World {
     pub(crate) ask_last: u64,
     pub(crate) clients: Vec<Client>,
     pub(crate) effects: Vec<Effect>,
-    trouble: Trouble,
+    disruption: Disruption,
     pub(crate) invariants: Invariants,
     broken: Option<Violation>,
     ran: Ran,
@@ -152,7 +152,7 @@ impl World {
     pub(crate) fn new(seed: u64, trace: Trace) -> World {
         let mut rng = Rng::new(seed);
         let members = rng.pick(&[1, 1, 2, 3]);
-        let calm = rng.millis(800, 3_000);
+        let faults_end = rng.millis(800, 3_000);
         let faulty = rng.one_in(2);
         let mut world = World {
             seed,
@@ -160,10 +160,10 @@ impl World {
             truth: Arc::default(),
             queue: BinaryHeap::new(),
             queued: 0,
-            calm,
-            end: calm + rng.millis(1_000, 1_800),
-            pace: rng.pick(&[200, 500, 900]),
-            peace: rng.pick(&[400, 1_200, 2_500]),
+            faults_end,
+            end: faults_end + rng.millis(1_000, 1_800),
+            interval_ms: rng.pick(&[200, 500, 900]),
+            fault_interval_ms: rng.pick(&[400, 1_200, 2_500]),
             keys: rng.pick(&[1, 1, 2, 3]),
             leases: Leases::new(),
             network: Network {
@@ -183,7 +183,7 @@ impl World {
             ask_last: 0,
             clients: Vec::new(),
             effects: Vec::new(),
-            trouble: Trouble::default(),
+            disruption: Disruption::default(),
             invariants: Invariants::default(),
             broken: None,
             ran: Ran::default(),
@@ -320,18 +320,18 @@ impl World {
     }
 
     /// Records a disruption from now to `until`.
-    pub(crate) fn trouble(&mut self, until: u64) {
-        self.trouble.lasts(self.now, until);
+    pub(crate) fn record_disruption(&mut self, until: u64) {
+        self.disruption.lasts(self.now, until);
     }
 
-    pub(crate) fn troubled(&self) -> u64 {
-        self.trouble.so_far(self.now)
+    pub(crate) fn disruption_time(&self) -> u64 {
+        self.disruption.so_far(self.now)
     }
 
     fn look(&mut self) {
         self.after(50 * MILLI, Event::Look);
         let leader = self.log.get().leader;
-        let healthy = self.now > self.trouble.until();
+        let healthy = self.now > self.disruption.until();
         for key in 0..self.keys {
             let free = healthy && self.table.is_free(&self.leases.keys[key]);
             let line = match &self.members[leader].leader {
@@ -341,12 +341,12 @@ impl World {
             let in_line = line.iter().any(|waiter| waiter.live);
             let waiting = free && self.is_waited_for(leader, key);
             for (invariant, kept) in
-                self.invariants.look(key, [in_line, waiting], self.now, self.trouble.until())
+                self.invariants.look(key, [in_line, waiting], self.now, self.disruption.until())
             {
                 self.record_check(invariant, kept);
             }
         }
-        let kept = self.invariants.on_time.look(self.now, self.troubled());
+        let kept = self.invariants.on_time.look(self.now, self.disruption_time());
         self.record_check("expiry is on time", kept);
         for m in 0..self.members.len() {
             let runs =

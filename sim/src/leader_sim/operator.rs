@@ -10,7 +10,7 @@ use crate::rng::MILLI;
 
 impl World {
     pub(crate) fn operator(&mut self) {
-        if self.now >= self.calm {
+        if self.now >= self.faults_end {
             return self.unpin_all();
         }
         let key = self.rng.index(self.keys);

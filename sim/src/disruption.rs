@@ -5,18 +5,18 @@ use crate::rng::MILLI;
 
 /// Recovery time after a fault: the leader change that docs/contract.md allows, plus the new
 /// leader's grace period.
-pub(crate) const AFTERMATH: u64 = 2_500 * MILLI;
+pub(crate) const RECOVERY_TIME: u64 = 2_500 * MILLI;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct Disruption {
     sum: u64,
     until: u64,
 }
 
-impl Trouble {
+impl Disruption {
     /// Records a fault from `now` to `until`, followed by the recovery time.
     pub(crate) fn lasts(&mut self, now: u64, until: u64) {
-        let until = until + AFTERMATH;
+        let until = until + RECOVERY_TIME;
         if until > self.until {
             self.sum += until - self.until.max(now);
             self.until = until;
