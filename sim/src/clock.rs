@@ -64,9 +64,9 @@ impl Clock for MemberClock {
 }
 
 /// Displays a simulated time in seconds.
-pub(crate) struct Shown(pub(crate) u64);
+pub(crate) struct Seconds(pub(crate) u64);
 
-impl fmt::Display for Shown {
+impl fmt::Display for Seconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:06}s", self.0 / 1_000_000_000, self.0 / 1_000 % 1_000_000)
     }

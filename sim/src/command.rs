@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::tally::Totals;
-use crate::{Ran, Trace, Violation};
+use crate::counters::Totals;
+use crate::{RunSummary, Trace, Violation};
 
 const USAGE: &str =
     "usage: --seeds A..B [--cores N] [--seconds N] | --seed N [--trace] | --planted [--few] [--seconds N]";
@@ -37,7 +37,7 @@ pub struct Program {
     /// The name of its binary.
     pub name: &'static str,
     /// Runs one seed.
-    pub run: fn(u64, Trace) -> (Ran, Result<(), Violation>),
+    pub run: fn(u64, Trace) -> (RunSummary, Result<(), Violation>),
     /// Seeds that a thread takes at a time.
     pub chunk: u64,
     /// The planted bugs that it must catch.
@@ -45,7 +45,7 @@ pub struct Program {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Asked {
+enum Mode {
     Seeds { seeds: Range<u64>, cores: usize, limit: Option<Duration> },
     Seed(u64, Trace),
     Planted { few: bool, limit: Option<Duration> },
@@ -54,9 +54,9 @@ enum Asked {
 /// Parses the arguments and runs the simulation.
 pub fn main(program: Program) -> ExitCode {
     match parse(std::env::args().skip(1).collect()) {
-        Ok(Asked::Seeds { seeds, cores, limit }) => many(program, &seeds, cores, limit),
-        Ok(Asked::Seed(seed, trace)) => one(program, seed, trace),
-        Ok(Asked::Planted { few, limit }) => planted(program, few, limit),
+        Ok(Mode::Seeds { seeds, cores, limit }) => many(program, &seeds, cores, limit),
+        Ok(Mode::Seed(seed, trace)) => one(program, seed, trace),
+        Ok(Mode::Planted { few, limit }) => planted(program, few, limit),
         Err(why) => {
             eprintln!("{why}\n{USAGE}");
             ExitCode::from(2)
@@ -64,7 +64,7 @@ pub fn main(program: Program) -> ExitCode {
     }
 }
 
-fn parse(args: Vec<String>) -> Result<Asked, String> {
+fn parse(args: Vec<String>) -> Result<Mode, String> {
     let (mut seeds, mut seed, mut planted, mut trace) = (None, None, false, Trace::Off);
     let (mut few, mut cores, mut seconds) = (false, None, None);
     let mut args = args.into_iter();
@@ -77,19 +77,19 @@ fn parse(args: Vec<String>) -> Result<Asked, String> {
             "--seconds" => seconds = Some(Duration::from_secs(number(&value()?)?)),
             "--planted" => planted = true,
             "--few" => few = true,
-            "--trace" => trace = Trace::Kept,
+            "--trace" => trace = Trace::On,
             other => return Err(format!("unknown argument {other:?}")),
         }
     }
     let every = || std::thread::available_parallelism().map_or(1, usize::from);
     match (seeds, seed, planted) {
         (Some(_), _, _) | (_, Some(_), _) if few => Err("--few requires --planted".to_owned()),
-        (Some(_), None, false) if trace == Trace::Kept => Err("--trace requires --seed".to_owned()),
+        (Some(_), None, false) if trace == Trace::On => Err("--trace requires --seed".to_owned()),
         (Some(seeds), None, false) => {
-            Ok(Asked::Seeds { seeds, cores: cores.unwrap_or_else(every), limit: seconds })
+            Ok(Mode::Seeds { seeds, cores: cores.unwrap_or_else(every), limit: seconds })
         }
-        (None, Some(seed), false) => Ok(Asked::Seed(seed, trace)),
-        (None, None, true) => Ok(Asked::Planted { few, limit: seconds }),
+        (None, Some(seed), false) => Ok(Mode::Seed(seed, trace)),
+        (None, None, true) => Ok(Mode::Planted { few, limit: seconds }),
         _ => Err("use exactly one of --seeds, --seed and --planted".to_owned()),
     }
 }
@@ -108,13 +108,13 @@ fn range(text: &str) -> Result<Range<u64>, String> {
 }
 
 fn one(program: Program, seed: u64, trace: Trace) -> ExitCode {
-    let (ran, kept) = (program.run)(seed, trace);
+    let (summary, kept) = (program.run)(seed, trace);
     let mut totals = Totals::default();
-    totals.add(&ran.tally);
-    print!("{}{totals}", ran.trace);
+    totals.add(&summary.counters);
+    print!("{}{totals}", summary.trace);
     match kept {
         Ok(()) => {
-            println!("seed {seed} clean, {} events", ran.events);
+            println!("seed {seed} clean, {} events", summary.events);
             ExitCode::SUCCESS
         }
         Err(violation) => {
@@ -149,33 +149,37 @@ struct Runs {
 struct Size {
     runs: u64,
     /// Total simulated time.
-    lived: Duration,
+    simulated_time: Duration,
     /// Total CPU time.
-    busy: Duration,
+    cpu_time: Duration,
 }
 
 impl Runs {
-    fn add(&mut self, ran: &Ran, is_clean: bool) {
+    fn add(&mut self, summary: &RunSummary, is_clean: bool) {
         self.clean += u64::from(is_clean);
-        self.totals.add(&ran.tally);
-        let size = self.sizes.entry(ran.voters).or_default();
+        self.totals.add(&summary.counters);
+        let size = self.sizes.entry(summary.voters).or_default();
         size.runs += 1;
-        size.lived += ran.lived;
-        size.busy += ran.took;
+        size.simulated_time += summary.simulated_time;
+        size.cpu_time += summary.took;
     }
 }
 
 impl fmt::Display for Runs {
     /// Rates use CPU time, so they do not depend on other load on the machine.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rate = |runs: u64, busy: Duration| runs as f64 / busy.as_secs_f64().max(1e-9);
-        let busy = self.sizes.values().map(|size| size.busy).sum();
+        let rate = |runs: u64, cpu_time: Duration| runs as f64 / cpu_time.as_secs_f64().max(1e-9);
+        let cpu_time = self.sizes.values().map(|size| size.cpu_time).sum();
         let runs = self.sizes.values().map(|size| size.runs).sum();
-        write!(f, "{} seeds clean, {:.1} seeds/s per core", self.clean, rate(runs, busy))?;
+        write!(f, "{} seeds clean, {:.1} seeds/s per core", self.clean, rate(runs, cpu_time))?;
         for (voters, size) in self.sizes.iter().filter(|(voters, _)| **voters > 0) {
-            let rate = rate(size.runs, size.busy);
-            let lived = size.lived.as_secs_f64() / size.runs as f64;
-            write!(f, "; {voters} voters: {} seeds, {rate:.1}/s, {lived:.0} simulated s each", size.runs)?;
+            let rate = rate(size.runs, size.cpu_time);
+            let simulated_time = size.simulated_time.as_secs_f64() / size.runs as f64;
+            write!(
+                f,
+                "; {voters} voters: {} seeds, {rate:.1}/s, {simulated_time:.0} simulated s each",
+                size.runs
+            )?;
         }
         Ok(())
     }
@@ -197,8 +201,8 @@ fn search(
         loop {
             let from = next.fetch_add(program.chunk, Ordering::Relaxed);
             for seed in from..seeds.end.min(from.saturating_add(program.chunk)) {
-                let (ran, kept) = (program.run)(seed, Trace::Off);
-                runs.lock().unwrap_or_else(PoisonError::into_inner).add(&ran, kept.is_ok());
+                let (summary, kept) = (program.run)(seed, Trace::Off);
+                runs.lock().unwrap_or_else(PoisonError::into_inner).add(&summary, kept.is_ok());
                 if let Err(violation) = kept {
                     let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
                     if found.as_ref().is_none_or(|other| violation.seed < other.seed) {
@@ -269,9 +273,9 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
         match violation {
             Some(violation) => {
                 caught += 1;
-                let (ran, invariant) = (runs.clean + 1, violation.invariant);
+                let (tried, invariant) = (runs.clean + 1, violation.invariant);
                 let why: String = violation.to_string().chars().take(LINE_MAX).collect();
-                println!("{bug} -> {invariant}, {ran} of {seeds} seeds, {took:.1} s ({why})");
+                println!("{bug} -> {invariant}, {tried} of {seeds} seeds, {took:.1} s ({why})");
             }
             None => println!("{bug} -> NOT CAUGHT in {} of {seeds} seeds, {took:.1} s", runs.clean),
         }
@@ -285,7 +289,7 @@ fn planted(program: Program, few: bool, limit: Option<Duration>) -> ExitCode {
 mod tests {
     use super::*;
 
-    fn parsed(text: &str) -> Result<Asked, String> {
+    fn parsed(text: &str) -> Result<Mode, String> {
         parse(text.split_whitespace().map(str::to_owned).collect())
     }
 
@@ -294,11 +298,11 @@ mod tests {
         let limit = Some(Duration::from_secs(9));
         assert_eq!(
             parsed("--seeds 1..1_000 --cores 1 --seconds 9"),
-            Ok(Asked::Seeds { seeds: 1..1_000, cores: 1, limit })
+            Ok(Mode::Seeds { seeds: 1..1_000, cores: 1, limit })
         );
-        assert_eq!(parsed("--seed 7 --trace"), Ok(Asked::Seed(7, Trace::Kept)));
-        assert_eq!(parsed("--planted"), Ok(Asked::Planted { few: false, limit: None }));
-        assert_eq!(parsed("--planted --few --seconds 9"), Ok(Asked::Planted { few: true, limit }));
+        assert_eq!(parsed("--seed 7 --trace"), Ok(Mode::Seed(7, Trace::On)));
+        assert_eq!(parsed("--planted"), Ok(Mode::Planted { few: false, limit: None }));
+        assert_eq!(parsed("--planted --few --seconds 9"), Ok(Mode::Planted { few: true, limit }));
         for wrong in [
             "",
             "--seed",

@@ -17,13 +17,13 @@ mod caller;
 mod clock;
 pub mod cluster_sim;
 pub mod command;
+pub mod counters;
 mod disruption;
 mod front_end;
 mod invariants;
 pub mod leader_sim;
 mod operator_commands;
 mod rng;
-pub mod tally;
 
 use std::fmt;
 use std::time::Duration;
@@ -45,17 +45,17 @@ pub struct Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "seed {} at {}: {}: {}", self.seed, clock::Shown(self.at), self.invariant, self.what)
+        write!(f, "seed {} at {}: {}: {}", self.seed, clock::Seconds(self.at), self.invariant, self.what)
     }
 }
 
 /// The summary of one seed's run.
 #[derive(Clone, Debug, Default)]
-pub struct Ran {
+pub struct RunSummary {
     /// The initial number of voters. Zero in the leader simulation.
     pub voters: u64,
     /// The simulated duration. Zero in the leader simulation.
-    pub lived: Duration,
+    pub simulated_time: Duration,
     /// The CPU time used.
     pub took: Duration,
     /// How many events there were.
@@ -63,14 +63,14 @@ pub struct Ran {
     /// One line per event, if tracing is on.
     pub trace: String,
     /// Counts of faults and outcomes. Empty in the leader simulation.
-    pub tally: tally::Tally,
+    pub counters: counters::Counters,
 }
 
-impl PartialEq for Ran {
+impl PartialEq for RunSummary {
     /// Ignores the CPU time, which is not deterministic.
-    fn eq(&self, other: &Ran) -> bool {
-        let seeds = |it: &Ran| (it.voters, it.lived, it.events);
-        seeds(self) == seeds(other) && self.trace == other.trace && self.tally == other.tally
+    fn eq(&self, other: &RunSummary) -> bool {
+        let seeds = |it: &RunSummary| (it.voters, it.simulated_time, it.events);
+        seeds(self) == seeds(other) && self.trace == other.trace && self.counters == other.counters
     }
 }
 
@@ -78,12 +78,12 @@ impl PartialEq for Ran {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trace {
     /// Record one line per event.
-    Kept,
+    On,
     /// Record nothing.
     Off,
 }
 
 /// The CPU time of the current thread.
-fn busy() -> Duration {
+fn thread_cpu_time() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }

@@ -32,20 +32,20 @@ fn seeds_that_once_failed_are_clean() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let (first, _) = run(3, Trace::Kept);
-    let (again, _) = run(3, Trace::Kept);
+    let (first, _) = run(3, Trace::On);
+    let (again, _) = run(3, Trace::On);
     assert!(!first.trace.is_empty() && first == again, "seed 3 differs");
     assert_eq!(run(3, Trace::Off).0.events, first.events, "tracing does not affect the run");
-    assert_ne!(run(4, Trace::Kept).0.trace, first.trace);
+    assert_ne!(run(4, Trace::On).0.trace, first.trace);
 }
 
 /// Juju's acceptance case 17: Juju restarts its Raft worker after 60 s without a leader. Tenure's
 /// members need no restart, and serve within 15 s after the partition heals.
 #[test]
 fn members_recover_from_a_long_outage_without_restart() {
-    let (ran, kept) = run_outage(1, Trace::Off);
+    let (summary, kept) = run_outage(1, Trace::Off);
     if let Err(violation) = kept {
         panic!("{violation}");
     }
-    assert!(ran.lived.as_secs() > 15 + 75 + 15, "{:?}", ran.lived);
+    assert!(summary.simulated_time.as_secs() > 15 + 75 + 15, "{:?}", summary.simulated_time);
 }

@@ -27,8 +27,8 @@ fn seeds_that_once_failed_are_clean() {
 fn the_same_seed_gives_the_same_trace() {
     let mut other = String::new();
     for seed in 0..20 {
-        let (first, _) = run(seed, Trace::Kept);
-        let (again, _) = run(seed, Trace::Kept);
+        let (first, _) = run(seed, Trace::On);
+        let (again, _) = run(seed, Trace::On);
         assert!(!first.trace.is_empty() && first == again, "seed {seed} differs");
         assert_ne!(first.trace, other);
         other = first.trace;

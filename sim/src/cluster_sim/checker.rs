@@ -10,7 +10,8 @@ use replica::log::LogId;
 
 use super::executor::{self, Incarnation, now};
 use super::waiters::Waiters;
-use crate::clock::Shown;
+use crate::clock::Seconds;
+use crate::counters::Counter;
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
@@ -18,8 +19,7 @@ use crate::invariants::{
     SERVED_WITHIN, Served, Who,
 };
 use crate::rng::MILLI;
-use crate::tally::Happened;
-use crate::{Ran, Trace, Violation};
+use crate::{RunSummary, Trace, Violation};
 
 /// Interval between two runs of the liveness checks.
 pub(crate) const POLL_INTERVAL: u64 = 20 * MILLI;
@@ -28,7 +28,7 @@ pub(crate) const POLL_INTERVAL: u64 = 20 * MILLI;
 struct Checker {
     seed: u64,
     tracing: bool,
-    ran: Ran,
+    summary: RunSummary,
     broken: Option<Violation>,
     closed: bool,
     invariants: Invariants,
@@ -56,13 +56,13 @@ thread_local! {
 
 /// Resets the checker for a new run.
 pub(crate) fn begin(seed: u64, trace: Trace) {
-    CHECKER.set(Checker { seed, tracing: trace == Trace::Kept, ..Checker::default() });
+    CHECKER.set(Checker { seed, tracing: trace == Trace::On, ..Checker::default() });
 }
 
 /// Returns the results of the run.
-pub(crate) fn end() -> (Ran, Result<(), Violation>) {
+pub(crate) fn end() -> (RunSummary, Result<(), Violation>) {
     let checker = CHECKER.take();
-    (checker.ran, checker.broken.map_or(Ok(()), Err))
+    (checker.summary, checker.broken.map_or(Ok(()), Err))
 }
 
 /// Marks the scenario as complete.
@@ -79,21 +79,21 @@ pub(crate) fn is_over() -> bool {
 pub(crate) fn trace_event(line: impl FnOnce() -> String) {
     let at = now();
     CHECKER.with_borrow_mut(|it| {
-        it.ran.events += 1;
+        it.summary.events += 1;
         if it.tracing {
-            let _ = writeln!(it.ran.trace, "{} {}", Shown(at), line());
+            let _ = writeln!(it.summary.trace, "{} {}", Seconds(at), line());
         }
     });
 }
 
 /// Records the initial number of voters.
 pub(crate) fn voters(voters: u64) {
-    CHECKER.with_borrow_mut(|it| it.ran.voters = voters);
+    CHECKER.with_borrow_mut(|it| it.summary.voters = voters);
 }
 
 /// Increments a counter.
-pub(crate) fn count(happened: Happened) {
-    CHECKER.with_borrow_mut(|it| it.ran.tally.count(happened));
+pub(crate) fn count(counter: Counter) {
+    CHECKER.with_borrow_mut(|it| it.summary.counters.count(counter));
 }
 
 /// Records the result of a check. Only the first violation is kept.
@@ -102,9 +102,9 @@ pub(crate) fn record_check(invariant: &'static str, kept: Kept) {
     let at = now();
     CHECKER.with_borrow_mut(|it| {
         if it.tracing {
-            let _ = writeln!(it.ran.trace, "{} VIOLATION {invariant}: {what}", Shown(at));
+            let _ = writeln!(it.summary.trace, "{} VIOLATION {invariant}: {what}", Seconds(at));
             for open in it.answers.lines() {
-                let _ = writeln!(it.ran.trace, "unanswered {open}");
+                let _ = writeln!(it.summary.trace, "unanswered {open}");
             }
         }
         let seed = it.seed;
@@ -120,13 +120,13 @@ pub(crate) fn record_disruption(until: u64) {
 
 /// Records that a member's clock drifts by more than rho.
 pub(crate) fn member_strays() {
-    count(Happened::ClockStrayed);
+    count(Counter::ClockStrayed);
     CHECKER.with_borrow_mut(|it| it.invariants.strays = true);
 }
 
 /// Records that a client's clock drifts by more than rho.
 pub(crate) fn client_strays(client: usize) {
-    count(Happened::ClockStrayed);
+    count(Counter::ClockStrayed);
     CHECKER.with_borrow_mut(|it| it.stray_clients.insert(client));
 }
 
@@ -144,7 +144,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
         if !is_first.map_err(|what| ("replicas agree", what))? {
             return Ok(());
         }
-        tally(&mut it.ran, batch, applied);
+        count_entry(&mut it.summary, batch, applied);
         let disruption = it.disruption.so_far(at);
         let committed = Committed { at, term: id.term, by: 0, batch, applied, table, disruption };
         let modelled = it.as_model.committed(&committed);
@@ -156,25 +156,25 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
     }
 }
 
-fn tally(ran: &mut Ran, batch: &Batch, applied: &Applied) {
-    ran.tally.count(Happened::Applied);
+fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &Applied) {
+    summary.counters.count(Counter::Applied);
     for event in &applied.events {
         match &event.what {
-            What::Granted { .. } => ran.tally.count(Happened::Granted),
-            What::Ended { end, .. } => ran.tally.count(match end.why {
-                Why::Expired => Happened::Expired,
-                Why::Unconfirmed => Happened::Unconfirmed,
-                Why::Transferred => Happened::HandedOn,
-                Why::Revoked(_) => Happened::Revoked,
-                Why::Released | Why::Restored => Happened::Released,
+            What::Granted { .. } => summary.counters.count(Counter::Granted),
+            What::Ended { end, .. } => summary.counters.count(match end.why {
+                Why::Expired => Counter::Expired,
+                Why::Unconfirmed => Counter::Unconfirmed,
+                Why::Transferred => Counter::Transferred,
+                Why::Revoked(_) => Counter::Revoked,
+                Why::Released | Why::Restored => Counter::Released,
             }),
             _ => {}
         }
     }
     for (request, outcome) in batch.requests.iter().zip(&applied.outcomes) {
         match (&request.command, outcome) {
-            (Command::Extend { .. }, Outcome::Extended(_)) => ran.tally.count(Happened::Extended),
-            (Command::GrantNext(_), Outcome::Granted(_)) => ran.tally.count(Happened::Succeeded),
+            (Command::Extend { .. }, Outcome::Extended(_)) => summary.counters.count(Counter::Extended),
+            (Command::GrantNext(_), Outcome::Granted(_)) => summary.counters.count(Counter::GrantedNext),
             _ => {}
         }
     }
@@ -199,9 +199,9 @@ pub(crate) fn count_waits_at_snapshot(incarnation: Incarnation, table: &Table) {
     CHECKER.with_borrow_mut(|it| {
         for (key, of) in it.keys.iter().enumerate() {
             let waits = it.waits.count(incarnation, key) as u64;
-            it.ran.tally.add(Happened::WaitMetSnapshot, waits);
+            it.summary.counters.add(Counter::WaitMetSnapshot, waits);
             if table.is_free(of) {
-                it.ran.tally.add(Happened::WaitFreedBySnapshot, waits);
+                it.summary.counters.add(Counter::WaitFreedBySnapshot, waits);
             }
         }
     });
@@ -303,7 +303,7 @@ pub(crate) fn record_leader(member: u64, term: u64, leader: u64) -> bool {
     let known = CHECKER.with_borrow_mut(|it| it.one_leader.known(member, term, leader));
     let news = known.as_ref().is_ok_and(|news| *news);
     if news {
-        count(Happened::Elected);
+        count(Counter::Elected);
         trace_event(|| format!("m{leader} leads term {term}"));
     }
     record_check("one leader per term", known.map(drop));

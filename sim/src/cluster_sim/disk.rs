@@ -18,8 +18,8 @@ use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynce
 use super::checker;
 use super::executor::{self, Incarnation, now, with_rng};
 use super::runtime::SimRuntime;
+use crate::counters::Counter;
 use crate::rng::{MICRO, MILLI};
-use crate::tally::Happened;
 
 #[derive(Clone, Copy, Default)]
 struct Drive {
@@ -200,10 +200,10 @@ impl Trap {
             let (trap, disks, struck) = (self.clone(), disks.clone(), struck.clone());
             move |act: Act<'_>| {
                 if is_log && act == Act::Remove {
-                    checker::count(Happened::SegmentPurged);
+                    checker::count(Counter::SegmentPurged);
                 }
                 if !is_log && act == Act::Rename && !disks.is_incoming() {
-                    checker::count(Happened::SnapshotTaken);
+                    checker::count(Counter::SnapshotTaken);
                 }
                 let at = match act {
                     Act::Sync if is_log => CrashPoint::LogSync,

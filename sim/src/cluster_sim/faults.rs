@@ -6,9 +6,9 @@ use super::cluster::Cluster;
 use super::disk::{self, CrashPoint};
 use super::executor::{self, Incarnation, now, pause, resume, sleep, spawn_in, with_rng};
 use super::restarts::CrashKind;
-use crate::clock::Shown;
+use crate::clock::Seconds;
+use crate::counters::Counter;
 use crate::rng::{MICRO, MILLI};
-use crate::tally::Happened;
 
 /// Injects random faults until `faults_end`.
 pub(crate) async fn inject(cluster: Cluster, clients: Vec<Incarnation>, faults_end: u64) {
@@ -45,7 +45,7 @@ async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
         1 => crash(cluster, member, CrashKind::PowerCut),
         2 => {
             if until_pending(cluster, member).await {
-                checker::count(Happened::CutInSync);
+                checker::count(Counter::CutInSync);
             }
             crash(cluster, member, CrashKind::PowerCut);
         }
@@ -53,17 +53,17 @@ async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
             // If possible, cut the power during one member's sync.
             until_pending(cluster, member).await;
             checker::trace_event(|| "all members lose power".to_owned());
-            checker::count(Happened::PowerCutOfAll);
+            checker::count(Counter::PowerCutOfAll);
             cluster.ids().into_iter().for_each(|id| crash(cluster, id, CrashKind::PowerCut));
         }
         4 => set_trap(cluster, member, CrashPoint::LogSync),
         5 => set_trap(cluster, member, with_rng(|it| it.pick(&[CrashPoint::Rename, CrashPoint::NameSync]))),
         6 => crash_at_vote(cluster),
-        7 => pause_for(cluster.incarnation(member), length, Happened::Paused),
-        8 => pause_for(with_rng(|it| it.pick(clients)), length, Happened::ClientPaused),
+        7 => pause_for(cluster.incarnation(member), length, Counter::Paused),
+        8 => pause_for(with_rng(|it| it.pick(clients)), length, Counter::ClientPaused),
         9 => {
-            checker::trace_event(|| format!("m{member}'s disk stalls for {}", Shown(length)));
-            checker::count(Happened::DiskStalled);
+            checker::trace_event(|| format!("m{member}'s disk stalls for {}", Seconds(length)));
+            checker::count(Counter::DiskStalled);
             checker::record_disruption(now() + length);
             disk::stall(cluster.incarnation(member), now() + length);
         }
@@ -77,7 +77,7 @@ fn crash(cluster: &Cluster, member: u64, how: CrashKind) {
     let incarnation = cluster.incarnation(member);
     // The member may have been removed since it was chosen.
     if incarnation != 0 && executor::is_alive(incarnation) {
-        checker::count(if how == CrashKind::Killed { Happened::Killed } else { Happened::PowerCut });
+        checker::count(if how == CrashKind::Killed { Counter::Killed } else { Counter::PowerCut });
         cluster.crash(member, how);
         cluster.restart_later(member);
     }
@@ -104,7 +104,7 @@ fn set_trap(cluster: &Cluster, member: u64, at: CrashPoint) {
 fn crash_at_vote(cluster: &Cluster) {
     let Some(leader) = cluster.leader() else { return };
     let voted = cluster.network.await_vote();
-    checker::count(Happened::Killed);
+    checker::count(Counter::Killed);
     cluster.crash(leader, CrashKind::Killed);
     // Keep the old leader down until the vote. If it also voted for the candidate, a second
     // candidate could not win that term.
@@ -113,7 +113,7 @@ fn crash_at_vote(cluster: &Cluster) {
     spawn_in(0, async move {
         let Some((candidate, voter, answer)) = voted.await else { return };
         checker::trace_event(|| format!("m{voter} loses power as it sends its vote for m{candidate}"));
-        checker::count(Happened::CutAfterVote);
+        checker::count(Counter::CutAfterVote);
         cluster.crash(voter, CrashKind::PowerCut);
         cluster.restart_after(voter, with_rng(|it| it.millis(5, 100)));
         if !executor::is_alive(cluster.incarnation(leader)) {
@@ -142,11 +142,11 @@ fn heal_later(cluster: &Cluster, length: u64) {
 }
 
 /// Pauses a process for `length`, like SIGSTOP followed by SIGCONT.
-fn pause_for(incarnation: Incarnation, length: u64, what: Happened) {
+fn pause_for(incarnation: Incarnation, length: u64, what: Counter) {
     if !executor::is_alive(incarnation) {
         return;
     }
-    checker::trace_event(|| format!("incarnation {incarnation} is paused for {}", Shown(length)));
+    checker::trace_event(|| format!("incarnation {incarnation} is paused for {}", Seconds(length)));
     checker::count(what);
     checker::record_disruption(now() + length);
     pause(incarnation);
@@ -158,8 +158,8 @@ fn pause_for(incarnation: Incarnation, length: u64, what: Happened) {
 
 fn fill(cluster: &Cluster, member: u64, length: u64) {
     let Some(disks) = cluster.host(member, |host| host.disks.clone()) else { return };
-    checker::trace_event(|| format!("m{member}'s disks are full for {}", Shown(length)));
-    checker::count(Happened::DiskFull);
+    checker::trace_event(|| format!("m{member}'s disks are full for {}", Seconds(length)));
+    checker::count(Counter::DiskFull);
     checker::record_disruption(now() + length);
     disks.set_full(true);
     spawn_in(0, async move {
@@ -180,7 +180,7 @@ fn corrupt(cluster: &Cluster, member: u64) {
     {
         return;
     }
-    checker::count(Happened::Killed);
+    checker::count(Counter::Killed);
     cluster.crash(member, CrashKind::Killed);
     if cluster.host(member, |host| {
         host.corrupted = host.disks.corrupt();
@@ -188,7 +188,7 @@ fn corrupt(cluster: &Cluster, member: u64) {
     }) == Some(true)
     {
         checker::trace_event(|| format!("a bit flips on m{member}'s disks"));
-        checker::count(Happened::DiskDecayed);
+        checker::count(Counter::DiskCorrupted);
     }
     cluster.restart_later(member);
 }
@@ -197,8 +197,8 @@ fn corrupt(cluster: &Cluster, member: u64) {
 fn cut(cluster: &Cluster, ids: &[u64], member: u64, length: u64) {
     let other = with_rng(|it| it.pick(ids));
     let shape = with_rng(|it| it.below(3));
-    checker::trace_event(|| format!("partition of shape {shape} at m{member} for {}", Shown(length)));
-    checker::count(Happened::NetworkCut);
+    checker::trace_event(|| format!("partition of shape {shape} at m{member} for {}", Seconds(length)));
+    checker::count(Counter::NetworkCut);
     for id in ids.iter().filter(|id| **id != member) {
         match shape {
             0 => {

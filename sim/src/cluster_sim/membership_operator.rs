@@ -15,8 +15,8 @@ use super::checker;
 use super::cluster::{Cluster, address};
 use super::executor::{now, sleep, sleep_until, spawn_in, with_rng};
 use super::runtime::SimRuntime;
+use crate::counters::Counter;
 use crate::rng::MILLI;
-use crate::tally::Happened;
 
 /// Maximum number of members at a time.
 const MEMBERS_MAX: usize = 7;
@@ -117,8 +117,8 @@ impl MembershipOperator {
             2 if ready.len() >= 2 && voters.len() < 5 => {
                 let pair = BTreeSet::from([ready[0], ready[1]]);
                 if self.request(MemberChange::Promote(pair)).await.is_ok() {
-                    checker::count(Happened::VoterPromoted);
-                    checker::count(Happened::VoterPromoted);
+                    checker::count(Counter::VoterPromoted);
+                    checker::count(Counter::VoterPromoted);
                 }
             }
             3 if voters.len() >= 5 => self.remove(followers.into_iter().take(2).collect()).await,
@@ -151,7 +151,7 @@ impl MembershipOperator {
             _ if voters.len() > 1 => {
                 let to = with_rng(|it| (!it.one_in(3)).then(|| it.pick(&voters)));
                 if self.request(MemberChange::Lead(to)).await.is_ok() {
-                    checker::count(Happened::LeadHandedOn);
+                    checker::count(Counter::LeadershipTransferred);
                 }
             }
             _ => {}
@@ -167,7 +167,7 @@ impl MembershipOperator {
         let id = self.cluster.add(First::Added);
         self.cluster.start(id);
         match self.request(MemberChange::Add { id, address: address(id) }).await {
-            Ok(_) => checker::count(Happened::ObserverAdded),
+            Ok(_) => checker::count(Counter::ObserverAdded),
             Err(Unchanged::Unknown) => {}
             Err(_) => self.cluster.retire(id),
         }
@@ -183,7 +183,7 @@ impl MembershipOperator {
     async fn replace(&mut self, old: u64, new: u64) {
         self.set_leaving(old, true);
         if self.request(MemberChange::Replace { old, new }).await.is_ok() {
-            checker::count(Happened::VoterReplaced);
+            checker::count(Counter::VoterReplaced);
             self.removed(old);
         }
     }
@@ -194,7 +194,7 @@ impl MembershipOperator {
         let address = format!("m{id}-{}:7401", self.address_last);
         self.cluster.network.listen(id, address.clone());
         if self.request(MemberChange::Move { id, address: address.clone() }).await.is_ok() {
-            checker::count(Happened::MemberMoved);
+            checker::count(Counter::MemberMoved);
             checker::trace_event(|| format!("m{id} listens only at {address}"));
             checker::record_disruption(now());
             self.cluster.network.listen_only(id, address);
@@ -203,7 +203,7 @@ impl MembershipOperator {
 
     async fn drain(&self, id: u64, on: bool) {
         if self.request(MemberChange::Drain { id, on }).await.is_ok() {
-            checker::count(if on { Happened::MemberDrained } else { Happened::DrainEnded });
+            checker::count(if on { Counter::MemberDrained } else { Counter::DrainEnded });
         }
     }
 
@@ -214,7 +214,7 @@ impl MembershipOperator {
 
     /// Retires a removed member after a delay. It must not disrupt the cluster in the meantime.
     fn removed(&mut self, id: u64) {
-        checker::count(Happened::MemberRemoved);
+        checker::count(Counter::MemberRemoved);
         self.removed.push(id);
         let cluster = self.cluster.clone();
         spawn_in(0, async move {

@@ -45,9 +45,9 @@ use self::cluster::{Cluster, Parameters};
 use self::executor::Incarnation;
 use crate::caller::QueueUse;
 use crate::clock::Rate;
+use crate::counters::Counter;
 use crate::rng::SECOND;
-use crate::tally::Happened;
-use crate::{Ran, Trace, Violation};
+use crate::{RunSummary, Trace, Violation};
 
 /// The environment of a simulated member.
 pub(crate) struct SimWorld;
@@ -65,7 +65,7 @@ impl World for SimWorld {
     }
 
     fn installed(member: u64, last: Option<LogId>, table: &lease::Table) {
-        checker::count(Happened::SnapshotInstalled);
+        checker::count(Counter::SnapshotInstalled);
         checker::trace_event(|| format!("m{member} installs a snapshot"));
         checker::restored(member, last.map(|id| id.index), table);
         checker::count_waits_at_snapshot(executor::incarnation(), table);
@@ -84,19 +84,19 @@ thread_local! {
 const FAULTS: u64 = 60 * SECOND;
 
 /// Runs one seed on a new thread.
-pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
+pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     let end = FAULTS + 2 * cluster::RECOVERY_TIMEOUT;
     on_a_thread(seed, || run_here(seed, trace, end, random_scenario()))
 }
 
 /// Runs one seed in which the only fault is a complete partition of three members for 75 s.
-pub fn run_outage(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
+pub fn run_outage(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     on_a_thread(seed, || run_here(seed, trace, outage::END, outage::run()))
 }
 
 fn on_a_thread<T: Send>(seed: u64, run: impl FnOnce() -> T + Send) -> T {
-    let ran = std::thread::scope(|scope| scope.spawn(run).join());
-    ran.unwrap_or_else(|_| panic!("seed {seed}: panic during cleanup"))
+    let summary = std::thread::scope(|scope| scope.spawn(run).join());
+    summary.unwrap_or_else(|_| panic!("seed {seed}: panic during cleanup"))
 }
 
 fn run_here(
@@ -104,11 +104,11 @@ fn run_here(
     trace: Trace,
     end: u64,
     scenario: impl Future<Output = ()> + Send + 'static,
-) -> (Ran, Result<(), Violation>) {
+) -> (RunSummary, Result<(), Violation>) {
     checker::begin(seed, trace);
     disk::clear();
-    let lived = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, scenario, checker::is_over)));
-    if let Err(panic) = lived {
+    let outcome = catch_unwind(AssertUnwindSafe(|| executor::run(seed, end, scenario, checker::is_over)));
+    if let Err(panic) = outcome {
         let what = panic.downcast_ref::<String>().cloned();
         let what = what.or_else(|| panic.downcast_ref::<&str>().map(|it| (*it).to_owned()));
         checker::record_check(
@@ -118,12 +118,12 @@ fn run_here(
     }
     let polls = executor::polls();
     checker::trace_event(|| format!("the end, after {polls} polls"));
-    let lived = Duration::from_nanos(executor::now());
+    let simulated_time = Duration::from_nanos(executor::now());
     executor::clear();
-    let (mut ran, kept) = checker::end();
+    let (mut summary, kept) = checker::end();
     // The thread has run only this seed.
-    (ran.lived, ran.took) = (lived, crate::busy());
-    (ran, kept)
+    (summary.simulated_time, summary.took) = (simulated_time, crate::thread_cpu_time());
+    (summary, kept)
 }
 
 async fn random_scenario() {

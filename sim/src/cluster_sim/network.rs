@@ -15,8 +15,8 @@ use super::SimWorld;
 use super::checker;
 use super::executor::{self, Incarnation, now, run_as, sleep_until, spawn_in, with_rng};
 use super::runtime::SimRuntime;
+use crate::counters::Counter;
 use crate::rng::{MICRO, MILLI};
-use crate::tally::Happened;
 
 /// The network. Clones share its state.
 #[derive(Clone, Default)]
@@ -172,7 +172,7 @@ impl SimNetwork {
         if breaks > 0 && with_rng(|it| it.below(1_000)) < breaks {
             let broken = self.state().close((from, to));
             drop(broken);
-            checker::count(Happened::ConnectionBroken);
+            checker::count(Counter::ConnectionBroken);
             checker::record_disruption(now());
             return None;
         }

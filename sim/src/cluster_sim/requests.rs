@@ -15,9 +15,9 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep, spawn_in, with_rng};
+use crate::counters::Counter;
 use crate::front_end::{self, Leases, NAMES, ReplicaRequest, ReplicaResponse};
 use crate::rng::MILLI;
-use crate::tally::Happened;
 
 /// The destination of a response.
 #[derive(Clone)]
@@ -40,7 +40,7 @@ impl ReplyAddress {
         if let Reply::Error(problem) = &reply
             && problem.code == Code::Unknown
         {
-            checker::count(Happened::Unknown);
+            checker::count(Counter::Unknown);
         }
         let to = self.clone();
         spawn_in(0, async move {
@@ -124,7 +124,7 @@ pub(crate) fn submit(
             let reply = Box::new(move |response| {
                 drop(guard);
                 if !matches!(response, Answer::Decided { .. }) {
-                    checker::count(Happened::AcquireEnded);
+                    checker::count(Counter::AcquireEnded);
                 }
                 responder.respond(ReplicaResponse::Answer(response));
             });
@@ -142,8 +142,8 @@ pub(crate) fn submit(
             let reply = Box::new(move |response| {
                 drop(guard);
                 checker::count(match response {
-                    Waited::Free(_) => Happened::WaitTold,
-                    _ => Happened::WaitEnded,
+                    Waited::Free(_) => Counter::WaitAnswered,
+                    _ => Counter::WaitEnded,
                 });
                 if let Some(responder) = taken(&answer) {
                     responder.respond(ReplicaResponse::Waited(response));
@@ -156,7 +156,7 @@ pub(crate) fn submit(
             spawn_in(incarnation, async move {
                 sleep(timeout_ms.unwrap_or(1_000) * MILLI).await;
                 if handle.cancel(wait) {
-                    checker::count(Happened::WaitEnded);
+                    checker::count(Counter::WaitEnded);
                     if let Some(responder) = taken(&responder) {
                         responder.send_reply(front_end::error_reply(Code::StillHeld, None));
                     }

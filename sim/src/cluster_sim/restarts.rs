@@ -12,7 +12,7 @@ use super::executor::{self, Incarnation, now, sleep, spawn_in, with_rng};
 use super::network::Port;
 use super::{SimWorld, checker};
 use crate::clock::Rate;
-use crate::tally::Happened;
+use crate::counters::Counter;
 
 /// The clock that a member's replica reads.
 struct DriftingClock {
@@ -109,7 +109,7 @@ impl Cluster {
         });
         match corrupted {
             Some(true) => {
-                checker::count(Happened::DecayRefused);
+                checker::count(Counter::CorruptionRejected);
                 executor::kill(incarnation);
             }
             // A fault killed it during startup.
@@ -126,8 +126,8 @@ impl Cluster {
         if let Some(cut) = started.cut() {
             checker::trace_event(|| format!("m{member} truncated its log: {cut}"));
             checker::count(match cut.kind {
-                CutKind::Torn => Happened::TailCut,
-                CutKind::Unprovable => Happened::UnprovableCut,
+                CutKind::Torn => Counter::TailCut,
+                CutKind::Unprovable => Counter::UnprovableCut,
             });
             // A segment's checkpoint is redundant and a seal has no records, so truncating them
             // loses nothing.
@@ -176,8 +176,8 @@ impl Cluster {
     /// Ends a member after its disk trap has fired.
     fn on_trap(&self, member: u64, incarnation: Incarnation, at: CrashPoint) {
         checker::count(match at {
-            CrashPoint::LogSync => Happened::SyncFailed,
-            CrashPoint::Rename | CrashPoint::NameSync => Happened::CutInRename,
+            CrashPoint::LogSync => Counter::SyncFailed,
+            CrashPoint::Rename | CrashPoint::NameSync => Counter::CutInRename,
         });
         self.die(member, incarnation, &format!("the power failed at {at:?}"));
     }

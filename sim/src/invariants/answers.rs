@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::Call;
 
 use super::Kept;
-use crate::clock::Shown;
+use crate::clock::Seconds;
 use crate::rng::MILLI;
 
 /// Allowed lateness of a response, for clock drift and a busy disk.
@@ -37,7 +37,7 @@ impl Answers {
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         self.open
             .values()
-            .map(|it| format!("since {}, incarnation {}: {:?}", Shown(it.since), it.incarnation, it.what))
+            .map(|it| format!("since {}, incarnation {}: {:?}", Seconds(it.since), it.incarnation, it.what))
     }
 
     pub(crate) fn record_response(&mut self, ask: u64) -> Kept {
@@ -63,7 +63,7 @@ impl Answers {
         for open in self.open.values() {
             let Some((by, since)) = open.by.zip(since(open.incarnation)) else { continue };
             if by.max(since) + SLACK < now {
-                return Err(format!("{:?} was not answered by its deadline {}", open.what, Shown(by)));
+                return Err(format!("{:?} was not answered by its deadline {}", open.what, Seconds(by)));
             }
         }
         Ok(())

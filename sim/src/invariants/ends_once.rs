@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Kept;
-use crate::clock::Shown;
+use crate::clock::Seconds;
 use crate::rng::MILLI;
 
 /// Allowed lateness of a completion.
@@ -36,7 +36,7 @@ impl EndsOnce {
     pub(crate) fn look(&self, client: usize, now: u64) -> Kept {
         for ((_, op), ends) in self.open.range((client, 0)..(client + 1, 0)) {
             if *ends + SLACK < now {
-                return Err(format!("call {op} of client {client} did not complete by {}", Shown(*ends)));
+                return Err(format!("call {op} of client {client} did not complete by {}", Seconds(*ends)));
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use lease::{Token, What, Why};
 
 use super::{Committed, Kept, Ledger};
-use crate::clock::Shown;
+use crate::clock::Seconds;
 
 #[derive(Default)]
 pub(crate) struct NeverEarly {
@@ -32,7 +32,7 @@ impl NeverEarly {
                     "{key}: the grant of token {} ended as {:?}, but was promised until {}",
                     end.token,
                     end.why,
-                    Shown(until)
+                    Seconds(until)
                 ));
             }
         }

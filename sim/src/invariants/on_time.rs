@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use lease::{Token, What};
 
 use super::{Committed, Kept};
-use crate::clock::Shown;
+use crate::clock::Seconds;
 use crate::rng::MILLI;
 
 /// Allowance for a tick, a commit, and the lag of the lease clock on an idle leader.
@@ -68,8 +68,8 @@ fn check(token: Token, due: &Due, now: u64, disruption: u64) -> Kept {
     match now > by {
         true => Err(format!(
             "the grant of token {token} lasted until {}, but was due to end by {}",
-            Shown(now),
-            Shown(by)
+            Seconds(now),
+            Seconds(by)
         )),
         false => Ok(()),
     }

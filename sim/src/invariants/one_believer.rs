@@ -4,7 +4,7 @@
 use lease::Token;
 
 use super::{Kept, Ledger};
-use crate::clock::Shown;
+use crate::clock::Seconds;
 
 /// A client's belief that it holds a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,9 +43,9 @@ impl OneBeliever {
                          token {} until {}",
                         crate::front_end::NAMES[mine.key],
                         mine.token,
-                        Shown(mine.until),
+                        Seconds(mine.until),
                         theirs.token,
-                        Shown(theirs.until)
+                        Seconds(theirs.until)
                     ));
                 }
             }

@@ -49,14 +49,14 @@ impl World {
         let until = self.members[m].stalled_until.max(self.now + length);
         self.members[m].stalled_until = until;
         self.record_disruption(until);
-        self.trace_event(format!("m{m} stalls until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("m{m} stalls until {}", crate::clock::Seconds(until)));
     }
 
     fn stall_log(&mut self) {
         let until = self.now + self.length();
         self.log_stalled_until = self.log_stalled_until.max(until);
         self.record_disruption(until);
-        self.trace_event(format!("the log stalls until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("the log stalls until {}", crate::clock::Seconds(until)));
     }
 
     fn depose(&mut self) {
@@ -117,7 +117,7 @@ impl World {
         let until = self.now + self.length();
         self.network.slow_until = until;
         self.network.slow = self.rng.millis(50, 800);
-        self.trace_event(format!("the network is slow until {}", crate::clock::Shown(until)));
+        self.trace_event(format!("the network is slow until {}", crate::clock::Seconds(until)));
     }
 
     fn pause_client(&mut self) {
@@ -126,7 +126,7 @@ impl World {
         if self.clients[c].paused_until < self.now {
             self.clients[c].paused_until = until;
             self.at(until, Event::Resume { c });
-            self.trace_event(format!("c{c} pauses until {}", crate::clock::Shown(until)));
+            self.trace_event(format!("c{c} pauses until {}", crate::clock::Seconds(until)));
         }
     }
 

@@ -386,7 +386,7 @@ impl World {
         Some(format!(
             "m{m} received a request for lease {} at {}, and missed its deadline",
             front_end::NAMES[late.key],
-            crate::clock::Shown(late.since)
+            crate::clock::Seconds(late.since)
         ))
     }
 }

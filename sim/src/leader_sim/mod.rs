@@ -36,19 +36,19 @@ use replica::Unreached;
 use self::client::Client;
 use self::log::Promise;
 use self::member::Member;
-use crate::clock::{Rate, Shown};
+use crate::clock::{Rate, Seconds};
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{Invariants, Kept, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
-use crate::{Ran, Trace, Violation};
+use crate::{RunSummary, Trace, Violation};
 
 /// Runs one seed.
-pub fn run(seed: u64, trace: Trace) -> (Ran, Result<(), Violation>) {
-    let began = crate::busy();
-    let (mut ran, kept) = World::new(seed, trace).run();
-    ran.took = crate::busy() - began;
-    (ran, kept)
+pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
+    let began = crate::thread_cpu_time();
+    let (mut summary, kept) = World::new(seed, trace).run();
+    summary.took = crate::thread_cpu_time() - began;
+    (summary, kept)
 }
 
 pub(crate) enum Event {
@@ -144,7 +144,7 @@ pub(crate) struct World {
     disruption: Disruption,
     pub(crate) invariants: Invariants,
     broken: Option<Violation>,
-    ran: Ran,
+    summary: RunSummary,
     trace: Trace,
 }
 
@@ -186,7 +186,7 @@ impl World {
             disruption: Disruption::default(),
             invariants: Invariants::default(),
             broken: None,
-            ran: Ran::default(),
+            summary: RunSummary::default(),
             trace,
             rng,
         };
@@ -239,14 +239,14 @@ impl World {
         table
     }
 
-    pub(crate) fn run(mut self) -> (Ran, Result<(), Violation>) {
+    pub(crate) fn run(mut self) -> (RunSummary, Result<(), Violation>) {
         while let Some(Reverse(Item { at, event, .. })) = self.queue.pop() {
             if at > self.end || self.broken.is_some() {
                 break;
             }
             self.now = at;
             self.truth.store(at, Ordering::Relaxed);
-            self.ran.events += 1;
+            self.summary.events += 1;
             self.happen(event);
         }
         if self.broken.is_none() {
@@ -256,7 +256,7 @@ impl World {
         if let Some(violation) = &broken {
             self.trace_event(format!("VIOLATION {violation}"));
         }
-        (self.ran, broken.map_or(Ok(()), Err))
+        (self.summary, broken.map_or(Ok(()), Err))
     }
 
     fn happen(&mut self, event: Event) {
@@ -303,12 +303,12 @@ impl World {
     }
 
     pub(crate) fn tracing(&self) -> bool {
-        self.trace == Trace::Kept
+        self.trace == Trace::On
     }
 
     pub(crate) fn trace_event(&mut self, line: String) {
         if self.tracing() {
-            let _ = writeln!(self.ran.trace, "{} {line}", Shown(self.now));
+            let _ = writeln!(self.summary.trace, "{} {line}", Seconds(self.now));
         }
     }
 

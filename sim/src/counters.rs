@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-macro_rules! happenings {
-    ($($happened:ident = $text:literal,)*) => {
+macro_rules! define_counters {
+    ($($counter:ident = $text:literal,)*) => {
         /// A kind of event that is counted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Happened {
-            $(#[doc = $text] $happened,)*
+        pub enum Counter {
+            $(#[doc = $text] $counter,)*
         }
 
-        impl Happened {
-            const ALL: &[Happened] = &[$(Happened::$happened,)*];
+        impl Counter {
+            const ALL: &[Counter] = &[$(Counter::$counter,)*];
 
             const fn as_str(self) -> &'static str {
-                match self { $(Happened::$happened => $text,)* }
+                match self { $(Counter::$counter => $text,)* }
             }
         }
     };
 }
 
-happenings! {
+define_counters! {
     Killed = "members killed",
     PowerCut = "power cuts of a member",
     PowerCutOfAll = "power cuts of all members",
@@ -30,8 +30,8 @@ happenings! {
     UnprovableCut = "tails truncated with the operator's consent",
     DiskFull = "disks full, and cleared",
     DiskStalled = "disks stalled",
-    DiskDecayed = "bits flipped at rest",
-    DecayRefused = "corrupt disks rejected",
+    DiskCorrupted = "bits flipped at rest",
+    CorruptionRejected = "corrupt disks rejected",
     CutInSync = "power lost while a sync was pending",
     CutAfterVote = "power lost right after a vote",
     CutInRename = "power lost at a snapshot's rename",
@@ -41,7 +41,7 @@ happenings! {
     ConnectionBroken = "connections broken",
     ClockStrayed = "clocks outside rho",
     Elected = "elections won",
-    LeadHandedOn = "leadership transfers",
+    LeadershipTransferred = "leadership transfers",
     ObserverAdded = "observers added",
     VoterPromoted = "voters promoted",
     MemberRemoved = "members removed",
@@ -58,12 +58,12 @@ happenings! {
     Granted = "grants",
     Extended = "extends",
     Released = "releases",
-    HandedOn = "transfers",
+    Transferred = "transfers",
     Expired = "expiries",
     Unconfirmed = "grants never confirmed",
     Revoked = "revokes",
-    Succeeded = "grants to the next waiter",
-    WaitTold = "waits answered",
+    GrantedNext = "grants to the next waiter",
+    WaitAnswered = "waits answered",
     WaitEnded = "waits cancelled or rejected",
     AcquireEnded = "acquires that ended without a grant",
     Unknown = "unknown answers",
@@ -71,29 +71,29 @@ happenings! {
 
 /// The counts of one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tally(BTreeMap<Happened, u64>);
+pub struct Counters(BTreeMap<Counter, u64>);
 
-impl Tally {
-    pub(crate) fn count(&mut self, happened: Happened) {
-        self.add(happened, 1);
+impl Counters {
+    pub(crate) fn count(&mut self, counter: Counter) {
+        self.add(counter, 1);
     }
 
-    pub(crate) fn add(&mut self, happened: Happened, times: u64) {
+    pub(crate) fn add(&mut self, counter: Counter, times: u64) {
         if times > 0 {
-            *self.0.entry(happened).or_default() += times;
+            *self.0.entry(counter).or_default() += times;
         }
     }
 }
 
 /// The counts of many runs. `Display` prints how often each event occurred, and in how many runs.
 #[derive(Clone, Debug, Default)]
-pub struct Totals(BTreeMap<Happened, (u64, u64)>);
+pub struct Totals(BTreeMap<Counter, (u64, u64)>);
 
 impl Totals {
     /// Adds the counts of a run.
-    pub fn add(&mut self, tally: &Tally) {
-        for (happened, count) in &tally.0 {
-            let (sum, runs) = self.0.entry(*happened).or_default();
+    pub fn add(&mut self, counters: &Counters) {
+        for (counter, count) in &counters.0 {
+            let (sum, runs) = self.0.entry(*counter).or_default();
             (*sum, *runs) = (*sum + count, *runs + 1);
         }
     }
@@ -105,9 +105,9 @@ impl fmt::Display for Totals {
             return Ok(());
         }
         writeln!(f, "{:>12}  in seeds", "times")?;
-        for happened in Happened::ALL {
-            let (sum, runs) = self.0.get(happened).copied().unwrap_or_default();
-            writeln!(f, "{sum:>12}  {runs:>8}  {}", happened.as_str())?;
+        for counter in Counter::ALL {
+            let (sum, runs) = self.0.get(counter).copied().unwrap_or_default();
+            writeln!(f, "{sum:>12}  {runs:>8}  {}", counter.as_str())?;
         }
         Ok(())
     }
@@ -119,11 +119,11 @@ mod tests {
 
     #[test]
     fn table_includes_zero_counts() {
-        let (mut tally, mut totals) = (Tally::default(), Totals::default());
-        tally.count(Happened::Paused);
-        tally.count(Happened::Paused);
-        totals.add(&tally);
-        totals.add(&Tally::default());
+        let (mut counters, mut totals) = (Counters::default(), Totals::default());
+        counters.count(Counter::Paused);
+        counters.count(Counter::Paused);
+        totals.add(&counters);
+        totals.add(&Counters::default());
         let table = totals.to_string();
         assert!(table.contains("           2         1  members paused\n"), "{table}");
         assert!(table.contains("           0         0  members killed\n"), "{table}");
