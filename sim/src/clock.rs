@@ -53,13 +53,13 @@ impl Rate {
 
 /// The clock that a member's replica reads.
 pub(crate) struct MemberClock {
-    pub(crate) truth: Arc<AtomicU64>,
+    pub(crate) true_time: Arc<AtomicU64>,
     pub(crate) rate: Rate,
 }
 
 impl Clock for MemberClock {
     fn now(&self) -> Mono {
-        Mono(self.rate.reads(self.truth.load(Ordering::Relaxed)))
+        Mono(self.rate.reads(self.true_time.load(Ordering::Relaxed)))
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Client {
     op_last: u64,
     /// The pending claim, acquire or wait for each lease.
     busy: [Option<OpId>; NAMES.len()],
-    held: [Option<Held>; NAMES.len()],
+    held: [Option<HeldGrant>; NAMES.len()],
     calls: BTreeMap<OpId, usize>,
     pub(crate) paused_until: u64,
     deferred: Vec<Input>,
@@ -37,10 +37,10 @@ pub(crate) struct Client {
 }
 
 #[derive(Clone, Copy)]
-struct Held {
+struct HeldGrant {
     token: u64,
     ttl_ms: u64,
-    kept: bool,
+    keep_alive: bool,
 }
 
 impl World {
@@ -212,7 +212,7 @@ impl World {
             Input::Lost { link, .. } => {
                 let Some((m, _)) = self.clients[c].links.remove(link) else { return };
                 let after = if self.rng.one_in(3) { self.rng.millis(1, 2_000) } else { MILLI };
-                self.after(after, Event::Gone { c, link: *link, m });
+                self.after(after, Event::Disconnect { c, link: *link, m });
             }
             _ => {}
         }
@@ -222,7 +222,7 @@ impl World {
     fn close(&mut self, c: usize, link: LinkId) {
         if let Some((m, _)) = self.clients[c].links.remove(&link) {
             let after = self.latency().unwrap_or(MILLI);
-            self.after(after, Event::Gone { c, link, m });
+            self.after(after, Event::Disconnect { c, link, m });
         }
     }
 
@@ -232,7 +232,7 @@ impl World {
         let copies = if self.rng.below(1_000) < self.network.twice { 2 } else { 1 };
         for _ in 0..copies {
             if let Some(after) = self.latency() {
-                self.after(after, Event::Arrives { c, link, m, frame: Box::new(frame.clone()), sent });
+                self.after(after, Event::ClientRequest { c, link, m, frame: Box::new(frame.clone()), sent });
             }
         }
     }
@@ -281,7 +281,7 @@ impl World {
         }
     }
 
-    fn use_held(&mut self, c: usize, key: usize, held: Held) {
+    fn use_held(&mut self, c: usize, key: usize, held: HeldGrant) {
         let holders: Vec<&str> = self.clients.iter().map(|client| client.holder.as_str()).collect();
         let (holder, instance) = (holders[c], self.clients[c].instance);
         let lease = caller::Caller { name: NAMES[key], holder, instance };
@@ -312,14 +312,14 @@ impl World {
         let was_busy = self.clients[c].busy[key].take_if(|busy| *busy == op).is_some();
         match result {
             Ok(Done::Granted { grant, .. }) if was_busy => {
-                let kept = !self.rng.one_in(4);
+                let keep_alive = !self.rng.one_in(4);
                 let (token, ttl_ms) = (grant.token, grant.ttl_ms);
-                self.clients[c].held[key] = Some(Held { token, ttl_ms, kept });
-                if kept {
+                self.clients[c].held[key] = Some(HeldGrant { token, ttl_ms, keep_alive });
+                if keep_alive {
                     let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), NAMES[key].to_owned());
                     self.clients[c].todo.push(Input::Keep { namespace, name, token });
                 } else {
-                    self.after(ttl_ms * MILLI / 3, Event::Hand { c, key, token });
+                    self.after(ttl_ms * MILLI / 3, Event::ManualExtend { c, key, token });
                 }
             }
             Ok(Done::Reply(Reply::Free(_))) if was_busy && self.rng.one_in(2) => self.request_lease(c, key),
@@ -329,8 +329,9 @@ impl World {
 
     /// Extends a grant that has no automatic keep-alive. The caller keeps trying, even after the
     /// deadline.
-    pub(crate) fn hand(&mut self, c: usize, key: usize, token: u64) {
-        let Some(held) = self.clients[c].held[key].filter(|held| held.token == token && !held.kept) else {
+    pub(crate) fn extend_manually(&mut self, c: usize, key: usize, token: u64) {
+        let Some(held) = self.clients[c].held[key].filter(|held| held.token == token && !held.keep_alive)
+        else {
             return;
         };
         if self.now >= self.clients[c].paused_until {
@@ -343,7 +344,7 @@ impl World {
                 self.input(c, input);
             }
         }
-        self.after(held.ttl_ms * MILLI / 3, Event::Hand { c, key, token });
+        self.after(held.ttl_ms * MILLI / 3, Event::ManualExtend { c, key, token });
     }
 }
 

@@ -78,7 +78,7 @@ impl World {
         for c in 0..self.clients.len() {
             for _ in 0..3 {
                 let after = self.rng.below(full);
-                self.after(after, Event::Rush { c });
+                self.after(after, Event::ExtraCall { c });
             }
         }
         self.after(full, Event::Stall { m, length: woken - full });

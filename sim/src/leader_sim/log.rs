@@ -24,7 +24,7 @@ impl<T> Promise<T> {
     }
 
     /// Sets the result, unless it is already set.
-    pub(crate) fn give(&self, value: T) {
+    pub(crate) fn set(&self, value: T) {
         lock(&self.0).get_or_insert(value);
     }
 }
@@ -64,11 +64,11 @@ pub(crate) struct View {
     /// Pending read barriers.
     pub(crate) barriers: Vec<Promise<bool>>,
     /// Unsent requests to other members.
-    pub(crate) asks: Vec<Ask>,
+    pub(crate) requests: Vec<PeerRequest>,
 }
 
 /// A request to another member.
-pub(crate) struct Ask {
+pub(crate) struct PeerRequest {
     pub(crate) to: usize,
     pub(crate) frame: Vec<u8>,
     pub(crate) patience: Duration,
@@ -99,7 +99,7 @@ impl Log {
         let is_leader = self.leader == me && self.term == term || lease::planted!(BatchOfAnotherTerm);
         if refused {
             let promise = Promise::new();
-            promise.give(Proposed::NotAppended);
+            promise.set(Proposed::NotAppended);
             return promise;
         }
         let promise = Promise::new();
@@ -113,17 +113,17 @@ impl Log {
 }
 
 /// An empty log.
-pub(crate) fn new(members: usize) -> Shared {
+pub(crate) fn new(members: usize) -> SharedLog {
     let views = (0..members).map(|_| View::default()).collect();
     let log = Log { entries: Vec::new(), committed: 0, term: 0, leader: 0, views, seen: 0 };
-    Shared(Arc::new(Mutex::new(log)))
+    SharedLog(Arc::new(Mutex::new(log)))
 }
 
 /// A handle to the log that all members share.
 #[derive(Clone)]
-pub(crate) struct Shared(Arc<Mutex<Log>>);
+pub(crate) struct SharedLog(Arc<Mutex<Log>>);
 
-impl Shared {
+impl SharedLog {
     pub(crate) fn get(&self) -> MutexGuard<'_, Log> {
         lock(&self.0)
     }
@@ -134,12 +134,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// One member's consensus engine.
-pub(crate) struct Perfect {
-    pub(crate) log: Shared,
+pub(crate) struct IdealEngine {
+    pub(crate) log: SharedLog,
     pub(crate) me: usize,
 }
 
-impl Engine for Perfect {
+impl Engine for IdealEngine {
     type Proposing = Promise<Proposed>;
 
     fn leadership(&self) -> Leadership {
@@ -168,8 +168,8 @@ impl Engine for Perfect {
 
     fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked {
         let answer = Promise::new();
-        let ask = Ask { to: member as usize, frame, patience, answer: answer.clone() };
-        self.log.get().views[self.me].asks.push(ask);
+        let ask = PeerRequest { to: member as usize, frame, patience, answer: answer.clone() };
+        self.log.get().views[self.me].requests.push(ask);
         Box::pin(answer)
     }
 

@@ -9,8 +9,8 @@ use lease::{Claim, Command, Instance, Token};
 use replica::simulation::Leader;
 use replica::{Mono, Proposal, Read, WaitId};
 
-use super::log::Perfect;
-use super::peers::Serving;
+use super::log::IdealEngine;
+use super::peers::PendingPeerRequest;
 use super::{Event, World};
 use crate::clock::{MemberClock, Rate};
 use crate::front_end::{self, ReplicaRequest, ReplicaResponse};
@@ -18,25 +18,25 @@ use crate::rng::{MICRO, MILLI};
 
 pub(crate) struct Member {
     /// None while it is down.
-    pub(crate) leader: Option<Leader<Perfect>>,
+    pub(crate) leader: Option<Leader<IdealEngine>>,
     pub(crate) rate: Rate,
     pub(crate) applied: usize,
     /// The number and time of the current `Step` event. Other `Step` events are stale.
     pub(crate) wake: (u64, u64),
     /// Its driver does not run until then.
     pub(crate) stalled_until: u64,
-    pub(crate) asks: BTreeMap<u64, Asked>,
+    pub(crate) requests: BTreeMap<u64, PendingRequest>,
     pub(crate) outbox: Arc<Mutex<Vec<(u64, ReplicaResponse)>>>,
     /// Pending requests from other members.
-    pub(crate) serving: Vec<Serving>,
+    pub(crate) serving: Vec<PendingPeerRequest>,
     /// A peer request will remove a waiter from a queue at the driver's next step.
     pub(crate) takes_out: bool,
     /// Limits the entries that a deposed leader can apply until it steps down.
-    pub(crate) sees: usize,
+    pub(crate) apply_limit: usize,
 }
 
 /// A request that the replica has not answered.
-pub(crate) struct Asked {
+pub(crate) struct PendingRequest {
     /// The client, connection and frame id. `None` for the operator.
     from: Option<(usize, LinkId, u64)>,
     sent: u64,
@@ -57,14 +57,14 @@ enum Kind {
 impl World {
     pub(crate) fn begin_member(&mut self, m: usize, table: lease::Table) {
         let rate = Rate::any(&mut self.rng);
-        let clock = Arc::new(MemberClock { truth: Arc::clone(&self.truth), rate });
+        let clock = Arc::new(MemberClock { true_time: Arc::clone(&self.true_time), rate });
         let incarnation = self.rng.below(u64::MAX);
         let leader =
-            Leader::new(clock, table, Perfect { log: self.log.clone(), me: m }, m as u64, incarnation);
+            Leader::new(clock, table, IdealEngine { log: self.log.clone(), me: m }, m as u64, incarnation);
         let member = &mut self.members[m];
         member.leader = Some(leader);
         member.rate = rate;
-        member.asks.clear();
+        member.requests.clear();
         member.outbox = Arc::default();
         self.step_soon(m);
     }
@@ -110,7 +110,7 @@ impl World {
         member.wake.1 = 0;
         self.step_at(m, at);
         self.take_proposed(m);
-        self.send_asks(m);
+        self.send_peer_requests(m);
         self.drain(m);
     }
 
@@ -166,7 +166,14 @@ impl World {
     }
 
     /// Delivers a client's frame to a member.
-    pub(crate) fn arrives(&mut self, c: usize, link: LinkId, m: usize, frame: ClientFrame, sent: u64) {
+    pub(crate) fn on_client_request(
+        &mut self,
+        c: usize,
+        link: LinkId,
+        m: usize,
+        frame: ClientFrame,
+        sent: u64,
+    ) {
         if self.members[m].leader.is_none() {
             return;
         }
@@ -183,10 +190,10 @@ impl World {
         };
         let key = self.leases.index(front_end::name_of(&frame.call));
         let request = self.leases.request(frame.call);
-        self.ask(m, from, sent, key, transferred, request);
+        self.submit(m, from, sent, key, transferred, request);
     }
 
-    pub(crate) fn ask(
+    pub(crate) fn submit(
         &mut self,
         m: usize,
         from: Option<(usize, LinkId, u64)>,
@@ -198,17 +205,18 @@ impl World {
         let Some(leader) = &self.members[m].leader else { return };
         let handle = leader.handle();
         let outbox = Arc::clone(&self.members[m].outbox);
-        self.ask_last += 1;
-        let id = self.ask_last;
-        let mut asked = Asked { from, sent, key, transferred, wait: None, due: None, since: self.now };
+        self.last_request_id += 1;
+        let id = self.last_request_id;
+        let mut pending =
+            PendingRequest { from, sent, key, transferred, wait: None, due: None, since: self.now };
         let tell = move |response| outbox.lock().unwrap_or_else(PoisonError::into_inner).push((id, response));
         let clock_now = self.members[m].rate.reads(self.now);
         match request {
             ReplicaRequest::Immediate(reply) => return self.answer(m, from, reply),
             ReplicaRequest::Cancel(frame) => return self.cancel(m, from, frame),
             ReplicaRequest::Command(command, named, heir, deadline) => {
-                asked.due = Some(Mono(clock_now).after(deadline));
-                self.note_came(m, &command);
+                pending.due = Some(Mono(clock_now).after(deadline));
+                self.record_arrival(m, &command);
                 let reply = Box::new(move |answer| tell(ReplicaResponse::Answer(answer)));
                 handle.propose(Proposal { command, named, heir, deadline, reply });
             }
@@ -217,17 +225,17 @@ impl World {
                 self.invariants.no_absent_holder.acquires(&claim);
                 let wait =
                     handle.acquire(claim, Box::new(move |answer| tell(ReplicaResponse::Answer(answer))));
-                asked.wait = Some((wait, Kind::Acquire));
+                pending.wait = Some((wait, Kind::Acquire));
                 self.timeout_later(m, id, timeout_ms);
             }
             ReplicaRequest::Wait(key, after, timeout_ms) => {
                 let wait =
                     handle.wait(key, after, Box::new(move |waited| tell(ReplicaResponse::Waited(waited))));
-                asked.wait = Some((wait, Kind::Wait));
+                pending.wait = Some((wait, Kind::Wait));
                 self.timeout_later(m, id, timeout_ms);
             }
             ReplicaRequest::Get(key) => {
-                asked.due = Some(Mono(clock_now).after(lease::DEADLINE_DEFAULT));
+                pending.due = Some(Mono(clock_now).after(lease::DEADLINE_DEFAULT));
                 let reply = Box::new(move |table: Result<(&lease::Table, replica::Reading), _>| {
                     tell(match table {
                         Ok((table, at)) => ReplicaResponse::Lease(table.get(&key).map(Box::new), at),
@@ -237,7 +245,7 @@ impl World {
                 handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });
             }
         }
-        self.members[m].asks.insert(id, asked);
+        self.members[m].requests.insert(id, pending);
         self.drain(m);
         self.step_soon(m);
     }
@@ -248,7 +256,7 @@ impl World {
         }
     }
 
-    fn note_came(&mut self, m: usize, command: &Command) {
+    fn record_arrival(&mut self, m: usize, command: &Command) {
         match command {
             Command::Claim(claim) => self.note_claim(m, claim),
             Command::Extend { token, .. } => {
@@ -283,19 +291,19 @@ impl World {
 
     /// Sends the replica's responses.
     pub(crate) fn drain(&mut self, m: usize) {
-        self.answer_asks(m);
+        self.send_peer_responses(m);
         let outbox = Arc::clone(&self.members[m].outbox);
         let response = std::mem::take(&mut *outbox.lock().unwrap_or_else(PoisonError::into_inner));
         for (id, response) in response {
-            let Some(asked) = self.members[m].asks.remove(&id) else { continue };
-            let reply = front_end::reply(asked.key, asked.transferred, response);
+            let Some(pending) = self.members[m].requests.remove(&id) else { continue };
+            let reply = front_end::reply(pending.key, pending.transferred, response);
             if let Reply::Granted(grant) = &reply
                 && grant.confirmed
             {
                 let token = Token::from_u64(grant.token);
-                self.invariants.never_early.answered(token, asked.sent, grant.ttl_ms * MILLI);
+                self.invariants.never_early.answered(token, pending.sent, grant.ttl_ms * MILLI);
             }
-            self.answer(m, asked.from, reply);
+            self.answer(m, pending.from, reply);
         }
     }
 
@@ -306,18 +314,18 @@ impl World {
         }
         let Some(after) = self.latency() else { return };
         let frame = Box::new(ServerFrame::reply(frame, reply));
-        self.after(after, Event::Answers { c, link, frame });
+        self.after(after, Event::ClientResponse { c, link, frame });
     }
 
     pub(crate) fn timeout(&mut self, m: usize, id: u64) {
-        let Some(asked) = self.members[m].asks.get(&id) else { return };
-        let Some((wait, kind)) = asked.wait else { return };
-        let from = asked.from;
+        let Some(pending) = self.members[m].requests.get(&id) else { return };
+        let Some((wait, kind)) = pending.wait else { return };
+        let from = pending.from;
         match (self.give_up(m, wait, kind), kind) {
             // The replica still sends the response.
             (_, Kind::Acquire) | (false, Kind::Wait) => self.drain(m),
             (true, Kind::Wait) => {
-                self.members[m].asks.remove(&id);
+                self.members[m].requests.remove(&id);
                 self.answer(m, from, front_end::error_reply(Code::StillHeld, None));
             }
         }
@@ -340,11 +348,11 @@ impl World {
 
     fn cancel(&mut self, m: usize, from: Option<(usize, LinkId, u64)>, frame: u64) {
         let Some((c, link, _)) = from else { return };
-        let of = |asked: &Asked| asked.from == Some((c, link, frame));
-        let found = self.members[m].asks.iter().find(|(_, asked)| of(asked));
-        let found = found.and_then(|(id, asked)| Some((*id, asked.wait?)));
+        let of = |pending: &PendingRequest| pending.from == Some((c, link, frame));
+        let found = self.members[m].requests.iter().find(|(_, pending)| of(pending));
+        let found = found.and_then(|(id, pending)| Some((*id, pending.wait?)));
         if let Some((id, (wait, kind))) = found {
-            self.members[m].asks.remove(&id);
+            self.members[m].requests.remove(&id);
             self.give_up(m, wait, kind);
         }
         self.answer(m, from, Reply::Cancelled);
@@ -352,16 +360,18 @@ impl World {
 
     /// Handles a closed connection. Its waits end, and its acquires keep their queue positions for
     /// a while.
-    pub(crate) fn gone(&mut self, c: usize, link: LinkId, m: usize) {
-        let of = |asked: &Asked| asked.from.is_some_and(|(client, on, _)| (client, on) == (c, link));
+    pub(crate) fn on_disconnect(&mut self, c: usize, link: LinkId, m: usize) {
+        let of =
+            |pending: &PendingRequest| pending.from.is_some_and(|(client, on, _)| (client, on) == (c, link));
         let gone: Vec<u64> =
-            self.members[m].asks.iter().filter(|(_, it)| of(it)).map(|(id, _)| *id).collect();
+            self.members[m].requests.iter().filter(|(_, it)| of(it)).map(|(id, _)| *id).collect();
         for id in gone {
-            let Some(Asked { wait: Some((wait, kind)), .. }) = self.members[m].asks.get(&id) else {
+            let Some(PendingRequest { wait: Some((wait, kind)), .. }) = self.members[m].requests.get(&id)
+            else {
                 continue;
             };
             let (wait, kind) = (*wait, *kind);
-            self.members[m].asks.remove(&id);
+            self.members[m].requests.remove(&id);
             let Some(leader) = &self.members[m].leader else { continue };
             match kind {
                 Kind::Wait => drop(leader.handle().cancel(wait)),
@@ -374,15 +384,16 @@ impl World {
 
     /// Whether member `m` has a pending wait for `key`.
     pub(crate) fn is_waited_for(&self, m: usize, key: usize) -> bool {
-        let waits = |asked: &Asked| matches!(asked.wait, Some((_, Kind::Wait))) && asked.key == key;
-        self.members[m].asks.values().any(waits)
+        let waits =
+            |pending: &PendingRequest| matches!(pending.wait, Some((_, Kind::Wait))) && pending.key == key;
+        self.members[m].requests.values().any(waits)
     }
 
     /// Describes a request that member `m` has not answered by its deadline, if there is one.
     pub(crate) fn overdue(&self, m: usize) -> Option<String> {
         let member = &self.members[m];
         let now = member.rate.reads(self.now.saturating_sub(50 * MILLI));
-        let late = member.asks.values().find(|asked| asked.due.is_some_and(|due| due.0 < now))?;
+        let late = member.requests.values().find(|pending| pending.due.is_some_and(|due| due.0 < now))?;
         Some(format!(
             "m{m} received a request for lease {} at {}, and missed its deadline",
             front_end::NAMES[late.key],

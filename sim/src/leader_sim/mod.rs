@@ -16,7 +16,7 @@
 //! modules handle the events.
 
 mod client;
-mod cluster;
+mod consensus;
 mod faults;
 mod log;
 mod member;
@@ -57,16 +57,16 @@ pub(crate) enum Event {
     Apply { m: usize },
     Barrier { m: usize, term: u64, index: usize, promise: Promise<bool> },
     Timeout { m: usize, id: u64 },
-    Arrives { c: usize, link: LinkId, m: usize, frame: Box<api::ClientFrame>, sent: u64 },
-    Answers { c: usize, link: LinkId, frame: Box<api::ServerFrame> },
+    ClientRequest { c: usize, link: LinkId, m: usize, frame: Box<api::ClientFrame>, sent: u64 },
+    ClientResponse { c: usize, link: LinkId, frame: Box<api::ServerFrame> },
     Link { c: usize, input: Box<Input> },
-    Gone { c: usize, link: LinkId, m: usize },
+    Disconnect { c: usize, link: LinkId, m: usize },
     Input { c: usize, input: Box<Input> },
     Wake { c: usize, number: u64 },
     Resume { c: usize },
-    Rush { c: usize },
+    ExtraCall { c: usize },
     Caller { c: usize },
-    Hand { c: usize, key: usize, token: u64 },
+    ManualExtend { c: usize, key: usize, token: u64 },
     Operator,
     OperatorCommand { key: usize, command: Box<Command> },
     Fault,
@@ -74,9 +74,9 @@ pub(crate) enum Event {
     Elect { m: Option<usize> },
     StepDown { m: usize },
     Up { m: usize },
-    PeerAsks { m: usize, from: usize, frame: Vec<u8>, answer: peers::Answer },
-    PeerAnswers { m: usize, result: Box<Result<Vec<u8>, Unreached>>, answer: peers::Answer },
-    Look,
+    PeerRequest { m: usize, from: usize, frame: Vec<u8>, answer: peers::Answer },
+    PeerResponse { m: usize, result: Box<Result<Vec<u8>, Unreached>>, answer: peers::Answer },
+    Check,
 }
 
 struct Item {
@@ -117,7 +117,7 @@ pub(crate) struct Network {
 pub(crate) struct World {
     seed: u64,
     pub(crate) now: u64,
-    pub(crate) truth: Arc<AtomicU64>,
+    pub(crate) true_time: Arc<AtomicU64>,
     pub(crate) rng: Rng,
     queue: BinaryHeap<Reverse<Item>>,
     queued: u64,
@@ -130,7 +130,7 @@ pub(crate) struct World {
     pub(crate) keys: usize,
     pub(crate) leases: Leases,
     pub(crate) network: Network,
-    pub(crate) log: log::Shared,
+    pub(crate) log: log::SharedLog,
     pub(crate) log_stalled_until: u64,
     pub(crate) last_commit: u64,
     /// The reference table, with all committed entries applied.
@@ -138,7 +138,7 @@ pub(crate) struct World {
     pub(crate) snapshot: Option<(usize, Vec<Vec<u8>>)>,
     pub(crate) members: Vec<Member>,
     pub(crate) waiting_barriers: Vec<Vec<Promise<bool>>>,
-    pub(crate) ask_last: u64,
+    pub(crate) last_request_id: u64,
     pub(crate) clients: Vec<Client>,
     pub(crate) effects: Vec<Effect>,
     disruption: Disruption,
@@ -157,7 +157,7 @@ impl World {
         let mut world = World {
             seed,
             now: 0,
-            truth: Arc::default(),
+            true_time: Arc::default(),
             queue: BinaryHeap::new(),
             queued: 0,
             faults_end,
@@ -180,7 +180,7 @@ impl World {
             snapshot: None,
             members: Vec::new(),
             waiting_barriers: (0..members).map(|_| Vec::new()).collect(),
-            ask_last: 0,
+            last_request_id: 0,
             clients: Vec::new(),
             effects: Vec::new(),
             disruption: Disruption::default(),
@@ -204,11 +204,11 @@ impl World {
                 applied: 0,
                 wake: (0, 0),
                 stalled_until: 0,
-                asks: Default::default(),
+                requests: Default::default(),
                 outbox: Default::default(),
                 serving: Vec::new(),
                 takes_out: false,
-                sees: usize::MAX,
+                apply_limit: usize::MAX,
             };
             self.members.push(member);
             let table = self.first_table();
@@ -225,7 +225,7 @@ impl World {
         self.after(first, Event::Fault);
         let first = self.rng.millis(100, 900);
         self.after(first, Event::Operator);
-        self.after(50 * MILLI, Event::Look);
+        self.after(50 * MILLI, Event::Check);
     }
 
     /// The initial table, which allows short ttls.
@@ -245,12 +245,12 @@ impl World {
                 break;
             }
             self.now = at;
-            self.truth.store(at, Ordering::Relaxed);
+            self.true_time.store(at, Ordering::Relaxed);
             self.summary.events += 1;
-            self.happen(event);
+            self.dispatch(event);
         }
         if self.broken.is_none() {
-            self.look_back();
+            self.check_final_state();
         }
         let broken = self.broken.take();
         if let Some(violation) = &broken {
@@ -259,37 +259,39 @@ impl World {
         (self.summary, broken.map_or(Ok(()), Err))
     }
 
-    fn happen(&mut self, event: Event) {
+    fn dispatch(&mut self, event: Event) {
         match event {
             Event::Step { m, number } => self.step(m, number),
             Event::Commit { index, term } => self.commit(index, term),
             Event::Apply { m } => self.apply(m),
             Event::Barrier { m, term, index, promise } => self.barrier(m, term, index, promise),
             Event::Timeout { m, id } => self.timeout(m, id),
-            Event::Arrives { c, link, m, frame, sent } => self.arrives(c, link, m, *frame, sent),
-            Event::Answers { c, link, frame } => {
+            Event::ClientRequest { c, link, m, frame, sent } => {
+                self.on_client_request(c, link, m, *frame, sent)
+            }
+            Event::ClientResponse { c, link, frame } => {
                 if self.clients[c].links.contains_key(&link) {
                     self.input(c, Input::Answer { link, frame: *frame });
                 }
             }
             Event::Link { c, input } => self.link(c, *input),
-            Event::Gone { c, link, m } => self.gone(c, link, m),
+            Event::Disconnect { c, link, m } => self.on_disconnect(c, link, m),
             Event::Input { c, input } => self.input(c, *input),
             Event::Wake { c, number } => self.wake_client(c, number),
             Event::Resume { c } => self.resume(c),
             Event::Caller { c } => self.caller(c),
-            Event::Rush { c } => self.act(c),
-            Event::Hand { c, key, token } => self.hand(c, key, token),
+            Event::ExtraCall { c } => self.act(c),
+            Event::ManualExtend { c, key, token } => self.extend_manually(c, key, token),
             Event::Operator => self.operator(),
             Event::OperatorCommand { key, command } => self.submit_operator_command(key, *command),
             Event::Fault => self.fault(),
             Event::Stall { m, length } => self.stall(m, length),
             Event::Elect { m } => self.elect(m),
             Event::StepDown { m } => self.step_down(m),
-            Event::Up { m } => self.come_up(m),
-            Event::PeerAsks { m, from, frame, answer } => self.peer_asks(m, from, &frame, answer),
-            Event::PeerAnswers { m, result, answer } => self.peer_answers(m, *result, &answer),
-            Event::Look => self.look(),
+            Event::Up { m } => self.restart(m),
+            Event::PeerRequest { m, from, frame, answer } => self.on_peer_request(m, from, &frame, answer),
+            Event::PeerResponse { m, result, answer } => self.on_peer_response(m, *result, &answer),
+            Event::Check => self.look(),
         }
     }
 
@@ -329,7 +331,7 @@ impl World {
     }
 
     fn look(&mut self) {
-        self.after(50 * MILLI, Event::Look);
+        self.after(50 * MILLI, Event::Check);
         let leader = self.log.get().leader;
         let healthy = self.now > self.disruption.until();
         for key in 0..self.keys {
@@ -364,7 +366,7 @@ impl World {
     }
 
     /// Checks that the final table is consistent, and that replaying the log reproduces it.
-    fn look_back(&mut self) {
+    fn check_final_state(&mut self) {
         let kept = self.table.check();
         self.record_check("the table is consistent", kept);
         if self.seed.is_multiple_of(4) {

@@ -50,7 +50,7 @@ impl World {
         }
         let deadline = Ttl::from_millis(self.rng.pick(&[20, 200, 1_000, 5_000]));
         let named = operator_commands::named(&command, &self.leases.keys[key]);
-        self.ask(
+        self.submit(
             m,
             None,
             self.now,

@@ -87,7 +87,7 @@ impl World {
         let mut differs = None;
         {
             let mut log = self.log.get();
-            let upto = log.committed.min(member.sees);
+            let upto = log.committed.min(member.apply_limit);
             let Log { entries, views, .. } = &mut *log;
             for (index, entry) in entries.iter().enumerate().take(upto).skip(member.applied) {
                 let (applied, reading) = leader.apply(index as u64 + 1, entry.term, entry.batch.as_deref());
@@ -97,7 +97,7 @@ impl World {
                 let pending = &mut views[m].pending;
                 if let Some(at) = pending.iter().position(|(of, _)| *of == Some(index)) {
                     let (_, promise) = pending.remove(at);
-                    promise.give(Proposed::Applied(Done { outcomes: applied.outcomes, reading }));
+                    promise.set(Proposed::Applied(Done { outcomes: applied.outcomes, reading }));
                 }
             }
             member.applied = member.applied.max(upto);
@@ -124,7 +124,7 @@ impl World {
             () if self.now < self.log_stalled_until => self.log_stalled_until,
             () if self.members[m].applied < index => self.now + MILLI,
             () => {
-                promise.give(true);
+                promise.set(true);
                 return self.step_soon(m);
             }
         };
@@ -160,7 +160,7 @@ impl World {
             log.seen - 1
         };
         if old != to && self.members[old].leader.is_some() {
-            self.members[old].sees = self.log.get().committed;
+            self.members[old].apply_limit = self.log.get().committed;
             let after = if self.rng.one_in(3) { 0 } else { self.rng.millis(0, 1_500) };
             self.record_disruption(self.now + after);
             self.after(after, Event::StepDown { m: old });
@@ -186,14 +186,14 @@ impl World {
             view.leadership = leadership;
             for (index, promise) in view.pending.drain(..) {
                 let surely_not = index.is_none() && self.rng.one_in(2);
-                promise.give(if surely_not { Proposed::NotAppended } else { Proposed::Unknown });
+                promise.set(if surely_not { Proposed::NotAppended } else { Proposed::Unknown });
             }
             view.barriers
                 .drain(..)
                 .chain(self.waiting_barriers[m].drain(..))
-                .for_each(|promise| promise.give(false));
+                .for_each(|promise| promise.set(false));
         }
-        self.members[m].sees = usize::MAX;
+        self.members[m].apply_limit = usize::MAX;
         self.apply(m);
         self.step_soon(m);
     }
@@ -207,15 +207,15 @@ impl World {
         self.trace_event(format!("m{m} crashes"));
         self.after(after, Event::Up { m });
         self.record_disruption(self.now + after);
-        self.members[m].asks.clear();
-        self.lose_asks(m);
-        self.members[m].sees = usize::MAX;
+        self.members[m].requests.clear();
+        self.fail_peer_requests(m);
+        self.members[m].apply_limit = usize::MAX;
         let was_leader = {
             let mut log = self.log.get();
             let view = &mut log.views[m];
             view.pending.clear();
             view.barriers.clear();
-            view.asks.clear();
+            view.requests.clear();
             view.leadership.leads = false;
             log.leader == m
         };
@@ -231,7 +231,7 @@ impl World {
         }
     }
 
-    pub(crate) fn come_up(&mut self, m: usize) {
+    pub(crate) fn restart(&mut self, m: usize) {
         if self.members[m].leader.is_some() {
             return;
         }
