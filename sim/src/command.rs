@@ -108,11 +108,11 @@ fn range(text: &str) -> Result<Range<u64>, String> {
 }
 
 fn one(program: Program, seed: u64, trace: Trace) -> ExitCode {
-    let (summary, kept) = (program.run)(seed, trace);
+    let (summary, checked) = (program.run)(seed, trace);
     let mut totals = Totals::default();
     totals.add(&summary.counters);
     print!("{}{totals}", summary.trace);
-    match kept {
+    match checked {
         Ok(()) => {
             println!("seed {seed} clean, {} events", summary.events);
             ExitCode::SUCCESS
@@ -201,9 +201,9 @@ fn search(
         loop {
             let from = next.fetch_add(program.chunk, Ordering::Relaxed);
             for seed in from..seeds.end.min(from.saturating_add(program.chunk)) {
-                let (summary, kept) = (program.run)(seed, Trace::Off);
-                runs.lock().unwrap_or_else(PoisonError::into_inner).add(&summary, kept.is_ok());
-                if let Err(violation) = kept {
+                let (summary, checked) = (program.run)(seed, Trace::Off);
+                runs.lock().unwrap_or_else(PoisonError::into_inner).add(&summary, checked.is_ok());
+                if let Err(violation) = checked {
                     let mut found = found.lock().unwrap_or_else(PoisonError::into_inner);
                     if found.as_ref().is_none_or(|other| violation.seed < other.seed) {
                         *found = Some(violation);

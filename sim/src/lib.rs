@@ -8,8 +8,8 @@
 //! *True time* is the simulator's clock. Every member and client has its own clock, which normally
 //! drifts by at most *rho* ([`lease::RHO_PER_MILLE`]).
 //!
-//! Both simulations share the `invariants`, the random requests of `caller` and `operator_commands`, and the
-//! `front_end`.
+//! Both simulations share the `invariants`, the random requests of `caller` and
+//! `operator_commands`, and the `front_end`.
 
 #![allow(clippy::result_large_err, reason = "a violation ends the run, so it is moved only once")]
 

@@ -43,8 +43,8 @@ fn the_same_seed_gives_the_same_trace() {
 /// members need no restart, and serve within 15 s after the partition heals.
 #[test]
 fn members_recover_from_a_long_outage_without_restart() {
-    let (summary, kept) = run_outage(1, Trace::Off);
-    if let Err(violation) = kept {
+    let (summary, checked) = run_outage(1, Trace::Off);
+    if let Err(violation) = checked {
         panic!("{violation}");
     }
     assert!(summary.simulated_time.as_secs() > 15 + 75 + 15, "{:?}", summary.simulated_time);

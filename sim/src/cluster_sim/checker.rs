@@ -15,8 +15,8 @@ use crate::counters::Counter;
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
 use crate::invariants::{
-    Answers, AsModel, Believed, ClockForward, Committed, Invariants, Kept, OneLeader, ReplicasAgree,
-    SERVED_WITHIN, Served, Who,
+    Belief, CheckResult, CommittedEntry, Invariants, Liveness, Model, MonotonicClock, OneLeader,
+    ReplicaAgreement, Responses, SERVED_WITHIN, WaiterKind,
 };
 use crate::rng::MILLI;
 use crate::{RunSummary, Trace, Violation};
@@ -32,13 +32,13 @@ struct Checker {
     broken: Option<Violation>,
     closed: bool,
     invariants: Invariants,
-    replicas_agree: ReplicasAgree,
-    clock_forward: ClockForward,
-    as_model: AsModel,
+    replicas_agree: ReplicaAgreement,
+    monotonic_clock: MonotonicClock,
+    model: Model,
     one_leader: OneLeader,
-    answers: Answers,
+    responses: Responses,
     /// Keyed by member. Key 0 is the leader's queue.
-    served: BTreeMap<u64, Served>,
+    liveness: BTreeMap<u64, Liveness>,
     disruption: Disruption,
     /// The pending waits.
     waits: Waiters,
@@ -97,13 +97,13 @@ pub(crate) fn count(counter: Counter) {
 }
 
 /// Records the result of a check. Only the first violation is kept.
-pub(crate) fn record_check(invariant: &'static str, kept: Kept) {
-    let Err(what) = kept else { return };
+pub(crate) fn record_check(invariant: &'static str, checked: CheckResult) {
+    let Err(what) = checked else { return };
     let at = now();
     CHECKER.with_borrow_mut(|it| {
         if it.tracing {
             let _ = writeln!(it.summary.trace, "{} VIOLATION {invariant}: {what}", Seconds(at));
-            for open in it.answers.lines() {
+            for open in it.responses.lines() {
                 let _ = writeln!(it.summary.trace, "unanswered {open}");
             }
         }
@@ -137,8 +137,8 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
         format!("m{member} applies entry {id}: now {now}, {outcomes:?}")
     });
     let at = now();
-    let kept = CHECKER.with_borrow_mut(|it| {
-        let reads = it.clock_forward.reads(member, id.index, table.now());
+    let checked = CHECKER.with_borrow_mut(|it| {
+        let reads = it.monotonic_clock.reads(member, id.index, table.now());
         reads.map_err(|what| ("the lease clock is monotonic", what))?;
         let is_first = it.replicas_agree.applied(member, id, batch, applied);
         if !is_first.map_err(|what| ("replicas agree", what))? {
@@ -146,12 +146,12 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
         }
         count_entry(&mut it.summary, batch, applied);
         let disruption = it.disruption.so_far(at);
-        let committed = Committed { at, term: id.term, by: 0, batch, applied, table, disruption };
-        let modelled = it.as_model.committed(&committed);
+        let committed = CommittedEntry { at, term: id.term, by: 0, batch, applied, table, disruption };
+        let modelled = it.model.committed(&committed);
         modelled.map_err(|what| ("every entry matches the reference model", what))?;
         it.invariants.committed(&committed)
     });
-    if let Err((invariant, what)) = kept {
+    if let Err((invariant, what)) = checked {
         record_check(invariant, Err(what));
     }
 }
@@ -182,11 +182,11 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &Applied) {
 
 /// Checks a table that a member has loaded from its disk or from a received snapshot.
 pub(crate) fn restored(member: u64, index: Option<u64>, table: &Table) {
-    let kept = CHECKER.with_borrow_mut(|it| {
-        it.clock_forward.reads(member, index.unwrap_or(0), table.now())?;
+    let checked = CHECKER.with_borrow_mut(|it| {
+        it.monotonic_clock.reads(member, index.unwrap_or(0), table.now())?;
         it.replicas_agree.restored(member, index, table)
     });
-    record_check("a snapshot or a restart forgets nothing", kept);
+    record_check("a snapshot or a restart forgets nothing", checked);
 }
 
 /// Gives the checker access to the pending waits.
@@ -208,16 +208,16 @@ pub(crate) fn count_waits_at_snapshot(incarnation: Incarnation, table: &Table) {
 }
 
 /// Records and checks a client's current beliefs.
-pub(crate) fn believes(client: usize, beliefs: &[Believed]) {
+pub(crate) fn believes(client: usize, beliefs: &[Belief]) {
     let at = now();
-    let kept = CHECKER.with_borrow_mut(|it| {
+    let checked = CHECKER.with_borrow_mut(|it| {
         if it.invariants.strays || it.stray_clients.contains(&client) {
             return Ok(());
         }
         it.invariants.one_believer.believes(client, beliefs);
         it.invariants.one_believer.check(client, at, &it.invariants.ledger)
     });
-    record_check("one believer", kept);
+    record_check("one believer", checked);
 }
 
 /// Records an acknowledged grant of `ttl` nanoseconds, requested at `sent`.
@@ -244,55 +244,55 @@ pub(crate) fn record_revision(revision: u64) -> u64 {
 
 /// Records a client call with deadline `by`.
 pub(crate) fn record_call(client: usize, op: u64, by: u64) {
-    CHECKER.with_borrow_mut(|it| it.invariants.ends_once.asked(client, op, by));
+    CHECKER.with_borrow_mut(|it| it.invariants.call_completion.record_request(client, op, by));
 }
 
 /// Records that a client abandoned a call.
 pub(crate) fn record_abandon(client: usize, op: u64) {
-    CHECKER.with_borrow_mut(|it| it.invariants.ends_once.abandoned(client, op));
+    CHECKER.with_borrow_mut(|it| it.invariants.call_completion.abandoned(client, op));
 }
 
 /// Records that a call completed.
 pub(crate) fn record_completion(client: usize, op: u64) {
-    let kept = CHECKER.with_borrow_mut(|it| it.invariants.ends_once.ended(client, op));
-    record_check("every call ends exactly once", kept);
+    let checked = CHECKER.with_borrow_mut(|it| it.invariants.call_completion.ended(client, op));
+    record_check("every call ends exactly once", checked);
 }
 
 /// Checks a running client for overdue calls.
 pub(crate) fn check_client(client: usize) {
     let at = now();
-    let kept = CHECKER.with_borrow_mut(|it| it.invariants.ends_once.look(client, at));
-    record_check("every call ends exactly once", kept);
+    let checked = CHECKER.with_borrow_mut(|it| it.invariants.call_completion.check_overdue(client, at));
+    record_check("every call ends exactly once", checked);
 }
 
 /// Records a request to a member, and returns its id.
 pub(crate) fn record_request(incarnation: Incarnation, what: Call, by: Option<u64>) -> u64 {
     let at = now();
-    CHECKER.with_borrow_mut(|it| it.answers.asked(at, incarnation, what, by))
+    CHECKER.with_borrow_mut(|it| it.responses.record_request(at, incarnation, what, by))
 }
 
 /// Records the response to a request.
 pub(crate) fn record_response(ask: u64) {
-    let kept = CHECKER.with_borrow_mut(|it| it.answers.record_response(ask));
-    record_check("every request is answered once", kept);
+    let checked = CHECKER.with_borrow_mut(|it| it.responses.record_response(ask));
+    record_check("every request is answered once", checked);
 }
 
 /// Records that a member dropped a request.
 pub(crate) fn dropped(ask: u64) {
-    let kept = CHECKER.with_borrow_mut(|it| it.answers.dropped(ask, executor::is_alive));
-    record_check("every request is answered once", kept);
+    let checked = CHECKER.with_borrow_mut(|it| it.responses.dropped(ask, executor::is_alive));
+    record_check("every request is answered once", checked);
 }
 
 /// Checks for overdue responses and expiries.
-pub(crate) fn look() {
+pub(crate) fn check_overdue() {
     let at = now();
     let (response, on_time) = CHECKER.with_borrow_mut(|it| {
         // Deadlines follow the member's clock, so excessive drift voids these checks.
         if it.invariants.strays {
             return (Ok(()), Ok(()));
         }
-        let on_time = it.invariants.on_time.look(at, it.disruption.so_far(at));
-        (it.answers.look(at, executor::runs_since), on_time)
+        let on_time = it.invariants.on_time.check_overdue(at, it.disruption.so_far(at));
+        (it.responses.check_overdue(at, executor::runs_since), on_time)
     });
     record_check("every request is answered once", response);
     record_check("expiry is on time", on_time);
@@ -314,22 +314,29 @@ pub(crate) fn record_leader(member: u64, term: u64, leader: u64) -> bool {
 /// during a disruption. `waits` is the arrival time of the oldest such wait.
 pub(crate) fn check_registered_waits(member: u64, key: usize, waits: Option<u64>) {
     let at = now();
-    let kept = CHECKER.with_borrow_mut(|it| {
-        it.served.entry(member).or_default().look(key, Who::LookedAt, waits, at, 0, 2 * POLL_INTERVAL)
+    let checked = CHECKER.with_borrow_mut(|it| {
+        it.liveness.entry(member).or_default().check_overdue(
+            key,
+            WaiterKind::RegisteredWait,
+            waits,
+            at,
+            0,
+            2 * POLL_INTERVAL,
+        )
     });
-    record_check("freeing a lease answers its waits", kept);
+    record_check("freeing a lease answers its waits", checked);
 }
 
 /// Checks that waiters for a free `key` are served in time. `waits` is the oldest arrival time, and
 /// `slow` is the maximum extra latency of a frame.
-pub(crate) fn check_waiters(member: u64, key: usize, who: Who, waits: Option<u64>, slow: u64) {
+pub(crate) fn check_waiters(member: u64, key: usize, kind: WaiterKind, waits: Option<u64>, slow: u64) {
     let at = now();
     // Allow for consecutive read barriers and forwards, each with several network hops.
     let bound = SERVED_WITHIN + 12 * slow;
-    let kept = CHECKER.with_borrow_mut(|it| {
+    let checked = CHECKER.with_borrow_mut(|it| {
         let calm_since = it.disruption.until();
         let waits = waits.filter(|_| calm_since < at);
-        it.served.entry(member).or_default().look(key, who, waits, at, calm_since, bound)
+        it.liveness.entry(member).or_default().check_overdue(key, kind, waits, at, calm_since, bound)
     });
-    record_check("waiters for a free lease are served", kept);
+    record_check("waiters for a free lease are served", checked);
 }

@@ -19,7 +19,7 @@ use super::runtime::SimRuntime;
 use crate::caller::{Caller, QueueUse, TimedCall};
 use crate::clock::Rate;
 use crate::front_end::{Leases, NAMES};
-use crate::invariants::Believed;
+use crate::invariants::Belief;
 use crate::rng::{MICRO, MILLI};
 
 /// Maximum clients in a run.
@@ -107,7 +107,7 @@ impl Client {
             }
         }
         let (leases, rate) = (&self.leases, self.rate);
-        let believed = self.machine.beliefs().map(|(_, name, token, until)| Believed {
+        let believed = self.machine.beliefs().map(|(_, name, token, until)| Belief {
             key: leases.index(name),
             token,
             until: rate.when(until.as_nanos()),

@@ -133,8 +133,8 @@ impl MembershipOperator {
                 let id = with_rng(|it| it.pick(&self.removed));
                 let again = self.request(MemberChange::Add { id, address: address(id) }).await;
                 if again.is_ok() {
-                    let kept = Err(format!("m{id} was removed, and then added again with the same id"));
-                    checker::record_check("member ids are never reused", kept);
+                    let checked = Err(format!("m{id} was removed, and then added again with the same id"));
+                    checker::record_check("member ids are never reused", checked);
                 }
             }
             8 => {

@@ -120,10 +120,10 @@ fn run_here(
     checker::trace_event(|| format!("the end, after {polls} polls"));
     let simulated_time = Duration::from_nanos(executor::now());
     executor::clear();
-    let (mut summary, kept) = checker::end();
+    let (mut summary, checked) = checker::end();
     // The thread has run only this seed.
     (summary.simulated_time, summary.took) = (simulated_time, crate::thread_cpu_time());
-    (summary, kept)
+    (summary, checked)
 }
 
 async fn random_scenario() {

@@ -7,7 +7,7 @@ use super::checker;
 use super::cluster::Cluster;
 use super::executor::{Incarnation, now, sleep};
 use crate::front_end::{Leases, NAMES};
-use crate::invariants::Who;
+use crate::invariants::WaiterKind;
 
 /// The leader's id, incarnation and term.
 type LeaderId = (u64, Incarnation, u64);
@@ -33,14 +33,14 @@ pub(crate) async fn run(cluster: Cluster) {
                 leads = Some((member, incarnation, status.term));
             }
             for (key, of) in leases.keys.iter().enumerate() {
-                let came = cluster.waits.oldest(&[incarnation], key);
-                let came = came.filter(|_| handle.peek(|table, _| table.is_free(of)));
+                let arrival = cluster.waits.oldest(&[incarnation], key);
+                let arrival = arrival.filter(|_| handle.peek(|table, _| table.is_free(of)));
                 let is_served = stays && status.serving && cluster.is_settled(member);
-                checker::check_waiters(member, key, Who::Waiting, came.filter(|_| is_served), slow);
+                checker::check_waiters(member, key, WaiterKind::Wait, arrival.filter(|_| is_served), slow);
                 checker::check_registered_waits(
                     member,
                     key,
-                    came.and_then(|_| cluster.waits.oldest_registered(incarnation, key)),
+                    arrival.and_then(|_| cluster.waits.oldest_registered(incarnation, key)),
                 );
             }
         }
@@ -49,11 +49,11 @@ pub(crate) async fn run(cluster: Cluster) {
         }
         led = leads;
         for key in 0..NAMES.len() {
-            let came = cluster.acquires.oldest(&incarnations, key);
-            let came = came.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
-            checker::check_waiters(0, key, Who::InLine, came, slow);
+            let arrival = cluster.acquires.oldest(&incarnations, key);
+            let arrival = arrival.filter(|_| is_free(&cluster, leads, &leases.keys[key]));
+            checker::check_waiters(0, key, WaiterKind::Acquire, arrival, slow);
         }
-        checker::look();
+        checker::check_overdue();
     }
 }
 

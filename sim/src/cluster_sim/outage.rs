@@ -56,8 +56,8 @@ pub(super) async fn run() {
     checker::trace_event(|| "the partition heals".to_owned());
     check_recovery(&cluster).await;
     if self::incarnations(&cluster) != incarnations {
-        let kept = Err("a member restarted".to_owned());
-        checker::record_check("members recover without a restart", kept);
+        let checked = Err("a member restarted".to_owned());
+        checker::record_check("members recover without a restart", checked);
     }
     checker::close();
     // Keep the cluster alive until the executor is cleared.

@@ -229,14 +229,14 @@ pub(crate) async fn read(cluster: Cluster) {
         let before = checker::record_revision(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };
-            let kept = match at.revision.0 < before {
+            let checked = match at.revision.0 < before {
                 true => Err(format!(
                     "a read returned revision {} after revision {before} was reported",
                     at.revision.0
                 )),
                 false => Ok(()),
             };
-            checker::record_check("no read is stale", kept);
+            checker::record_check("no read is stale", checked);
             checker::record_revision(at.revision.0);
         });
         handle.read(Read { stale: false, deadline: lease::DEADLINE_DEFAULT, reply });

@@ -115,8 +115,8 @@ impl Cluster {
             // A fault killed it during startup.
             _ if !executor::is_alive(incarnation) => {}
             _ => {
-                let kept = Err(format!("m{member}: {why}"));
-                checker::record_check("a member restarts from intact disks", kept);
+                let checked = Err(format!("m{member}: {why}"));
+                checker::record_check("a member restarts from intact disks", checked);
             }
         }
     }
@@ -133,8 +133,8 @@ impl Cluster {
             // loses nothing.
             let matters = cut.offset > CHECKPOINT_AT && cut.bytes > SEAL_BYTES;
             if matters && self.host(member, |host| host.corrupted) == Some(true) {
-                let kept = Err(format!("m{member} truncated corrupt data and continued: {cut}"));
-                checker::record_check("corrupt disks are rejected", kept);
+                let checked = Err(format!("m{member} truncated corrupt data and continued: {cut}"));
+                checker::record_check("corrupt disks are rejected", checked);
             }
         }
         let handle = started.handle();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{Command, Outcome, RevokeWhen, Time, Token, What};
 
-use super::Committed;
+use super::CommittedEntry;
 
 #[derive(Default)]
 pub(crate) struct Ledger {
@@ -19,20 +19,20 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) {
         for event in &entry.applied.events {
             match &event.what {
-                What::Granted { token, .. } | What::Confirmed { token, .. } => self.look(entry, *token),
+                What::Granted { token, .. } | What::Confirmed { token, .. } => self.refresh(entry, *token),
                 What::Ended { end, .. } => self.forget(end.token),
                 _ => {}
             }
         }
-        entry.moved().for_each(|token| self.look(entry, token));
+        entry.moved().for_each(|token| self.refresh(entry, token));
     }
 
     /// Records revokes. Call it before checking ends, because a grant can be revoked and end in the
     /// same entry.
-    pub(crate) fn note_ending(&mut self, entry: &Committed<'_>) {
+    pub(crate) fn note_ending(&mut self, entry: &CommittedEntry<'_>) {
         for (request, outcome) in entry.outcomes() {
             if let (Command::Revoke { token, when: RevokeWhen::AtDeadline, .. }, Outcome::Ending { .. }) =
                 (&request.command, outcome)
@@ -42,7 +42,7 @@ impl Ledger {
         }
     }
 
-    fn look(&mut self, entry: &Committed<'_>, token: Token) {
+    fn refresh(&mut self, entry: &CommittedEntry<'_>, token: Token) {
         self.forget(token);
         if let Some((_, grant)) = entry.table.grant(token) {
             self.deadlines.insert(token, grant.deadline);

@@ -1,48 +1,48 @@
 //! The invariants that must hold under any faults, one per file. Each observes the relevant events
 //! and describes a violation in one sentence.
 
-mod answers;
-mod as_model;
-mod caused;
-mod clock_forward;
+mod call_completion;
 mod dead_waiter;
-mod ends_once;
+mod durability;
+mod end_cause;
 mod ledger;
-mod loses_nothing;
+mod liveness;
+mod model;
+mod monotonic_clock;
 mod never_early;
 mod no_absent_holder;
 mod not_after;
-mod not_forgotten;
 mod on_time;
 mod one_believer;
 mod one_leader;
 mod replicas_agree;
-mod served;
+mod responses;
 mod ticket_order;
+mod timely_extend;
 mod tokens_rise;
 
 use lease::{Applied, Batch, Command, Outcome, Request, Table, Token};
 
-pub(crate) use answers::Answers;
-pub(crate) use as_model::AsModel;
-pub(crate) use clock_forward::ClockForward;
-pub(crate) use ends_once::EndsOnce;
+pub(crate) use call_completion::CallCompletion;
+pub(crate) use durability::same_bytes;
 pub(crate) use ledger::Ledger;
-pub(crate) use loses_nothing::LosesNothing;
-pub(crate) use never_early::NeverEarly;
-pub(crate) use not_forgotten::same_bytes;
-pub(crate) use on_time::OnTime;
-pub(crate) use one_believer::{Believed, OneBeliever};
+pub(crate) use liveness::{BOUND as SERVED_WITHIN, Liveness, WaiterKind};
+pub(crate) use model::Model;
+pub(crate) use monotonic_clock::MonotonicClock;
+pub(crate) use never_early::EarlyEndCheck;
+pub(crate) use on_time::LateExpiryCheck;
+pub(crate) use one_believer::{Belief, OneBeliever};
 pub(crate) use one_leader::OneLeader;
-pub(crate) use replicas_agree::ReplicasAgree;
-pub(crate) use served::{BOUND as SERVED_WITHIN, Served, Who};
+pub(crate) use replicas_agree::ReplicaAgreement;
+pub(crate) use responses::Responses;
 pub(crate) use ticket_order::TicketOrder;
+pub(crate) use timely_extend::TimelyExtend;
 
 /// The result of a check. The error describes the violation.
-pub(crate) type Kept = Result<(), String>;
+pub(crate) type CheckResult = Result<(), String>;
 
 /// A committed entry and its effects.
-pub(crate) struct Committed<'a> {
+pub(crate) struct CommittedEntry<'a> {
     pub(crate) at: u64,
     /// The entry's term.
     pub(crate) term: u64,
@@ -56,7 +56,7 @@ pub(crate) struct Committed<'a> {
     pub(crate) disruption: u64,
 }
 
-impl Committed<'_> {
+impl CommittedEntry<'_> {
     /// Pairs each request with its outcome.
     pub(crate) fn outcomes(&self) -> impl Iterator<Item = (&Request, &Outcome)> {
         self.batch.requests.iter().zip(&self.applied.outcomes)
@@ -78,13 +78,13 @@ impl Committed<'_> {
 pub(crate) struct Invariants {
     pub(crate) ledger: Ledger,
     pub(crate) one_believer: OneBeliever,
-    pub(crate) never_early: NeverEarly,
-    pub(crate) on_time: OnTime,
-    pub(crate) tokens_rise: tokens_rise::TokensRise,
-    pub(crate) ends_once: EndsOnce,
+    pub(crate) never_early: EarlyEndCheck,
+    pub(crate) on_time: LateExpiryCheck,
+    pub(crate) tokens_rise: tokens_rise::TokenOrder,
+    pub(crate) call_completion: CallCompletion,
     pub(crate) ticket_order: TicketOrder,
-    pub(crate) served: Served,
-    pub(crate) loses_nothing: LosesNothing,
+    pub(crate) liveness: Liveness,
+    pub(crate) timely_extend: TimelyExtend,
     pub(crate) no_absent_holder: no_absent_holder::NoAbsentHolder,
     /// A clock drifts by more than rho, so beliefs and expiry times are not checked.
     pub(crate) strays: bool,
@@ -92,15 +92,15 @@ pub(crate) struct Invariants {
 
 impl Invariants {
     /// Checks a committed entry.
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Result<(), (&'static str, String)> {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> Result<(), (&'static str, String)> {
         let named = |name: &'static str| move |what: String| (name, what);
         not_after::committed(entry).map_err(named("no command takes effect after its not_after"))?;
         self.tokens_rise.committed(entry).map_err(named("tokens rise"))?;
-        caused::committed(&mut self.ledger, entry).map_err(named("every end has a cause"))?;
-        let judged = |kept: Kept| if self.strays { Ok(()) } else { kept };
-        judged(self.never_early.committed(&self.ledger, entry)).map_err(named("never early"))?;
-        judged(self.on_time.committed(entry)).map_err(named("expiry is on time"))?;
-        self.loses_nothing.committed(entry).map_err(named("a timely extend keeps its grant"))?;
+        end_cause::committed(&mut self.ledger, entry).map_err(named("every end has a cause"))?;
+        let unless_drifting = |checked: CheckResult| if self.strays { Ok(()) } else { checked };
+        unless_drifting(self.never_early.committed(&self.ledger, entry)).map_err(named("never early"))?;
+        unless_drifting(self.on_time.committed(entry)).map_err(named("expiry is on time"))?;
+        self.timely_extend.committed(entry).map_err(named("a timely extend keeps its grant"))?;
         self.no_absent_holder.committed(entry).map_err(named("no absent caller holds a lease"))?;
         self.ledger.committed(entry);
         dead_waiter::committed(&self.ledger, entry).map_err(named("unconfirmed grants end"))
@@ -108,21 +108,24 @@ impl Invariants {
 
     /// Checks that a free key is served in time. `waits` says whether it has pending acquires and
     /// pending waits. Their arrival times are unknown.
-    pub(crate) fn look(
+    pub(crate) fn check_overdue(
         &mut self,
         key: usize,
         waits: [bool; 2],
         now: u64,
         calm_since: u64,
-    ) -> [(&'static str, Kept); 2] {
+    ) -> [(&'static str, CheckResult); 2] {
         let [in_line, waiting] = waits.map(|waits| waits.then_some(0));
-        let served = &mut self.served;
+        let liveness = &mut self.liveness;
         [
             (
                 "no claimable key with a live waiter stays free",
-                served.look(key, Who::InLine, in_line, now, calm_since, served::BOUND),
+                liveness.check_overdue(key, WaiterKind::Acquire, in_line, now, calm_since, liveness::BOUND),
             ),
-            ("every wait ends", served.look(key, Who::Waiting, waiting, now, calm_since, served::BOUND)),
+            (
+                "every wait ends",
+                liveness.check_overdue(key, WaiterKind::Wait, waiting, now, calm_since, liveness::BOUND),
+            ),
         ]
     }
 }

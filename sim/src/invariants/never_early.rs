@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use lease::{Token, What, Why};
 
-use super::{Committed, Kept, Ledger};
+use super::{CheckResult, CommittedEntry, Ledger};
 use crate::clock::Seconds;
 
 #[derive(Default)]
-pub(crate) struct NeverEarly {
+pub(crate) struct EarlyEndCheck {
     /// When each grant may end at the earliest.
     stands_until: BTreeMap<Token, u64>,
 }
 
-impl NeverEarly {
+impl EarlyEndCheck {
     /// Records an acknowledged claim or extend that was sent at `sent`. `ttl` is in nanoseconds.
     pub(crate) fn answered(&mut self, token: Token, sent: u64, ttl: u64) {
         let least = sent + (u128::from(ttl) * 1_000 / u128::from(1_000 + lease::RHO_PER_MILLE)) as u64;
@@ -22,7 +22,7 @@ impl NeverEarly {
         *until = least.max(*until);
     }
 
-    pub(crate) fn committed(&mut self, ledger: &Ledger, entry: &Committed<'_>) -> Kept {
+    pub(crate) fn committed(&mut self, ledger: &Ledger, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
             let What::Ended { key, end } = &event.what else { continue };
             let until = self.stands_until.remove(&end.token).unwrap_or(0);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use lease::{CONFIRM_MAX, Claim, Command, Holder, Instance, Outcome, Seq, What};
 
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 
 /// The claims that belong to acquires.
 #[derive(Default)]
@@ -17,7 +17,7 @@ impl NoAbsentHolder {
         self.0.insert((claim.holder.clone(), claim.instance, claim.seq));
     }
 
-    pub(super) fn committed(&self, entry: &Committed<'_>) -> Kept {
+    pub(super) fn committed(&self, entry: &CommittedEntry<'_>) -> CheckResult {
         for (request, outcome) in entry.outcomes() {
             let (Command::Claim(claim), Outcome::Granted(granted)) = (&request.command, outcome) else {
                 continue;

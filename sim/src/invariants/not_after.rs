@@ -2,9 +2,9 @@
 
 use lease::{Outcome, Refusal};
 
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 
-pub(crate) fn committed(entry: &Committed<'_>) -> Kept {
+pub(crate) fn committed(entry: &CommittedEntry<'_>) -> CheckResult {
     let now = entry.table.now();
     for (request, outcome) in entry.outcomes() {
         let Some(not_after) = request.not_after.filter(|not_after| *not_after < now) else { continue };

@@ -5,25 +5,25 @@ use std::collections::BTreeMap;
 
 use lease::{Token, What};
 
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 use crate::clock::Seconds;
 use crate::rng::MILLI;
 
 /// Allowance for a tick, a commit, and the lag of the lease clock on an idle leader.
 const SLACK: u64 = 600 * MILLI;
 
-struct Due {
+struct ExpiryBound {
     by: u64,
     disruption: u64,
 }
 
 #[derive(Default)]
-pub(crate) struct OnTime {
-    due: BTreeMap<Token, Due>,
+pub(crate) struct LateExpiryCheck {
+    due: BTreeMap<Token, ExpiryBound>,
 }
 
-impl OnTime {
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Kept {
+impl LateExpiryCheck {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
             match &event.what {
                 What::Granted { token, .. } => self.set(entry, *token),
@@ -47,11 +47,11 @@ impl OnTime {
     }
 
     /// Checks for overdue grants.
-    pub(crate) fn look(&self, now: u64, disruption: u64) -> Kept {
+    pub(crate) fn check_overdue(&self, now: u64, disruption: u64) -> CheckResult {
         self.due.iter().try_for_each(|(token, due)| check(*token, due, now, disruption))
     }
 
-    fn set(&mut self, entry: &Committed<'_>, token: Token) {
+    fn set(&mut self, entry: &CommittedEntry<'_>, token: Token) {
         self.due.remove(&token);
         let Some((key, grant)) = entry.table.grant(token) else { return };
         if entry.table.get(&key).is_some_and(|view| !view.pins.is_empty()) {
@@ -59,11 +59,12 @@ impl OnTime {
         }
         let left = entry.table.now().until(grant.deadline).as_nanos();
         let most = u128::from(left) * 1_000 / u128::from(1_000 - lease::RHO_PER_MILLE);
-        self.due.insert(token, Due { by: entry.at + most as u64 + SLACK, disruption: entry.disruption });
+        self.due
+            .insert(token, ExpiryBound { by: entry.at + most as u64 + SLACK, disruption: entry.disruption });
     }
 }
 
-fn check(token: Token, due: &Due, now: u64, disruption: u64) -> Kept {
+fn check(token: Token, due: &ExpiryBound, now: u64, disruption: u64) -> CheckResult {
     let by = due.by + (disruption - due.disruption);
     match now > by {
         true => Err(format!(

@@ -3,12 +3,12 @@
 
 use lease::Token;
 
-use super::{Kept, Ledger};
+use super::{CheckResult, Ledger};
 use crate::clock::Seconds;
 
 /// A client's belief that it holds a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Believed {
+pub(crate) struct Belief {
     pub(crate) key: usize,
     pub(crate) token: u64,
     /// When the belief ends, in true time.
@@ -17,12 +17,12 @@ pub(crate) struct Believed {
 
 #[derive(Default)]
 pub(crate) struct OneBeliever {
-    clients: Vec<Vec<Believed>>,
+    clients: Vec<Vec<Belief>>,
 }
 
 impl OneBeliever {
     /// Replaces the beliefs of `client`.
-    pub(crate) fn believes(&mut self, client: usize, beliefs: &[Believed]) {
+    pub(crate) fn believes(&mut self, client: usize, beliefs: &[Belief]) {
         if self.clients.len() <= client {
             self.clients.resize_with(client + 1, Vec::new);
         }
@@ -32,9 +32,9 @@ impl OneBeliever {
 
     /// Checks one client against all others. Calling this after each input is enough, because only
     /// an input can start a belief.
-    pub(crate) fn check(&self, client: usize, now: u64, ledger: &Ledger) -> Kept {
+    pub(crate) fn check(&self, client: usize, now: u64, ledger: &Ledger) -> CheckResult {
         let is_alive =
-            |belief: &&Believed| now < belief.until && !ledger.cut.contains(&Token::from_u64(belief.token));
+            |belief: &&Belief| now < belief.until && !ledger.cut.contains(&Token::from_u64(belief.token));
         for mine in self.clients[client].iter().filter(is_alive) {
             for (other, beliefs) in self.clients.iter().enumerate().filter(|(other, _)| *other != client) {
                 if let Some(theirs) = beliefs.iter().filter(is_alive).find(|theirs| theirs.key == mine.key) {

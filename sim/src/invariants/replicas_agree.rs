@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use lease::{Applied, Batch, Table};
 use replica::log::LogId;
 
-use super::{Kept, same_bytes};
+use super::{CheckResult, same_bytes};
 
 struct Entry {
     id: LogId,
@@ -15,12 +15,12 @@ struct Entry {
 }
 
 #[derive(Default)]
-pub(crate) struct ReplicasAgree {
+pub(crate) struct ReplicaAgreement {
     /// The first result reported for each log index. Entries without a batch are omitted.
     entries: BTreeMap<u64, Entry>,
 }
 
-impl ReplicasAgree {
+impl ReplicaAgreement {
     /// Checks an applied entry. Returns true if this member is the first to apply it.
     pub(crate) fn applied(
         &mut self,
@@ -44,7 +44,7 @@ impl ReplicasAgree {
     }
 
     /// Checks a table that a member has restored up to entry `index`.
-    pub(crate) fn restored(&self, member: u64, index: Option<u64>, table: &Table) -> Kept {
+    pub(crate) fn restored(&self, member: u64, index: Option<u64>, table: &Table) -> CheckResult {
         let mut made = Table::new(0);
         for entry in self.entries.range(..=index.unwrap_or(0)).map(|(_, entry)| entry) {
             made.apply(entry.id.term, &entry.batch);

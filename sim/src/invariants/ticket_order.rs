@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use lease::{Command, Holder, Instance, Key, Outcome, Seq, What};
 use replica::simulation::InLine;
 
-use super::Kept;
+use super::CheckResult;
 
 /// When a claim reached a leader, and the head of the queue at that time.
-struct Came {
+struct Arrival {
     at: u64,
     term: u64,
     first: Option<InLine>,
@@ -18,15 +18,15 @@ struct Came {
 pub(crate) struct TicketOrder {
     /// Keyed by member and claim. Only the first arrival counts, because it may already be in
     /// flight when a retry arrives.
-    claims: BTreeMap<(usize, Instance, Seq), Came>,
+    claims: BTreeMap<(usize, Instance, Seq), Arrival>,
     /// When a waiter last left any queue of each member.
     left: BTreeMap<usize, u64>,
 }
 
 impl TicketOrder {
     /// Checks that a proposed grant goes to the first live waiter.
-    pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), line: &[InLine]) -> Kept {
-        match line.iter().find(|waiter| waiter.live) {
+    pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), queue: &[InLine]) -> CheckResult {
+        match queue.iter().find(|waiter| waiter.live) {
             Some(first) if (&first.holder, first.instance) != to => Err(format!(
                 "{key} goes to {} of instance {}, but {} of instance {} is ahead in the queue",
                 to.0, to.1.0, first.holder, first.instance.0
@@ -36,18 +36,18 @@ impl TicketOrder {
     }
 
     /// Records the arrival of a claim. Pass an empty queue if the claim cannot overtake a waiter.
-    pub(crate) fn came(
+    pub(crate) fn record_arrival(
         &mut self,
         member: usize,
         at: u64,
         term: u64,
         claim: (&Holder, Instance, Seq),
-        line: &[InLine],
+        queue: &[InLine],
     ) {
         let is_own = |waiter: &&InLine| (&waiter.holder, waiter.instance) == (claim.0, claim.1);
-        let own = line.iter().any(|waiter| is_own(&waiter));
-        let first = line.iter().find(|waiter| waiter.live).filter(|_| !own).cloned();
-        self.claims.entry((member, claim.1, claim.2)).or_insert(Came { at, term, first });
+        let own = queue.iter().any(|waiter| is_own(&waiter));
+        let first = queue.iter().find(|waiter| waiter.live).filter(|_| !own).cloned();
+        self.claims.entry((member, claim.1, claim.2)).or_insert(Arrival { at, term, first });
     }
 
     pub(crate) fn left(&mut self, member: usize, at: u64) {
@@ -78,18 +78,25 @@ impl TicketOrder {
     /// Checks that a granted claim did not overtake a waiter that is still queued at the proposing
     /// member. Claims that arrived in another term are exempt, because followers may have had to
     /// register their waiters again.
-    pub(crate) fn granted(&self, member: usize, term: u64, claim: &lease::Claim, line: &[InLine]) -> Kept {
-        let came = self.claims.get(&(member, claim.instance, claim.seq)).filter(|came| came.term == term);
-        let Some(Came { at, first: Some(first), .. }) = came else { return Ok(()) };
+    pub(crate) fn granted(
+        &self,
+        member: usize,
+        term: u64,
+        claim: &lease::Claim,
+        queue: &[InLine],
+    ) -> CheckResult {
+        let arrival =
+            self.claims.get(&(member, claim.instance, claim.seq)).filter(|arrival| arrival.term == term);
+        let Some(Arrival { at, first: Some(first), .. }) = arrival else { return Ok(()) };
         // The claimant may have regained an older ticket from an earlier term.
         let is_first = |waiter: &InLine| {
             (&waiter.holder, waiter.instance) == (&claim.holder, claim.instance)
                 && waiter.ticket < first.ticket
         };
-        if line.iter().any(is_first) {
+        if queue.iter().any(is_first) {
             return Ok(());
         }
-        let stayed = line.iter().any(|waiter| waiter.live && waiter.ticket == first.ticket)
+        let stayed = queue.iter().any(|waiter| waiter.live && waiter.ticket == first.ticket)
             && self.left.get(&member).is_none_or(|left| left < at);
         match stayed {
             true => Err(format!(

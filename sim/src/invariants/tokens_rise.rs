@@ -2,15 +2,15 @@
 
 use lease::{Token, What};
 
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 
 #[derive(Default)]
-pub(crate) struct TokensRise {
+pub(crate) struct TokenOrder {
     last: Option<Token>,
 }
 
-impl TokensRise {
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Kept {
+impl TokenOrder {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
             let What::Granted { key, token, .. } = &event.what else { continue };
             if self.last >= Some(*token) {

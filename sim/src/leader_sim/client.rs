@@ -12,7 +12,7 @@ use super::{Event, World};
 use crate::caller;
 use crate::clock::Rate;
 use crate::front_end::NAMES;
-use crate::invariants::Believed;
+use crate::invariants::Belief;
 use crate::rng::MILLI;
 
 pub(crate) struct Client {
@@ -33,7 +33,7 @@ pub(crate) struct Client {
     deferred: Vec<Input>,
     todo: Vec<Input>,
     wake: (u64, u64),
-    beliefs: Vec<Believed>,
+    beliefs: Vec<Belief>,
 }
 
 #[derive(Clone, Copy)]
@@ -126,21 +126,21 @@ impl World {
         let client = &mut self.clients[c];
         let before = std::mem::take(&mut client.beliefs);
         let leases = &self.leases;
-        let believed = client.machine.beliefs().map(|(_, name, token, until)| Believed {
+        let believed = client.machine.beliefs().map(|(_, name, token, until)| Belief {
             key: leases.index(name),
             token,
             until: client.rate.when(until.as_nanos()),
         });
         client.beliefs = believed.collect();
         if client.beliefs != before {
-            let held = |it: &Believed| {
+            let held = |it: &Belief| {
                 let now = Instant::from_nanos(client.rate.reads(self.now));
                 client.machine.is_held(api::NAMESPACE_DEFAULT, NAMES[it.key], now) == (self.now < it.until)
             };
             debug_assert!(client.beliefs.iter().all(held), "is_held agrees with the beliefs");
             self.invariants.one_believer.believes(c, &client.beliefs);
-            let kept = self.invariants.one_believer.check(c, self.now, &self.invariants.ledger);
-            self.record_check("one believer", kept);
+            let checked = self.invariants.one_believer.check(c, self.now, &self.invariants.ledger);
+            self.record_check("one believer", checked);
         }
     }
 
@@ -174,8 +174,8 @@ impl World {
             }
             Effect::Close { link } => self.close(c, link),
             Effect::Done { op, result } => {
-                let kept = self.invariants.ends_once.ended(c, op.0);
-                self.record_check("every call ends exactly once", kept);
+                let checked = self.invariants.call_completion.ended(c, op.0);
+                self.record_check("every call ends exactly once", checked);
                 self.done(c, op, result);
             }
             Effect::Over { token, .. } => {
@@ -245,7 +245,7 @@ impl World {
         let ends = now.after(Duration::from_nanos(within_ns));
         let by = client.rate.when(ends.as_nanos());
         client.calls.insert(op, key);
-        self.invariants.ends_once.asked(c, op.0, by);
+        self.invariants.call_completion.record_request(c, op.0, by);
         self.clients[c].todo.push(Input::Ask { op, ask: Ask::Call(call), ends: Some(ends) });
         op
     }
@@ -267,7 +267,7 @@ impl World {
         if let Some(op) = self.clients[c].busy[key] {
             if self.rng.one_in(12) {
                 self.clients[c].busy[key] = None;
-                self.invariants.ends_once.abandoned(c, op.0);
+                self.invariants.call_completion.abandoned(c, op.0);
                 self.input(c, Input::Abandon { op });
             }
             return;

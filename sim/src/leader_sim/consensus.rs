@@ -6,7 +6,7 @@ use replica::engine::{Done, Leadership, Proposed};
 
 use super::log::{Log, Promise};
 use super::{Event, World};
-use crate::invariants::{Committed, TicketOrder, same_bytes};
+use crate::invariants::{CommittedEntry, TicketOrder, same_bytes};
 use crate::rng::{MICRO, MILLI};
 
 impl World {
@@ -60,12 +60,12 @@ impl World {
         for (claim, _) in TicketOrder::claims(&batch, &applied) {
             if let Some(leader) = &self.members[by].leader {
                 let line = leader.line(&claim.key);
-                let kept = self.invariants.ticket_order.granted(by, term, claim, &line);
-                self.record_check("no claim overtakes the queue", kept);
+                let checked = self.invariants.ticket_order.granted(by, term, claim, &line);
+                self.record_check("no claim overtakes the queue", checked);
             }
         }
         let disruption = self.disruption_time();
-        let committed = Committed {
+        let committed = CommittedEntry {
             at: self.now,
             term,
             by,
@@ -242,13 +242,13 @@ impl World {
         self.members[m].wake.1 = 0;
         self.begin_member(m, table);
         self.apply(m);
-        let kept = match &self.members[m].leader {
+        let checked = match &self.members[m].leader {
             Some(leader) => {
                 leader.handle().peek(|table, _| same_bytes(table, &self.table, &format!("m{m}'s")))
             }
             None => Ok(()),
         };
-        self.record_check("nothing acknowledged is forgotten", kept);
+        self.record_check("nothing acknowledged is forgotten", checked);
         self.snapshot = Some((self.log.get().committed, self.table.freeze().sections().collect()));
     }
 

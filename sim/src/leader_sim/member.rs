@@ -151,17 +151,17 @@ impl World {
                 // The claim may have been forwarded, and a direct retry must not count as its first
                 // arrival.
                 let of = (&claim.holder, claim.instance, claim.seq);
-                self.invariants.ticket_order.came(m, self.now, batch.term, of, &[]);
+                self.invariants.ticket_order.record_arrival(m, self.now, batch.term, of, &[]);
             }
             let Command::GrantNext(succeed) = &request.command else { continue };
             let Some(leader) = &self.members[m].leader else { continue };
             let line = leader.line(&succeed.key);
-            let kept = self.invariants.ticket_order.proposed(
+            let checked = self.invariants.ticket_order.proposed(
                 &succeed.key,
                 (&succeed.to.holder, succeed.to.instance),
                 &line,
             );
-            self.record_check("queue grants follow ticket order", kept);
+            self.record_check("queue grants follow ticket order", checked);
         }
     }
 
@@ -263,7 +263,7 @@ impl World {
                 let leads = self.leads(m).map(|term| (m, term));
                 let left = self.table.grant(*token);
                 let left = left.map_or(0, |(_, grant)| self.table.now().until(grant.deadline).as_nanos());
-                self.invariants.loses_nothing.tried(*token, leads, left);
+                self.invariants.timely_extend.tried(*token, leads, left);
             }
             _ => {}
         }
@@ -286,7 +286,7 @@ impl World {
         };
         // The queues belong to the term that this member knows, which may be stale.
         let term = leader.handle().status().term;
-        self.invariants.ticket_order.came(m, self.now, term, (holder, *instance, *seq), &line);
+        self.invariants.ticket_order.record_arrival(m, self.now, term, (holder, *instance, *seq), &line);
     }
 
     /// Sends the replica's responses.

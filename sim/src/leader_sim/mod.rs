@@ -39,16 +39,16 @@ use self::member::Member;
 use crate::clock::{Rate, Seconds};
 use crate::disruption::Disruption;
 use crate::front_end::Leases;
-use crate::invariants::{Invariants, Kept, same_bytes};
+use crate::invariants::{CheckResult, Invariants, same_bytes};
 use crate::rng::{MILLI, Rng, SECOND};
 use crate::{RunSummary, Trace, Violation};
 
 /// Runs one seed.
 pub fn run(seed: u64, trace: Trace) -> (RunSummary, Result<(), Violation>) {
     let began = crate::thread_cpu_time();
-    let (mut summary, kept) = World::new(seed, trace).run();
+    let (mut summary, checked) = World::new(seed, trace).run();
     summary.took = crate::thread_cpu_time() - began;
-    (summary, kept)
+    (summary, checked)
 }
 
 pub(crate) enum Event {
@@ -291,7 +291,7 @@ impl World {
             Event::Up { m } => self.restart(m),
             Event::PeerRequest { m, from, frame, answer } => self.on_peer_request(m, from, &frame, answer),
             Event::PeerResponse { m, result, answer } => self.on_peer_response(m, *result, &answer),
-            Event::Check => self.look(),
+            Event::Check => self.check_overdue(),
         }
     }
 
@@ -314,8 +314,8 @@ impl World {
         }
     }
 
-    pub(crate) fn record_check(&mut self, invariant: &'static str, kept: Kept) {
-        if let Err(what) = kept {
+    pub(crate) fn record_check(&mut self, invariant: &'static str, checked: CheckResult) {
+        if let Err(what) = checked {
             let (seed, at) = (self.seed, self.now);
             self.broken.get_or_insert(Violation { seed, at, invariant, what });
         }
@@ -330,7 +330,7 @@ impl World {
         self.disruption.so_far(self.now)
     }
 
-    fn look(&mut self) {
+    fn check_overdue(&mut self) {
         self.after(50 * MILLI, Event::Check);
         let leader = self.log.get().leader;
         let healthy = self.now > self.disruption.until();
@@ -342,14 +342,14 @@ impl World {
             };
             let in_line = line.iter().any(|waiter| waiter.live);
             let waiting = free && self.is_waited_for(leader, key);
-            for (invariant, kept) in
-                self.invariants.look(key, [in_line, waiting], self.now, self.disruption.until())
+            for (invariant, checked) in
+                self.invariants.check_overdue(key, [in_line, waiting], self.now, self.disruption.until())
             {
-                self.record_check(invariant, kept);
+                self.record_check(invariant, checked);
             }
         }
-        let kept = self.invariants.on_time.look(self.now, self.disruption_time());
-        self.record_check("expiry is on time", kept);
+        let checked = self.invariants.on_time.check_overdue(self.now, self.disruption_time());
+        self.record_check("expiry is on time", checked);
         for m in 0..self.members.len() {
             let runs =
                 self.members[m].leader.is_some() && self.members[m].stalled_until + 200 * MILLI < self.now;
@@ -359,21 +359,21 @@ impl World {
         }
         for c in 0..self.clients.len() {
             if self.clients[c].paused_until + 50 * MILLI < self.now {
-                let kept = self.invariants.ends_once.look(c, self.now);
-                self.record_check("every call ends exactly once", kept);
+                let checked = self.invariants.call_completion.check_overdue(c, self.now);
+                self.record_check("every call ends exactly once", checked);
             }
         }
     }
 
     /// Checks that the final table is consistent, and that replaying the log reproduces it.
     fn check_final_state(&mut self) {
-        let kept = self.table.check();
-        self.record_check("the table is consistent", kept);
+        let checked = self.table.check();
+        self.record_check("the table is consistent", checked);
         if self.seed.is_multiple_of(4) {
             let committed = self.log.get().committed;
             let again = self.replay(committed);
-            let kept = same_bytes(&again, &self.table, "the replayed");
-            self.record_check("nothing acknowledged is forgotten", kept);
+            let checked = same_bytes(&again, &self.table, "the replayed");
+            self.record_check("nothing acknowledged is forgotten", checked);
         }
         debug_assert!(self.end < 60 * SECOND, "seeds are short");
     }

@@ -1,4 +1,5 @@
-//! The simulated operator. Its commands ([`operator_commands`]) reach a member after a random delay.
+//! The simulated operator. Its commands ([`operator_commands`]) reach a member after a random
+//! delay.
 
 use lease::{Command, Ttl};
 use replica::TransferPolicy;

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use lease::{Command, End, Outcome, Refusal, Token, Why};
 
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 
 #[derive(Default)]
-pub(crate) struct LosesNothing {
+pub(crate) struct TimelyExtend {
     /// For each token, the leader and term that received its latest extend, if more than 1 s was
     /// left.
     tried: BTreeMap<Token, (usize, u64)>,
 }
 
-impl LosesNothing {
+impl TimelyExtend {
     /// Records the arrival of an extend. `leads` is the receiving member and its term, if it is the
     /// leader.
     pub(crate) fn tried(&mut self, token: Token, leads: Option<(usize, u64)>, left_ns: u64) {
@@ -24,7 +24,7 @@ impl LosesNothing {
         }
     }
 
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Kept {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for (request, outcome) in entry.outcomes() {
             let (
                 Command::Extend { token, .. },

@@ -13,19 +13,19 @@
 mod twin;
 
 use self::twin::Twin;
-use super::{Committed, Kept};
+use super::{CheckResult, CommittedEntry};
 
-pub(crate) struct AsModel(Twin);
+pub(crate) struct Model(Twin);
 
-impl Default for AsModel {
-    fn default() -> AsModel {
-        AsModel(Twin::new())
+impl Default for Model {
+    fn default() -> Model {
+        Model(Twin::new())
     }
 }
 
-impl AsModel {
+impl Model {
     /// Checks a committed entry. Call it once for each entry, in order.
-    pub(crate) fn committed(&mut self, entry: &Committed<'_>) -> Kept {
+    pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         self.0.apply(entry.term, entry.batch);
         if self.0.last != *entry.applied {
             return Err(format!(

@@ -3,11 +3,11 @@
 
 use lease::Table;
 
-use super::Kept;
+use super::CheckResult;
 
-pub(crate) fn same_bytes(a: &Table, b: &Table, whose: &str) -> Kept {
+pub(crate) fn same_bytes(a: &Table, b: &Table, label: &str) -> CheckResult {
     match a.freeze().sections().eq(b.freeze().sections()) {
         true => Ok(()),
-        false => Err(format!("{whose} table differs from the table that the log produces")),
+        false => Err(format!("{label} table differs from the table that the log produces")),
     }
 }

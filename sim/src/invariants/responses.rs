@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use api::Call;
 
-use super::Kept;
+use super::CheckResult;
 use crate::clock::Seconds;
 use crate::rng::MILLI;
 
 /// Allowed lateness of a response, for clock drift and a busy disk.
 const SLACK: u64 = 500 * MILLI;
 
-struct Open {
+struct PendingRequest {
     since: u64,
     incarnation: u64,
     what: Call,
@@ -20,16 +20,22 @@ struct Open {
 }
 
 #[derive(Default)]
-pub(crate) struct Answers {
+pub(crate) struct Responses {
     last: u64,
-    open: BTreeMap<u64, Open>,
+    open: BTreeMap<u64, PendingRequest>,
 }
 
-impl Answers {
+impl Responses {
     /// Records a request with deadline `by`, and returns its id.
-    pub(crate) fn asked(&mut self, since: u64, incarnation: u64, what: Call, by: Option<u64>) -> u64 {
+    pub(crate) fn record_request(
+        &mut self,
+        since: u64,
+        incarnation: u64,
+        what: Call,
+        by: Option<u64>,
+    ) -> u64 {
         self.last += 1;
-        self.open.insert(self.last, Open { since, incarnation, what, by });
+        self.open.insert(self.last, PendingRequest { since, incarnation, what, by });
         self.last
     }
 
@@ -40,16 +46,16 @@ impl Answers {
             .map(|it| format!("since {}, incarnation {}: {:?}", Seconds(it.since), it.incarnation, it.what))
     }
 
-    pub(crate) fn record_response(&mut self, ask: u64) -> Kept {
-        match self.open.remove(&ask) {
+    pub(crate) fn record_response(&mut self, request: u64) -> CheckResult {
+        match self.open.remove(&request) {
             Some(_) => Ok(()),
-            None => Err(format!("request {ask} was answered twice")),
+            None => Err(format!("request {request} was answered twice")),
         }
     }
 
     /// Records a dropped request. This is a violation if its incarnation is still alive.
-    pub(crate) fn dropped(&mut self, ask: u64, is_alive: impl Fn(u64) -> bool) -> Kept {
-        match self.open.remove(&ask) {
+    pub(crate) fn dropped(&mut self, request: u64, is_alive: impl Fn(u64) -> bool) -> CheckResult {
+        match self.open.remove(&request) {
             Some(open) if is_alive(open.incarnation) => {
                 Err(format!("{:?} was dropped without a response", open.what))
             }
@@ -59,7 +65,7 @@ impl Answers {
 
     /// Checks for overdue requests. `since` returns when an incarnation last resumed, if it is
     /// running.
-    pub(crate) fn look(&mut self, now: u64, since: impl Fn(u64) -> Option<u64>) -> Kept {
+    pub(crate) fn check_overdue(&mut self, now: u64, since: impl Fn(u64) -> Option<u64>) -> CheckResult {
         for open in self.open.values() {
             let Some((by, since)) = open.by.zip(since(open.incarnation)) else { continue };
             if by.max(since) + SLACK < now {

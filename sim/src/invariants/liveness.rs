@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Kept;
+use super::CheckResult;
 use crate::rng::MILLI;
 
 /// Time allowed on a fast network: a few batches and read barriers.
@@ -11,43 +11,43 @@ pub(crate) const BOUND: u64 = 250 * MILLI;
 
 /// For each key, the time since which it has been continuously free with a waiter.
 #[derive(Default)]
-pub(crate) struct Served {
-    waiting: BTreeMap<(usize, Who), u64>,
+pub(crate) struct Liveness {
+    waiting: BTreeMap<(usize, WaiterKind), u64>,
 }
 
 /// The kind of request that waits for a free key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Who {
-    InLine,
-    Waiting,
+pub(crate) enum WaiterKind {
+    Acquire,
+    Wait,
     /// A wait that its member has certainly registered.
-    LookedAt,
+    RegisteredWait,
 }
 
-impl Served {
+impl Liveness {
     /// Checks that no request waits for a free key for more than `bound` nanoseconds after
     /// `calm_since`.
     ///
     /// `waits` is the arrival time of the oldest such request. The bound applies to each request
     /// separately, because new ones arrive while others are answered.
-    pub(crate) fn look(
+    pub(crate) fn check_overdue(
         &mut self,
         key: usize,
-        who: Who,
+        kind: WaiterKind,
         waits: Option<u64>,
         now: u64,
         calm_since: u64,
         bound: u64,
-    ) -> Kept {
-        let place = (key, who);
-        let Some(came) = waits else {
+    ) -> CheckResult {
+        let place = (key, kind);
+        let Some(arrival) = waits else {
             self.waiting.remove(&place);
             return Ok(());
         };
-        let since = (*self.waiting.entry(place).or_insert(now)).max(came).max(calm_since);
+        let since = (*self.waiting.entry(place).or_insert(now)).max(arrival).max(calm_since);
         match since + bound < now {
             true => Err(format!(
-                "lease {} is free, but a waiter ({who:?}) has had no response for {} ms",
+                "lease {} is free, but a waiter ({kind:?}) has had no response for {} ms",
                 crate::front_end::NAMES[key],
                 (now - since) / MILLI
             )),

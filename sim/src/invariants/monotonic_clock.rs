@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use lease::Time;
 
-use super::Kept;
+use super::CheckResult;
 
 #[derive(Default)]
-pub(crate) struct ClockForward {
+pub(crate) struct MonotonicClock {
     /// The clock after each log index, as first reported by any member.
     clocks: BTreeMap<u64, Time>,
 }
 
-impl ClockForward {
+impl MonotonicClock {
     /// Checks a member's lease clock after entry `index`.
-    pub(crate) fn reads(&mut self, member: u64, index: u64, now: Time) -> Kept {
+    pub(crate) fn reads(&mut self, member: u64, index: u64, now: Time) -> CheckResult {
         let before = self.clocks.range(..index).next_back();
         if let Some((earlier, before)) = before.filter(|(_, before)| now < **before) {
             return Err(format!(

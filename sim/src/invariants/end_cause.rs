@@ -3,9 +3,9 @@
 
 use lease::{Command, End, Outcome, RevokeWhen, What, Why};
 
-use super::{Committed, Kept, Ledger};
+use super::{CheckResult, CommittedEntry, Ledger};
 
-pub(crate) fn committed(ledger: &mut Ledger, entry: &Committed<'_>) -> Kept {
+pub(crate) fn committed(ledger: &mut Ledger, entry: &CommittedEntry<'_>) -> CheckResult {
     ledger.note_ending(entry);
     for event in &entry.applied.events {
         let What::Ended { key, end } = &event.what else { continue };
@@ -19,7 +19,7 @@ pub(crate) fn committed(ledger: &mut Ledger, entry: &Committed<'_>) -> Kept {
     Ok(())
 }
 
-fn is_caused(ledger: &mut Ledger, entry: &Committed<'_>, end: &End) -> bool {
+fn is_caused(ledger: &mut Ledger, entry: &CommittedEntry<'_>, end: &End) -> bool {
     let is_over = || ledger.deadlines.get(&end.token).is_some_and(|deadline| *deadline < entry.table.now());
     match end.why {
         Why::Expired | Why::Unconfirmed => is_over(),
@@ -42,7 +42,7 @@ fn is_caused(ledger: &mut Ledger, entry: &Committed<'_>, end: &End) -> bool {
     }
 }
 
-fn commands<'a>(entry: &'a Committed<'_>) -> impl Iterator<Item = &'a Command> {
+fn commands<'a>(entry: &'a CommittedEntry<'_>) -> impl Iterator<Item = &'a Command> {
     entry
         .outcomes()
         .filter(|(_, outcome)| !matches!(outcome, Outcome::Refused(_)))
