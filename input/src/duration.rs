@@ -1,13 +1,14 @@
-//! Durations as Go prints and reads them: in flags, in files and in messages.
+//! Durations in Go's notation, for flags, files and messages.
 //!
 //! ```text
 //! 0s   47ms   1.652s   30s   1m30s   1m31.99s   11m39s   1h0m0s   1.5µs   -2m0s
 //! ```
 //!
-//! The rules are those of Go's package `time`: below a second the unit is the largest of ns, µs and ms that leaves a
-//! whole part; from a second on hours, minutes and seconds follow each other without gaps (`1h0m0s`); the zeros at a
-//! fraction's end are left out. A duration is read as a row of decimal numbers, each with its unit; a bare number is
-//! refused, but for `0`.
+//! The rules are those of Go's package `time`:
+//! * Below one second, the unit is the largest of ns, µs and ms that leaves a non-zero whole part.
+//! * From one second on, hours, minutes and seconds follow each other without gaps (`1h0m0s`).
+//! * Trailing zeros of a fraction are omitted.
+//! * The parser accepts a sequence of decimal numbers, each with a unit. Only `0` needs no unit.
 
 use std::fmt;
 use std::time::Duration;
@@ -18,7 +19,8 @@ const SECOND: u64 = 1_000_000_000;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
 
-/// A length of time in nanoseconds, positive or negative, up to about 292 years: Go's `time.Duration`.
+/// A length of time in nanoseconds, positive or negative, up to about 292 years: Go's
+/// `time.Duration`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GoDuration(i64);
 
@@ -33,7 +35,7 @@ impl GoDuration {
         self.0
     }
 
-    /// The same length without a sign; none where it is negative.
+    /// Converts to a [`Duration`]. Returns `None` if the duration is negative.
     pub fn unsigned(self) -> Option<Duration> {
         u64::try_from(self.0).ok().map(Duration::from_nanos)
     }
@@ -46,20 +48,20 @@ impl GoDuration {
         GoDuration(if self.0 < 0 { -rounded } else { rounded })
     }
 
-    /// Rounded to whole milliseconds: how the tool prints what it measured.
+    /// Rounds to whole milliseconds, for printing measurements.
     pub fn to_millis(self) -> GoDuration {
         self.round(Duration::from_millis(1))
     }
 
-    /// Rounded to whole seconds: how the tool prints how long a lease was held.
+    /// Rounds to whole seconds, for printing how long a lease was held.
     pub fn to_secs(self) -> GoDuration {
         self.round(Duration::from_secs(1))
     }
 
-    /// Reads a duration such as `15s`, `1m30s`, `200ms`, `1.5h` or `-2m`.
+    /// Parses a duration such as `15s`, `1m30s`, `200ms`, `1.5h` or `-2m`.
     ///
     /// # Errors
-    /// [`InvalidDuration`] where it has no number, a number without a unit, an unknown unit, or is out of range.
+    /// A number or unit is missing, a unit is unknown, or the value is out of range.
     pub fn parse(text: &str) -> Result<GoDuration, InvalidDuration> {
         let (negative, mut rest) = match text.as_bytes().first() {
             Some(b'-') => (true, &text[1..]),
@@ -88,14 +90,14 @@ impl From<Duration> for GoDuration {
     }
 }
 
-/// Why a text is no duration.
+/// Why a string is not a valid duration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InvalidDuration {
-    /// A number was expected: nothing at all, or something else.
+    /// A number is missing.
     NoNumber,
     /// A number without a unit.
     NoUnit,
-    /// A unit that is none of ns, us, µs, ms, s, m, h.
+    /// A unit other than ns, us, µs, ms, s, m and h.
     UnknownUnit(String),
     /// More than about 292 years.
     OutOfRange,
@@ -104,19 +106,19 @@ pub enum InvalidDuration {
 impl fmt::Display for InvalidDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            InvalidDuration::NoNumber => f.write_str("it has no number where one is needed"),
+            InvalidDuration::NoNumber => f.write_str("a number is missing"),
             InvalidDuration::NoUnit => f.write_str("its number has no unit"),
             InvalidDuration::UnknownUnit(unit) => {
-                write!(f, "its unit {} is none of ns, us, ms, s, m, h", lease::Quoted(unit))
+                write!(f, "its unit {} is not one of ns, us, ms, s, m, h", lease::Quoted(unit))
             }
-            InvalidDuration::OutOfRange => f.write_str("it is longer than a duration can be (292 years)"),
+            InvalidDuration::OutOfRange => f.write_str("it is longer than the maximum (292 years)"),
         }
     }
 }
 
 impl std::error::Error for InvalidDuration {}
 
-/// One number with its unit from the front of `text`, in nanoseconds, and what is behind it.
+/// Parses the first number and unit of `text`. Returns the nanoseconds and the remaining text.
 fn leading_part(text: &str) -> Result<(u64, &str), InvalidDuration> {
     let (whole, rest) = split_digits(text);
     let (fraction, rest) = match rest.strip_prefix('.') {
@@ -145,7 +147,8 @@ fn whole_nanos(digits: &str, unit: u64) -> Result<u64, InvalidDuration> {
     whole.checked_mul(unit).ok_or(InvalidDuration::OutOfRange)
 }
 
-/// A decimal fraction of `unit`, rounded down. Digits behind the eighteenth are below a nanosecond of any unit.
+/// A decimal fraction of `unit`, rounded down. Digits after the 18th are less than a nanosecond in
+/// every unit.
 fn fraction_nanos(digits: &str, unit: u64) -> u64 {
     let mut value = 0_u128;
     let mut scale = 1_u128;
@@ -170,7 +173,7 @@ fn unit_nanos(unit: &str) -> Result<u64, InvalidDuration> {
     }
 }
 
-/// Only a negative number reaches 2^63.
+/// Applies the sign. A magnitude of 2^63 fits only if it is negative.
 fn signed(nanos: u64, negative: bool) -> Result<i64, InvalidDuration> {
     match (i64::try_from(nanos), negative) {
         (Ok(nanos), false) => Ok(nanos),
@@ -196,7 +199,7 @@ impl fmt::Display for GoDuration {
     }
 }
 
-/// From a second on: `1h0m0s`, `1m31.99s`, `3s`.
+/// Writes a duration of one second or more: `1h0m0s`, `1m31.99s`, `3s`.
 fn write_clock(f: &mut fmt::Formatter<'_>, nanos: u64) -> fmt::Result {
     if nanos >= HOUR {
         write!(f, "{}h", nanos / HOUR)?;
@@ -207,7 +210,7 @@ fn write_clock(f: &mut fmt::Formatter<'_>, nanos: u64) -> fmt::Result {
     write_decimal(f, nanos % MINUTE, SECOND, "s")
 }
 
-/// `nanos` as a decimal number of `unit` nanoseconds, without zeros at its end.
+/// Writes `nanos` as a decimal multiple of `unit`, without trailing zeros.
 fn write_decimal(f: &mut fmt::Formatter<'_>, nanos: u64, unit: u64, name: &str) -> fmt::Result {
     let digits = unit.ilog10() as usize;
     let fraction = format!("{:0digits$}", nanos % unit);

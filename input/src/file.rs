@@ -1,17 +1,17 @@
-//! Files with settings, certificates and secrets: small ones, of which some are only for their owner.
+//! Reads small files (settings, certificates, secrets) and checks their permissions.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-/// The most bytes of such a file. A larger one is something else.
+/// The size limit. A larger file is almost certainly the wrong file.
 pub const BYTES_MAX: u64 = 1 << 20;
 
 /// Reads a file of at most [`BYTES_MAX`] bytes.
 ///
 /// # Errors
-/// It cannot be read, or is larger.
+/// The file is unreadable or too large.
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)?;
@@ -21,8 +21,11 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The mode of a file that others may read or change, although it holds a secret. A group may read it, as where a service is handed
-/// it so; nobody else may, and only the owner may write. None also where there is no such file.
+/// Returns the file's mode if it is too permissive for a secret, and `None` if it is safe or the
+/// file does not exist.
+///
+/// Only the owner may write. The group may read, because services often get their secrets that way.
+/// Other users must have no access.
 pub fn loose_mode(path: &Path) -> Option<u32> {
     let mode = fs::metadata(path).ok()?.permissions().mode() & 0o777;
     (mode & 0o037 != 0).then_some(mode)

@@ -1,16 +1,17 @@
-//! What people write, read alike by the server, the client and the command line.
+//! Parsers for human-written input, shared by the server, the client and the command line.
 //!
-//! | module | reads |
+//! | module | purpose |
 //! |---|---|
-//! | [`text`] | text files as editors and Windows save them: with a byte-order mark, or in UTF-16, which is refused by name |
-//! | [`mod@file`] | small files, and whether others may read a secret one |
-//! | [`pem`] | certificates and private keys, also from secret stores that drop or escape line breaks |
-//! | [`secret`] | messages, to take tokens and private keys out of them |
-//! | [`duration`], [`size`] | `1m30s` and `64MiB`, in flags and in files |
+//! | [`text`] | decodes text files; strips a byte-order mark, and reports UTF-16 as such |
+//! | [`mod@file`] | reads small files, and checks the permissions of secret ones |
+//! | [`pem`] | parses certificates and private keys, even with lost or escaped line breaks |
+//! | [`secret`] | redacts tokens and private keys in messages |
+//! | [`duration`], [`size`] | parses `1m30s` and `64MiB` |
 //!
-//! No error of this crate holds a byte of what was read, except an unknown unit: a damaged key or token must not end up in a log.
+//! Errors never quote the input, except for an unknown unit. This keeps a damaged key or token out
+//! of the logs.
 
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where"))]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "tests may panic"))]
 
 pub mod duration;
 pub mod file;

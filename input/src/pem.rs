@@ -1,13 +1,15 @@
-//! Certificates and private keys in PEM ([RFC 7468](https://www.rfc-editor.org/rfc/rfc7468)), as files and secret stores have them.
+//! A tolerant parser for certificates and private keys in PEM ([RFC
+//! 7468](https://www.rfc-editor.org/rfc/rfc7468)).
 //!
 //! ```text
-//! bytes ──▶ sections: BEGIN label, body, END label ──▶ body without white space and `\n` ──▶ decoder of rustls
+//! bytes ──▶ sections (BEGIN, body, END) ──▶ strip white space and `\n` ──▶ rustls decoder
 //! ```
 //!
-//! A PEM file that went through an environment variable, a JSON document or `tr -d '\n'` has lost its line breaks, has them as the two
-//! characters `\n`, or has spaces for them. The body is Base64, to which none of that matters, so all of these are read.
+//! Environment variables, JSON and `tr -d '\n'` remove line breaks, escape them as `\n`, or replace
+//! them with spaces. None of this changes the Base64 body, so the parser accepts all these forms.
 //!
-//! [`InvalidPem`] says what is wrong and never repeats a byte of the file: the decoder's own errors quote the line, which may be the key.
+//! [`InvalidPem`] never quotes the file. The decoder's own errors quote a line, which may be part
+//! of the key.
 
 use std::fmt;
 
@@ -22,25 +24,25 @@ const DASHES: &str = "-----";
 /// Characters of Base64 on a line.
 const LINE_LENGTH: usize = 64;
 
-/// Why a file does not hold what it should.
+/// Why a PEM file was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum InvalidPem {
-    /// There is nothing in it.
+    /// The file is empty.
     Empty,
-    /// It is in UTF-16.
+    /// The file is in UTF-16.
     Utf16,
-    /// It is binary, such as DER or PKCS #12.
+    /// The file is binary, such as DER or PKCS #12.
     Binary,
-    /// It is PEM that was encoded as Base64 once more.
+    /// The whole PEM file is encoded in Base64.
     Twice,
-    /// It holds no certificate.
+    /// The file contains no certificate.
     NoCertificate,
-    /// It holds no private key.
+    /// The file contains no private key.
     NoKey,
     /// The private key is encrypted with a password.
     Locked,
-    /// A section has no end.
+    /// A section has no END line.
     CutOff,
     /// A section is not Base64.
     Damaged,
@@ -52,17 +54,16 @@ impl fmt::Display for InvalidPem {
             InvalidPem::Empty => "it is empty",
             InvalidPem::Utf16 => return NotText::Utf16.fmt(f),
             InvalidPem::Binary => {
-                "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), and PEM is wanted: convert it with openssl"
+                "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), but must be PEM: \
+                 convert it with openssl"
             }
             InvalidPem::Twice => {
                 "it is PEM in Base64, as Kubernetes shows a secret: decode it once, with `base64 -d`"
             }
             InvalidPem::NoCertificate => {
-                "it holds no certificate: one in PEM begins with -----BEGIN CERTIFICATE-----"
+                "it holds no certificate: a PEM certificate begins with -----BEGIN CERTIFICATE-----"
             }
-            InvalidPem::NoKey => {
-                "it holds no private key: one in PEM begins with -----BEGIN PRIVATE KEY-----"
-            }
+            InvalidPem::NoKey => "it holds no private key: a PEM key begins with -----BEGIN PRIVATE KEY-----",
             InvalidPem::Locked => {
                 "the private key is locked with a password: store it without one, with mode 0600"
             }
@@ -70,7 +71,8 @@ impl fmt::Display for InvalidPem {
                 "it was cut off: a section begins with -----BEGIN and has no -----END; copy the whole file"
             }
             InvalidPem::Damaged => {
-                "it is damaged: what stands between -----BEGIN and -----END is not Base64; copy the file again"
+                "it is damaged: the text between -----BEGIN and -----END is not Base64; copy the file \
+                 again"
             }
         })
     }
@@ -78,19 +80,19 @@ impl fmt::Display for InvalidPem {
 
 impl std::error::Error for InvalidPem {}
 
-/// The certificates of a file, in its order; at least one.
+/// Parses all certificates, in file order.
 ///
 /// # Errors
-/// There is none, or one is damaged.
+/// The file has no certificate, or a damaged one.
 pub fn certificates(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, InvalidPem> {
     let texts = certificate_texts(bytes)?;
     texts.iter().map(|text| CertificateDer::from_pem_slice(text.as_bytes()).map_err(damaged)).collect()
 }
 
-/// The certificates of a file, in its order, each as PEM of its own in the usual form; at least one.
+/// Returns each certificate as a separate, normalized PEM text, in file order.
 ///
 /// # Errors
-/// There is none, or one is damaged.
+/// The file has no certificate, or a damaged one.
 pub fn certificate_texts(bytes: &[u8]) -> Result<Vec<String>, InvalidPem> {
     let text = text(bytes, InvalidPem::NoCertificate)?;
     let sections = sections(&text)?;
@@ -99,16 +101,16 @@ pub fn certificate_texts(bytes: &[u8]) -> Result<Vec<String>, InvalidPem> {
     if certificates.is_empty() { Err(InvalidPem::NoCertificate) } else { Ok(certificates) }
 }
 
-/// The first private key of a file.
+/// Parses the first private key of a file.
 ///
 /// # Errors
-/// There is none, or it is damaged or locked.
+/// The key is missing, damaged or encrypted.
 pub fn private_key(bytes: &[u8]) -> Result<PrivateKeyDer<'static>, InvalidPem> {
     let text = text(bytes, InvalidPem::NoKey)?;
     let sections = sections(&text)?;
     let key = sections.iter().find(|section| section.label.ends_with("PRIVATE KEY"));
     let key = key.ok_or(InvalidPem::NoKey)?;
-    // In the label, or in a header of the form before PKCS #8.
+    // PKCS #8 marks encryption in the label. The older format uses a header.
     if key.label.contains("ENCRYPTED") || key.body.contains("ENCRYPTED") {
         return Err(InvalidPem::Locked);
     }
@@ -124,7 +126,7 @@ fn damaged(_: rustls::pki_types::pem::Error) -> InvalidPem {
     InvalidPem::Damaged
 }
 
-/// The text of a file that should have sections. What stands around them may be in any encoding.
+/// Decodes a file that should contain PEM sections. Text around them may be in any encoding.
 fn text(bytes: &[u8], none: InvalidPem) -> Result<String, InvalidPem> {
     let text = String::from_utf8_lossy(bytes);
     let start = text.trim_start_matches('\u{feff}').trim_start();
@@ -140,20 +142,20 @@ fn text(bytes: &[u8], none: InvalidPem) -> Result<String, InvalidPem> {
     }
 }
 
-/// What stands between a BEGIN and its END.
+/// The text between a BEGIN line and its END line.
 struct Section<'a> {
     label: &'a str,
     body: &'a str,
 }
 
 impl Section<'_> {
-    /// The section in the form that RFC 7468 has programs write, which the decoder takes.
+    /// Rewrites the section in the strict form of RFC 7468, which the decoder accepts.
     fn pem(&self) -> Result<String, InvalidPem> {
         let mut base64 = Vec::with_capacity(self.body.len());
         let mut characters = self.body.chars();
         while let Some(character) = characters.next() {
             match character {
-                // `\n` as two characters, or as three where it was escaped twice; or a shell's continued line.
+                // A line break escaped once or twice, or a shell line continuation.
                 '\\' => {
                     let escaped = characters.find(|character| *character != '\\');
                     if !escaped.is_some_and(|character| "nrt\n\r".contains(character)) {

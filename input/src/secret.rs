@@ -1,14 +1,16 @@
-//! Takes secrets out of messages. A message must not hold one in the first place; this is the second line of defence, for values
-//! that a message repeats because they stand where no secret belongs, such as a token in the place of a file's name.
+//! Redacts secrets in messages.
 //!
-//! | a message has | it becomes |
+//! Messages must not contain secrets in the first place. This is the second line of defence, for a
+//! secret in the wrong place, such as a token passed as a file name.
+//!
+//! | before | after |
 //! |---|---|
 //! | `tenure-token-0123-4567-89` | `tenure-token-…` |
 //! | `-----BEGIN PRIVATE KEY-----MIGHAgEA…` | `-----BEGIN PRIVATE KEY-----…` |
 
 use std::borrow::Cow;
 
-/// How a secret begins, and which characters belong to it from there on.
+/// A secret's prefix, and a predicate for the characters that follow it.
 type Kind = (&'static str, fn(char) -> bool);
 
 const KINDS: [Kind; 3] =
@@ -18,17 +20,17 @@ fn is_token(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '-'
 }
 
-/// Base64, and the line breaks between: as they are, or escaped as `\n` or `\u{a}`.
+/// Matches Base64 and line breaks, including the escapes `\n` and `\u{a}`.
 fn is_key(character: char) -> bool {
     character.is_ascii_alphanumeric() || character.is_whitespace() || "+/=\\{}".contains(character)
 }
 
-/// Whether a text holds what looks like a secret.
+/// Whether `text` appears to contain a secret.
 pub fn is_in(text: &str) -> bool {
     matches!(hidden(text), Cow::Owned(_))
 }
 
-/// The text, with `…` for each secret in it.
+/// Replaces each secret in `text` with `…`.
 pub fn hidden(text: &str) -> Cow<'_, str> {
     let mut shown = Cow::Borrowed(text);
     for (start, belongs) in KINDS {
@@ -62,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_and_keys_are_hidden_and_the_rest_stays() {
+    fn only_tokens_and_keys_are_redacted() {
         let key = "-----BEGIN EC PRIVATE KEY-----\nMIGH+/=\nAgEA==\n-----END EC PRIVATE KEY-----\n";
         let cases = [
             ("a token is \"tenure-token-01-ab\": no", "a token is \"tenure-token-…\": no"),
@@ -77,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn how_a_secret_begins_is_none() {
+    fn bare_prefix_is_not_a_secret() {
         for text in [
             "one begins with tenure-token-, and `tenure token create` makes it",
             "one in PEM begins with -----BEGIN PRIVATE KEY-----",

@@ -3,7 +3,7 @@
 /// The units, and how many bytes each has.
 const UNITS: [(&str, u64); 3] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
 
-/// The bytes of a size; none where the text is no size, or more than a `u64` holds.
+/// Parses a size into bytes. Returns `None` if it is malformed or overflows a `u64`.
 pub fn parse(text: &str) -> Option<u64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);

@@ -1,21 +1,21 @@
-//! Text files as editors, PowerShell and secret stores save them.
+//! Decodes text files saved by editors, PowerShell and secret stores.
 
 use std::fmt;
 
-/// What editors on Windows put in front of UTF-8.
+/// The byte-order mark, which Windows editors write at the start of UTF-8 files.
 const MARK: &str = "\u{feff}";
-/// So many bytes tell UTF-16 without a mark from UTF-8.
+/// How many bytes are examined to detect UTF-16 without a byte-order mark.
 const LOOKED_AT: usize = 256;
 
-/// Why bytes are not the text that is wanted.
+/// Why a file is not UTF-8 text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NotText {
-    /// They are UTF-16, which Windows calls Unicode and PowerShell writes with `>`.
+    /// The file is UTF-16, which Windows calls Unicode and PowerShell writes with `>`.
     Utf16,
-    /// They are in another encoding, or no text at all.
+    /// The file is binary or in another encoding.
     NotUtf8 {
-        /// The first byte that is wrong, from 0.
+        /// The offset of the first invalid byte, from 0.
         at: usize,
         /// Its line, from 1.
         line: usize,
@@ -37,10 +37,10 @@ impl fmt::Display for NotText {
 
 impl std::error::Error for NotText {}
 
-/// The text of a file in UTF-8, without its byte-order mark.
+/// Decodes UTF-8 and strips the byte-order mark.
 ///
 /// # Errors
-/// It is in another encoding.
+/// The bytes are in another encoding.
 pub fn read(bytes: &[u8]) -> Result<&str, NotText> {
     if is_utf16(bytes) {
         return Err(NotText::Utf16);
@@ -53,7 +53,7 @@ pub fn read(bytes: &[u8]) -> Result<&str, NotText> {
     Ok(text.strip_prefix(MARK).unwrap_or(text))
 }
 
-/// Whether bytes are UTF-16: by their mark, or because every other byte of plain English is zero there.
+/// Detects UTF-16 by its byte-order mark, or by the zero in every other byte of ASCII text.
 pub fn is_utf16(bytes: &[u8]) -> bool {
     if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
         return true;
@@ -73,14 +73,14 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_is_left_out() {
+    fn byte_order_mark_is_stripped() {
         assert_eq!(read("\u{feff}a = 1".as_bytes()), Ok("a = 1"));
         assert_eq!(read(b"a = 1"), Ok("a = 1"));
         assert_eq!(read(b""), Ok(""));
     }
 
     #[test]
-    fn utf16_is_named_with_and_without_a_mark() {
+    fn utf16_is_detected_with_and_without_a_mark() {
         for text in ["\u{feff}listen = \"é\"", "listen = \"127.0.0.1:7400\"\r\n"] {
             for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
                 assert_eq!(read(&utf16(text, bytes)), Err(NotText::Utf16));
@@ -89,12 +89,12 @@ mod tests {
     }
 
     #[test]
-    fn another_encoding_is_named_with_its_place() {
+    fn invalid_utf8_is_reported_with_its_position() {
         assert_eq!(read(b"a = 1\nb = \"M\xfcller\""), Err(NotText::NotUtf8 { at: 12, line: 2 }));
         assert_eq!(
             read(b"\0\0\0\0\xff"),
             Err(NotText::NotUtf8 { at: 4, line: 1 }),
-            "zeros alone are no text"
+            "zeros alone are not UTF-16"
         );
     }
 }

@@ -1,5 +1,5 @@
-//! What the rules cost at a million leases with 32-byte names and 32-byte holders: time by criterion, and memory
-//! as the process's RSS. Each figure is checked for what it is a figure of before it is printed.
+//! Benchmarks a table of a million leases with 32-byte names and holders. Criterion measures time,
+//! and memory is the process's RSS. Assertions check that the measured work was really done.
 
 #![allow(missing_docs, reason = "criterion's macros make public functions of their own")]
 #![allow(clippy::unwrap_used, reason = "a bench that cannot build its input stops")]
@@ -25,7 +25,7 @@ impl Dice {
 }
 
 fn key(n: u64) -> Key {
-    // Scattered, since names do not come in order.
+    // Real names do not arrive in order.
     let scattered = n.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     Key {
         namespace: Namespace::parse("fleet").unwrap(),
@@ -49,7 +49,7 @@ fn batch(stamp_ms: u64, commands: impl Iterator<Item = Command>) -> Batch {
     Batch { term: TERM, stamp: Time::from_nanos(stamp_ms * 1_000_000), sweep: SWEEP_MAX, requests }
 }
 
-/// Leases claimed 256 a batch, a millisecond apart.
+/// Fills a table with 256 claims per batch, one batch per millisecond.
 fn full(ttl_s: u64) -> Table {
     let mut table = Table::new(0);
     for first in (0..LEASES).step_by(BATCH as usize) {
@@ -77,8 +77,8 @@ fn memory() {
     assert!(table.next_deadline().is_some());
     let each = (rss_bytes() - before) / LEASES;
     println!("memory: {each} B of RSS a lease, {LEASES} leases with 32-byte names and holders");
-    // After every lease was extended once, and the index has been walked by a leader that asks for the next
-    // deadline after each batch.
+    // Extend every lease once. Like a leader, ask for the next deadline after each batch, which
+    // reorganizes the index.
     for first in (0..LEASES).step_by(BATCH as usize) {
         let ttl = Ttl::from_millis(3_600_000);
         let tokens = (first + 1..=(first + BATCH).min(LEASES)).map(Token::from_u64);
@@ -91,7 +91,7 @@ fn memory() {
     println!("memory: {each} B of RSS a lease after each was extended");
 }
 
-/// The time of `count` commands, in batches of 256 made ahead of the clock.
+/// Times `count` commands in batches of 256. Building the batches is not timed.
 fn timed(
     table: &mut Table,
     count: u64,

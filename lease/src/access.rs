@@ -1,32 +1,34 @@
-//! Who may come, as the settings keep it: credentials by their ids. What each role may do is not decided here but at the
-//! doors, before anything is proposed; the table only keeps what every member must agree on.
+//! Credentials and roles, as stored in the replicated settings. The server authorizes a request
+//! before proposing it. The table only stores the data that all members must agree on.
 //!
-//! A credential holds the hash of a secret and never the secret. A plain fast hash is enough: the secret is 256 random bits, so
-//! that no dictionary shortens the search, and a slow hash would only make logging in, which a whole fleet does at once, dear.
+//! A credential holds the hash of a secret, never the secret. A fast hash is enough: the secret is
+//! 256 random bits, so dictionary attacks do not apply. A slow hash would make it expensive for a
+//! whole fleet to log in at once.
 
 use std::fmt;
 
 use crate::{Change, Holder, Name, Namespace, Recovery, Refusal, Settings, Table};
 
-/// From this `cluster_version` on, every member reads credentials.
+/// The first `cluster_version` that supports credentials.
 pub const CREDENTIALS_SINCE: u32 = 1;
-/// From this one on, every member reads credentials of [`Role::Backup`].
+/// The first `cluster_version` that supports [`Role::Backup`].
 pub const BACKUP_ROLE_SINCE: u32 = 2;
-/// The newest `cluster_version` whose commands and settings this program reads.
+/// The newest `cluster_version` that this program supports.
 pub const CLUSTER_VERSION_KNOWN: u32 = BACKUP_ROLE_SINCE;
 
-/// What somebody may be.
+/// A principal's role, which determines its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
-    /// Claims, keeps and waits for its own leases, under its own name alone.
+    /// Claims, extends and waits for its own leases, only under its own name.
     Unit,
-    /// Sees, pins and revokes in its namespace, and claims and keeps leases of its application for that one's units.
+    /// Reads, pins and revokes in its namespace. Claims and extends its application's leases on
+    /// behalf of the application's units.
     AppAdmin,
-    /// Sees its namespace.
+    /// Reads its namespace.
     Reader,
-    /// Does everything; with a namespace, everything there.
+    /// May do everything, limited to its namespace if it has one.
     Operator,
-    /// Sees everything, and changes nothing.
+    /// Reads everything, and changes nothing.
     Auditor,
     /// Takes backups, and does nothing else.
     Backup,
@@ -37,7 +39,7 @@ impl Role {
     pub const ALL: [Role; 6] =
         [Role::Unit, Role::AppAdmin, Role::Reader, Role::Operator, Role::Auditor, Role::Backup];
 
-    /// The role as it is written.
+    /// The role's name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Role::Unit => "unit",
@@ -49,17 +51,17 @@ impl Role {
         }
     }
 
-    /// The role that is written so.
+    /// Parses a role's name.
     pub fn parse(text: &str) -> Option<Role> {
         Role::ALL.into_iter().find(|role| role.as_str() == text)
     }
 
-    /// Whether it is a role in one namespace only.
+    /// Whether the role must be limited to one namespace.
     pub const fn needs_namespace(self) -> bool {
         matches!(self, Role::Unit | Role::AppAdmin)
     }
 
-    /// From which `cluster_version` on every member reads credentials of this role.
+    /// The first `cluster_version` that supports this role.
     pub const fn since(self) -> u32 {
         match self {
             Role::Backup => BACKUP_ROLE_SINCE,
@@ -82,7 +84,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// A credential's number: drawn at random, no secret, and what it is revoked by.
+/// A credential's random, public id, used to revoke it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CredentialId(pub u64);
 
@@ -92,7 +94,7 @@ impl fmt::Display for CredentialId {
     }
 }
 
-/// The SHA-256 of a secret. It opens nothing, and is shown nowhere all the same.
+/// The SHA-256 of a secret. It grants no access, but is still never displayed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct SecretHash(pub [u8; 32]);
 
@@ -102,45 +104,48 @@ impl fmt::Debug for SecretHash {
     }
 }
 
-/// Who comes with a secret of that hash, until when, and what they are.
+/// The identity, role and expiry that belong to a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credential {
-    /// Of the secret.
+    /// The hash of the secret.
     pub hash: SecretHash,
-    /// The principal's name; a unit's is the holder that it may be, an app-admin's the application whose units it may act for.
+    /// The principal's name. For a unit, this is its holder name. For an app-admin, it is the
+    /// application's name.
     pub principal: Holder,
-    /// What it is.
+    /// The principal's role.
     pub role: Role,
-    /// Where; none is everywhere.
+    /// The namespace in which the role applies. `None` means all namespaces.
     pub namespace: Option<Namespace>,
-    /// A unit's lease, and those under it; none is its application's: `mysql` of `mysql/0`.
+    /// The lease that a unit may use, including the names under it. Defaults to the unit's
+    /// application: `mysql` for `mysql/0`.
     pub lease: Option<Name>,
-    /// The cluster that it is for.
+    /// The id of the cluster in which the credential is valid.
     pub audience: u128,
-    /// From when on it is good no more, in seconds since 1970; none is never.
+    /// The expiry time in seconds since 1970, if any.
     pub expires: Option<u64>,
-    /// It is good no more. Kept all the same, so that whoever comes with it is known.
+    /// Whether it was revoked. It stays stored so that later attempts to use it can be attributed.
     pub revoked: bool,
-    /// Claims a second that one member takes from it; none is any number.
+    /// The rate limit for claims at each member. `None` means unlimited.
     pub claims_per_second: Option<u32>,
 }
 
 impl Credential {
-    /// Refuses what no door could act on.
+    /// Rejects inconsistent fields.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let why = match self {
             it if it.role.needs_namespace() && it.namespace.is_none() => {
                 format!("a credential of role {} has no namespace: give it one", it.role)
             }
             it if it.lease.is_some() && it.role != Role::Unit => {
-                format!("a credential of role {} has a lease of its own, which only a unit has", it.role)
+                format!("a credential of role {} names a lease, which only a unit has: leave it out", it.role)
             }
             it if it.role == Role::Backup && it.namespace.is_some() => {
-                "a credential of role backup has a namespace, and a backup has them all: leave it out"
+                "a credential of role backup has a namespace, but a backup covers all namespaces: \
+                 leave it out"
                     .to_owned()
             }
             it if it.claims_per_second == Some(0) => {
-                "claims_per_second is 0: give 1 or more, or none for any number".to_owned()
+                "claims_per_second is 0: give 1 or more, or omit it for no limit".to_owned()
             }
             _ => return Ok(()),
         };
@@ -159,7 +164,8 @@ impl Settings {
             let what =
                 credential.filter(|_| since > CREDENTIALS_SINCE).map(|it| format!(" of role {}", it.role));
             let why = format!(
-                "cluster_version is {}, and credentials{} need {since}: raise it, once every member runs a version that knows them",
+                "cluster_version is {}, but credentials{} need {since}: raise it once every member \
+                 runs a version that supports them",
                 self.cluster_version,
                 what.unwrap_or_default()
             );
@@ -176,7 +182,7 @@ impl Settings {
         match credentials.len() > crate::CREDENTIALS_MAX {
             false => Ok(()),
             true => Err(Refusal::Settings(format!(
-                "there are {} credentials, the most: forget some that are revoked or expired",
+                "the limit of {} credentials is reached: forget some that are revoked or expired",
                 crate::CREDENTIALS_MAX
             ))),
         }
@@ -184,8 +190,10 @@ impl Settings {
 }
 
 impl Table {
-    /// After a recovery, whose credentials are good in the cluster of the new id. A sole survivor's are all there and go on. A
-    /// backup's are forgotten: one that was revoked after the backup was made would come to life again.
+    /// Updates the credentials for the new cluster id `audience` after a recovery.
+    ///
+    /// A sole survivor's credentials stay valid. A backup's credentials are deleted, because any
+    /// that were revoked after the backup would become valid again.
     pub fn readdress(&mut self, audience: u128, how: Recovery) {
         let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
         match how {
@@ -196,7 +204,7 @@ impl Table {
 }
 
 impl Change {
-    /// The namespace whose records go by other settings after this change.
+    /// The namespace that this change affects, if any.
     pub(crate) fn namespace(&self) -> Option<&Namespace> {
         match self {
             Change::Namespace(namespace, _) => Some(namespace),
@@ -210,7 +218,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_role_is_read_as_it_is_written() {
+    fn roles_round_trip() {
         for role in Role::ALL {
             assert_eq!(Role::parse(role.as_str()), Some(role));
             assert_eq!(Role::numbered(role.number()), Some(role));
@@ -219,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_is_shown_nowhere() {
+    fn debug_output_hides_the_hash() {
         let shown = format!("{:?}", SecretHash([0xab; 32]));
         assert_eq!(shown, "SecretHash(…)");
     }

@@ -1,8 +1,7 @@
-//! Bytes in and out: the primitives, and the batch; `outcome` has what is answered.
+//! The binary encoding of a batch of commands, and the primitives that snapshots share with it.
 //!
-//! All numbers are little-endian. A *text* is its length as u16, then that many bytes of UTF-8. An *option* is
-//! one byte, 0 or 1, then the thing if 1. Reading checks every length against what is left before anything is
-//! allocated, never panics, and names what it was reading and at which byte it went wrong.
+//! All numbers are little-endian. A *text* is a u16 length followed by that many bytes of UTF-8. An
+//! *option* is the byte 0, or the byte 1 followed by the value.
 //!
 //! ```text
 //! batch     ┌───────────┬────────┬─────────┬─────────┬─────────┬──────────────────────────┐
@@ -14,30 +13,37 @@
 //!           │ kind u8   │ not_after: option u64 ns │ the command, by its kind             │
 //!           └───────────┴──────────────────────────┴──────────────────────────────────────┘
 //!
-//! kind 1  claim      key, holder text, instance u64, seq u64, ttl u64 ns, value: option text
-//!      2  succeed    key, heir
-//!      3  extend     token u64, ttl u64 ns
-//!      4  release    token u64
-//!      5  transfer   token u64, heir
-//!      6  revoke     token u64, why text, when u8 (0 at its deadline, 1 now), heir: option heir
-//!      7  pin        key, entity text, why text
-//!      8  unpin      key, entity text
-//!      9  set        version u64, count u32, count x change
+//! kind 1  claim       key, holder text, instance u64, seq u64, ttl u64 ns, value: option text
+//!      2  grant next  key, successor
+//!      3  extend      token u64, ttl u64 ns
+//!      4  release     token u64
+//!      5  transfer    token u64, successor
+//!      6  revoke      token u64, why text, when u8 (0 at its deadline, 1 now), option successor
+//!      7  pin         key, entity text, why text
+//!      8  unpin       key, entity text
+//!      9  set         version u64, count u32, count x change
 //!
 //! key        namespace text, name text
-//! heir       holder text, instance u64, ttl u64 ns, confirm u64 ns
+//! successor  holder text, instance u64, ttl u64 ns, confirm u64 ns
 //! change     u8 = 1: cluster version u32
-//!            u8 = 2: namespace text, option: limits
-//!            u8 = 3: id u64, option: credential
+//!            u8 = 2: namespace text, option limits
+//!            u8 = 3: id u64, option credential
 //! limits     ttl_min u64 ns, ttl_max u64 ns, cooldown u64 ns, leases_max u64, history_max u32
-//! credential hash 32 bytes, principal text, role u8 (0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup),
-//!            namespace: option text, lease: option text, audience 16 bytes, expires: option u64 s,
-//!            revoked u8, claims a second: option u32
+//! credential hash 32 bytes, principal text, role, namespace: option text, lease: option text,
+//!            audience 16 bytes, expires: option u64 s, revoked u8, claims per second: option u32
+//! role       u8: 0 unit, 1 app-admin, 2 reader, 3 operator, 4 auditor, 5 backup
 //! ```
 //!
-//! Another version, an unknown kind or tag, a byte of an option or of `when` that is neither 0 nor 1, a text that
-//! is too long for its kind or not UTF-8, and bytes left over are refused. Bits of a valid batch that are flipped
-//! into another valid batch are not: the record around it has the checksum.
+//! The decoder never panics, and checks every length against the remaining bytes before it
+//! allocates. Its errors name the structure and the byte offset. It rejects:
+//!
+//! * an unknown version, kind or tag
+//! * an option or `when` byte other than 0 and 1
+//! * a text that is too long for its type or is not UTF-8
+//! * trailing bytes
+//!
+//! A batch has no checksum of its own. The checksum of the enclosing log record detects bit flips
+//! that turn one valid batch into another.
 
 mod batch;
 mod event;
@@ -46,7 +52,7 @@ mod parts;
 
 use crate::{DecodeError, Namespace};
 
-/// Bytes being written.
+/// Appends encoded values to a buffer.
 pub(crate) struct Writer<'a>(pub(crate) &'a mut Vec<u8>);
 
 impl Writer<'_> {
@@ -67,7 +73,11 @@ impl Writer<'_> {
     }
 
     pub(crate) fn text(&mut self, text: &str) {
-        debug_assert!(text.len() <= usize::from(u16::MAX), "a text of {} bytes passed its limit", text.len());
+        debug_assert!(
+            text.len() <= usize::from(u16::MAX),
+            "a text of {} bytes exceeds its limit",
+            text.len()
+        );
         self.0.extend_from_slice(&(text.len() as u16).to_le_bytes());
         self.0.extend_from_slice(text.as_bytes());
     }
@@ -80,12 +90,13 @@ impl Writer<'_> {
     }
 }
 
-/// Bytes being read.
+/// Decodes values from a byte slice.
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
     what: &'static str,
-    /// The namespace that was read last: the next key's is most often the same, and then shares its text.
+    /// The last decoded namespace. The next key usually has the same one, and shares its
+    /// allocation.
     namespace: Option<Namespace>,
 }
 
@@ -94,12 +105,12 @@ impl<'a> Reader<'a> {
         Reader { bytes, at: 0, what, namespace: None }
     }
 
-    /// The error of being damaged at the next byte.
+    /// Returns an error at the current offset.
     pub(crate) fn damaged<T>(&self) -> Result<T, DecodeError> {
         Err(self.error_at(self.at))
     }
 
-    /// The error of being damaged where the thing just read began, `bytes` ago.
+    /// Returns an error at the start of the value just read, which is `bytes` long.
     pub(crate) fn damaged_before<T>(&self, bytes: usize) -> Result<T, DecodeError> {
         Err(self.error_at(self.at - bytes))
     }
@@ -108,7 +119,7 @@ impl<'a> Reader<'a> {
         DecodeError::damaged(self.what, offset)
     }
 
-    /// Reads a version, and refuses every one but `known`: a newer one by its number.
+    /// Reads a version, and rejects all but `known`. The error names the version if it is newer.
     pub(crate) fn version(&mut self, known: u8) -> Result<(), DecodeError> {
         match self.u8()? {
             found if found == known => Ok(()),
@@ -123,7 +134,7 @@ impl<'a> Reader<'a> {
         self.bytes.len() - self.at
     }
 
-    /// Refuses bytes that nothing accounts for.
+    /// Rejects trailing bytes.
     pub(crate) fn end(&self) -> Result<(), DecodeError> {
         match self.left() {
             0 => Ok(()),
@@ -157,7 +168,7 @@ impl<'a> Reader<'a> {
         Ok(u64::from_le_bytes(self.array()?))
     }
 
-    /// A count of things of at least `least` bytes each: no more than can be there.
+    /// Reads a count of items of at least `least` bytes each. Rejects a count that cannot fit.
     pub(crate) fn count(&mut self, least: usize) -> Result<usize, DecodeError> {
         let count = self.u32()? as usize;
         match count > self.left() / least {
@@ -184,14 +195,14 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A text, where it lies.
+    /// Reads a text without copying it.
     pub(crate) fn str(&mut self) -> Result<&'a str, DecodeError> {
         let len = usize::from(u16::from_le_bytes(self.array()?));
         let bytes = self.take(len)?;
         std::str::from_utf8(bytes).or_else(|_| self.damaged_before(len))
     }
 
-    /// A text, taken by `accept` if it likes it.
+    /// Reads a text, and validates and converts it with `accept`.
     pub(crate) fn text<T>(&mut self, accept: impl FnOnce(&str) -> Option<T>) -> Result<T, DecodeError> {
         let len = usize::from(u16::from_le_bytes(self.array()?));
         let bytes = self.take(len)?;

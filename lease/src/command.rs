@@ -1,149 +1,154 @@
-//! What goes into the table: closed enums, so that whoever wants to know what can be asked reads one list.
+//! The table's input: batches of commands.
 
 use crate::{
     Credential, CredentialId, Entity, Holder, Instance, Key, Namespace, NamespaceSettings, Reason, Seq, Time,
     Token, Ttl, Value,
 };
 
-/// One entry of the log: what [`crate::Table::apply`] takes.
+/// The payload of one log entry, and the input of [`crate::Table::apply`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// The Raft term of the anchor that `stamp` was computed from.
+    /// The Raft term in which the leader computed `stamp`.
     pub term: u64,
-    /// What the leader's lease clock read when the batch was sealed.
+    /// The leader's lease clock when it sealed the batch.
     pub stamp: Time,
-    /// The most grants, cooldowns and unclaimable keys that this batch's sweep may end.
+    /// The maximum number of grants and cooldowns (including those of a restore) that this batch's
+    /// sweep ends.
     pub sweep: u32,
-    /// What was asked for, in order.
+    /// The requests, in order.
     pub requests: Vec<Request>,
 }
 
-/// A command, and until when it may still take effect.
+/// A command and its deadline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The lease clock's last reading at which the command may take effect. A client's always has one.
+    /// The latest lease time at which the command may take effect. Always set for client requests.
     pub not_after: Option<Time>,
-    /// What to do.
+    /// The command.
     pub command: Command,
 }
 
-/// What can be done to the table.
+/// An operation on the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Take a free key, or extend what this holder and instance hold there already.
+    /// Takes a free key. Acts as an extend if the same holder and instance already hold it.
     Claim(Claim),
-    /// Grant a free key to a waiter. Only the leader makes it.
+    /// Grants a free key to the next waiter. Only the leader creates this command.
     GrantNext(GrantNext),
-    /// Move a grant's deadline.
+    /// Moves a grant's deadline forward.
     Extend {
-        /// Which grant.
+        /// The grant's token.
         token: Token,
         /// The new deadline is at least this long from now.
         ttl: Ttl,
     },
-    /// End a grant at its holder's word.
+    /// Ends a grant at its holder's request.
     Release {
-        /// Which grant.
+        /// The grant's token.
         token: Token,
     },
-    /// End a grant and grant to another in one step.
+    /// Ends a grant and grants the key to a successor, atomically.
     Transfer {
-        /// Which grant.
+        /// The grant's token.
         token: Token,
-        /// To whom.
+        /// The new holder.
         to: Successor,
     },
-    /// Take a grant away: it may not be extended, and is free at its deadline, or at once.
+    /// Ends a grant immediately, or forbids extends so that it ends at its deadline.
     Revoke {
-        /// Which grant.
+        /// The grant's token.
         token: Token,
         /// The operator's reason.
         why: Reason,
         /// When it ends.
         when: RevokeWhen,
-        /// Who is granted the key when the grant ends.
+        /// The successor, who gets the key when the grant ends.
         heir: Option<Successor>,
     },
-    /// Keep whoever holds the key from expiring. Idempotent.
+    /// Keeps the key's current and future grants from expiring. Idempotent.
     Pin {
-        /// Which key; it need not be held.
+        /// The key, which need not be held.
         key: Key,
-        /// Who pins.
+        /// The pin's owner.
         entity: Entity,
         /// The operator's reason.
         why: Reason,
     },
-    /// Take a pin away. Idempotent.
+    /// Removes a pin. Idempotent.
     Unpin {
-        /// Which key.
+        /// The key.
         key: Key,
-        /// Whose pin.
+        /// The pin's owner.
         entity: Entity,
     },
-    /// Change the settings, if they are still at `version`.
+    /// Changes the settings if they are still at `version`.
     Set {
         /// The version that the change was made against.
         version: u64,
-        /// The changes, all or none.
+        /// The changes, applied atomically.
         changes: Vec<Change>,
     },
 }
 
-/// A holder asks for a key.
+/// A holder's request for a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// For whom.
+    /// The claimant.
     pub holder: Holder,
-    /// Which life of that holder.
+    /// The holder's incarnation.
     pub instance: Instance,
     /// Raised for each claim of this instance that is not a retry.
     pub seq: Seq,
-    /// How long.
+    /// The requested duration.
     pub ttl: Ttl,
-    /// What readers shall see; none leaves a present value as it is.
+    /// The value to publish to readers. `None` keeps the current value.
     pub value: Option<Value>,
 }
 
-/// The leader grants a key to the waiter whose turn it is.
+/// The leader's grant of a key to the first waiter in its queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantNext {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// To whom.
+    /// The waiter.
     pub to: Successor,
 }
 
-/// To whom a grant goes at a time that it could not know: it must confirm by an extend.
+/// The recipient of an unconfirmed grant. It cannot know when the grant starts, so it must confirm
+/// it with an extend.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Successor {
     /// The holder.
     pub holder: Holder,
-    /// Which life of it; zero is *forced*, and taken over by the holder's first claim.
+    /// The holder's incarnation. Zero makes a *forced* grant, which the holder's first claim takes
+    /// over.
     pub instance: Instance,
-    /// How long, from its first extend.
+    /// The grant's duration, counted from its first extend.
     pub ttl: Ttl,
-    /// How long it may take to confirm.
+    /// The confirmation timeout.
     pub confirm: Ttl,
 }
 
 /// When a revoked grant ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RevokeWhen {
-    /// At its deadline, whether pinned or not, or when its holder releases it: nobody believes wrongly.
+    /// At its deadline, even if pinned, or when its holder releases it. The holder's belief stays
+    /// correct.
     AtDeadline,
-    /// At once, though its holder may still believe: an operator's choice, and a named exception.
+    /// Immediately, although the holder may still believe in the grant. This is a documented
+    /// exception to mutual exclusion.
     Now,
 }
 
 /// One change of the settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Let newer kinds of command in.
+    /// Raises the cluster version, which enables newer kinds of command.
     ClusterVersion(u32),
-    /// What a namespace allows; none takes its settings back to the defaults.
+    /// Sets a namespace's limits. `None` restores the defaults.
     Namespace(Namespace, Option<NamespaceSettings>),
-    /// Who may come by a credential; none forgets it.
+    /// Stores a credential. `None` deletes it.
     Credential(CredentialId, Option<Credential>),
 }

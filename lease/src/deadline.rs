@@ -1,31 +1,33 @@
-//! What ends next: an index of deadlines that extends never touch, and that is exact all the same.
+//! The deadline index. It finds the exact next expiry, although extends never update it.
 //!
-//! Each slot with a deadline has one entry, in the bucket of some time **at or before** its deadline. An
-//! extend only moves the deadline further off, so the entry stays good. When a bucket is the first one, it
-//! is opened: each entry is looked up, and moves on to the bucket of its deadline as it stands by then, or
-//! stays in the opened bucket, which is an exact ordered set. So the first entry of the first bucket, looked up
-//! once more, is the earliest deadline of all, in order of (deadline, token), whatever the index went
-//! through before: a restored table has another inner state and gives the same answers.
+//! Each slot with a deadline has one valid entry, in a time bucket **at or before** that deadline.
+//! An extend only moves the deadline later, so the entry stays valid.
 //!
 //! ```text
 //!     buckets  ──▶  [opened: (at, token) → slot, ordered] [closed: slots] [closed: slots] ...
-//!     marks    ──▶  slot → the bucket that has its one good entry
+//!     marks    ──▶  slot → the bucket that has its valid entry
 //! ```
 //!
-//! An entry whose slot is marked elsewhere is stale. Each bucket counts its stale entries and is cleaned
-//! when half of it is stale, so a key that is claimed and released for ever takes no more room than its peak.
+//! When a bucket becomes the first, it is *opened*: entries with a later deadline move to their
+//! proper bucket, and the rest become an ordered set. The first entry of that set is checked
+//! against its record once more, and is then the minimum by (deadline, token). The result does not
+//! depend on the index's past, so a table loaded from a snapshot gives the same answers.
+//!
+//! An entry is *stale* if its slot's mark names another bucket. A bucket is cleaned when half of
+//! its entries are stale, so repeated claims and releases do not grow the index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Time;
 use crate::record::{Due, Slot};
 
-/// A bucket is 2^22 ns wide: about 4 ms, a few hundred entries of a million leases of 15 s.
+/// A bucket is 2^22 ns (about 4 ms) wide. With a million leases of 15 s, it has a few hundred
+/// entries.
 const BUCKET_BITS: u32 = 22;
 /// Smaller buckets are cleaned only when all of their entries are stale.
 const CLEAN_MIN: usize = 32;
 const NOWHERE: u64 = u64::MAX;
-/// Marks of one chunk.
+/// Marks per chunk.
 const MARKS: usize = 512;
 
 #[derive(Debug, Default)]
@@ -34,8 +36,8 @@ pub(crate) struct Deadlines {
     marks: Marks,
 }
 
-/// Of each slot, the bucket that has its one good entry. They lie in chunks that are made as they are needed, so that a lone record in
-/// a slot far away, which a snapshot may have, takes no memory for all those before it.
+/// Maps each slot to the bucket with its valid entry. Chunks are allocated on demand, because a
+/// snapshot may contain a single record in a very high slot.
 #[derive(Debug, Default)]
 struct Marks(Vec<Option<Box<[u64; MARKS]>>>);
 
@@ -56,7 +58,7 @@ fn bucket_of(at: Time) -> u64 {
 }
 
 impl Deadlines {
-    /// Makes sure that `slot` is met no later than `due`.
+    /// Ensures that `slot` has an entry at or before `due`.
     pub(crate) fn place(&mut self, slot: Slot, due: Due) {
         let bucket = bucket_of(due.at);
         let mark = self.marks.of(slot);
@@ -71,13 +73,13 @@ impl Deadlines {
         match &mut home.entries {
             Entries::Closed(_) if mark == bucket => {}
             Entries::Closed(slots) => slots.push(slot),
-            // A second key of one slot is harmless, but it is one entry too many: it counts as stale.
+            // A second entry for the same slot is harmless, and counts as stale.
             Entries::Opened(set) => home.stale += usize::from(set.insert((due, slot)) && mark == bucket),
         }
         self.clean(bucket);
     }
 
-    /// Forgets `slot`, whose record is gone or will be met earlier.
+    /// Invalidates the entry of `slot`, because its record is gone or needs an earlier entry.
     pub(crate) fn leave(&mut self, slot: Slot) {
         let mark = self.marks.set(slot, NOWHERE);
         if let Some(bucket) = self.buckets.get_mut(&mark) {
@@ -86,7 +88,7 @@ impl Deadlines {
         }
     }
 
-    /// The earliest of what is due, by (deadline, token); `due_of` tells what a slot's record says now.
+    /// The earliest entry by (deadline, token). `due_of` returns a slot's current deadline.
     pub(crate) fn first(&mut self, due_of: impl Fn(Slot) -> Option<Due>) -> Option<(Due, Slot)> {
         loop {
             let (&at, bucket) = self.buckets.iter_mut().next()?;
@@ -114,7 +116,7 @@ impl Deadlines {
         }
     }
 
-    /// The first `limit` of what is due before `at`, by (deadline, token), and changes nothing.
+    /// The first `limit` entries due before `at`, by (deadline, token). Does not modify the index.
     pub(crate) fn before(
         &self,
         at: Time,
@@ -135,14 +137,15 @@ impl Deadlines {
             }
         }
         due.sort_unstable();
-        // A slot may stand twice in the bucket that is its own.
+        // A slot may appear twice in its bucket.
         due.dedup();
         due.truncate(limit);
         due
     }
 
-    /// Turns the first bucket into an ordered set of those that are still due in it; the others move on. All are looked up before any
-    /// is moved, so that the cache misses of many run side by side, and the set is made at once.
+    /// Turns the first bucket into an ordered set, and moves entries with later deadlines to their
+    /// buckets. All lookups come first, so that their cache misses overlap and the set is built in
+    /// bulk.
     fn open(&mut self, at: u64, due_of: &impl Fn(Slot) -> Option<Due>) {
         let slots = self.good_slots(at).into_iter();
         let due: Vec<(Option<Due>, Slot)> = slots.map(|slot| (due_of(slot), slot)).collect();
@@ -169,7 +172,7 @@ impl Deadlines {
         };
     }
 
-    /// Takes the bucket away and gives the slots that are marked as being in it, each once.
+    /// Removes the bucket, and returns the slots of its valid entries without duplicates.
     fn good_slots(&mut self, at: u64) -> Vec<Slot> {
         let mut slots = match self.buckets.remove(&at).map(|bucket| bucket.entries) {
             Some(Entries::Closed(slots)) => slots,
@@ -182,7 +185,7 @@ impl Deadlines {
         slots
     }
 
-    /// Whether `slot` will be met no later than `due`.
+    /// Whether `slot` has an entry at or before `due`.
     pub(crate) fn meets(&self, slot: Slot, due: Due) -> bool {
         let mark = self.marks.of(slot);
         let Some(bucket) = self.buckets.get(&mark) else { return false };
@@ -193,7 +196,7 @@ impl Deadlines {
             }
     }
 
-    /// How many entries there are, stale ones too.
+    /// The number of entries, including stale ones.
     pub(crate) fn len(&self) -> usize {
         self.buckets.values().map(|bucket| bucket.entries.len()).sum()
     }
@@ -205,7 +208,7 @@ impl Marks {
         chunk.map_or(NOWHERE, |chunk| chunk[slot as usize % MARKS])
     }
 
-    /// Marks `slot`, and gives its mark before.
+    /// Sets the mark of `slot`, and returns the previous one.
     fn set(&mut self, slot: Slot, bucket: u64) -> u64 {
         let at = slot as usize / MARKS;
         if self.0.len() <= at {

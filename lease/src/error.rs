@@ -1,20 +1,20 @@
-//! Bytes that are not what they should be.
+//! Decoding errors, and the panic for a violated invariant.
 
 use std::fmt;
 
-/// Bytes that are not what they should be.
+/// Malformed bytes, or an unsupported format version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodeError {
-    /// What was being read.
+    /// The structure being decoded.
     pub what: &'static str,
-    /// Where in it, in bytes.
+    /// The byte offset within that structure.
     pub offset: usize,
-    /// The version that it says it has, and the newest that this program reads, where it is newer than that.
+    /// If the format is too new: the version found, and the newest supported version.
     pub newer: Option<(u8, u8)>,
 }
 
 impl DecodeError {
-    /// Something that does not fit its own form.
+    /// The error for malformed bytes.
     pub const fn damaged(what: &'static str, offset: usize) -> DecodeError {
         DecodeError { what, offset, newer: None }
     }

@@ -1,78 +1,78 @@
-//! What changed, for whoever watches or waits: one event a change, in order, each with its revision.
+//! Events for watches and waits. Each change produces one event with the next revision.
 
 use crate::{End, Entity, Holder, Key, Outcome, Reason, Revision, Token, Value};
 
-/// What changed, for watches and waits. Extends are no events.
+/// One change of the table. Ordinary extends produce no event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its number.
+    /// The event's sequence number.
     pub revision: Revision,
-    /// What happened.
+    /// The change.
     pub what: What,
 }
 
-/// What happened.
+/// The kind of an event, with its details.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum What {
     /// A new grant.
     Granted {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// To whom.
+        /// The new holder.
         holder: Holder,
-        /// Under which token.
+        /// The grant's token.
         token: Token,
-        /// Whether its holder may believe yet.
+        /// False if the holder must still confirm the grant.
         confirmed: bool,
-        /// What its readers see.
+        /// The published value.
         value: Option<Value>,
     },
-    /// An unconfirmed grant's first extend, or a forced one taken over by its holder.
+    /// The holder confirmed a grant by its first extend, or took over a forced grant.
     Confirmed {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Which grant.
+        /// The grant's token.
         token: Token,
     },
-    /// The holder changed what readers see.
+    /// The holder changed the published value.
     Valued {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Which grant.
+        /// The grant's token.
         token: Token,
-        /// What its readers see.
+        /// The new value.
         value: Value,
     },
-    /// A grant's end.
+    /// A grant ended.
     Ended {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Which grant, of whom, how and when.
+        /// The grant, and how and when it ended.
         end: End,
     },
     /// A grant was revoked and ends at its deadline.
     Ending {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Which grant.
+        /// The grant's token.
         token: Token,
         /// The operator's reason.
         why: Reason,
-        /// Who is granted the lease then, where a revoke named one.
+        /// The successor, if a revoke named one.
         heir: Option<Holder>,
     },
     /// A new pin.
     Pinned {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Whose.
+        /// The pin's owner.
         entity: Entity,
     },
-    /// A pin was taken away.
+    /// A pin was removed.
     Unpinned {
-        /// On which key.
+        /// The key.
         key: Key,
-        /// Whose.
+        /// The pin's owner.
         entity: Entity,
     },
     /// The settings changed.
@@ -83,7 +83,7 @@ pub enum What {
 }
 
 impl What {
-    /// The lease that it is about; none where it is about the settings.
+    /// The affected key, or `None` for a settings event.
     pub fn key(&self) -> Option<&Key> {
         match self {
             What::Granted { key, .. }
@@ -98,14 +98,14 @@ impl What {
     }
 }
 
-/// What one batch did.
+/// The result of applying one batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
     /// One outcome for each request, in order.
     pub outcomes: Vec<Outcome>,
-    /// What changed, in order.
+    /// The events, in order.
     pub events: Vec<Event>,
-    /// Keys that were not claimable by everyone before the batch and are after it: freed and not granted
-    /// on, or their cooldown is over. In order, each once.
+    /// Keys that were held or in a cooldown before the batch and are free after it. They are listed
+    /// once each, in the order in which they became free.
     pub freed: Vec<Key>,
 }

@@ -1,18 +1,18 @@
-//! How things end: by the sweep, by a touch, or by a command.
+//! Ends grants and cooldowns. This is the only place where a lease expires.
 //!
-//! A grant is *over* when its deadline lies before now and it is unpinned, unconfirmed or ending; a cooldown
-//! when its end lies before now. The sweep ends at most N of them a batch, by (deadline, token), where a
-//! cooldown goes by the token of the grant that it followed. What is over and not swept ends when it is
-//! touched, so no outcome depends on N.
+//! A grant is *over* if its deadline is before the lease clock and it is unpinned, unconfirmed or
+//! ending. A cooldown is over if its end is before the lease clock.
 //!
-//! Finer points:
-//! * A grant that expires ends at the *now* of the batch that ends it, not at its deadline: until then every
-//!   reader was told that it is held. Its cooldown starts then too.
-//! * Only a confirmed grant that nobody revoked expires into a cooldown. One that was revoked ends as revoked,
-//!   one that was never confirmed as unconfirmed.
-//! * A cooldown or unclaimable key that is over counts towards N like a grant, makes no event, and its key is in
-//!   [`Applied::freed`](crate::Applied::freed).
-//! * `freed` is in the order in which the keys came to be free, and names none that was claimable before.
+//! Each batch starts with a *sweep*, which ends at most N of them in (deadline, token) order. A
+//! cooldown sorts by the token of the preceding grant. Anything that the sweep leaves ends when a
+//! command touches its lease, so no outcome depends on N.
+//!
+//! * An expired grant ends at the time of the batch that ends it, not at its deadline, because
+//!   readers saw it as held until then. Its cooldown starts at the same time.
+//! * Only a confirmed, unrevoked grant ends as expired and starts a cooldown. The others end as
+//!   revoked or unconfirmed.
+//! * Ending a cooldown, including that of a restore, counts towards N. It produces no event, but
+//!   adds the key to [`Applied::freed`](crate::Applied::freed).
 
 use crate::record::{Due, Slot};
 use crate::table::Step;
@@ -20,7 +20,7 @@ use crate::tokens::Trace;
 use crate::{Holder, Key, Successor, Table, Time, Ttl, What, Why};
 
 impl Table {
-    /// Ends at most `limit` of what is over.
+    /// Ends at most `limit` grants and cooldowns that are over.
     pub(crate) fn sweep(&mut self, limit: u32, step: &mut Step) {
         for _ in 0..limit {
             let Some((_, slot)) = self.first_due().filter(|(due, _)| due.at < self.now) else { return };
@@ -29,14 +29,17 @@ impl Table {
         }
     }
 
-    /// The earliest deadline of what can still expire: a grant that is unpinned, unconfirmed or ending, a
-    /// cooldown, an unclaimable key. It may move entries of the index, which no outcome shows.
+    /// The earliest deadline of any cooldown, or of any grant that can expire. May reorganize the
+    /// index, which affects no outcome.
     pub fn next_deadline(&mut self) -> Option<Time> {
         self.first_due().map(|(due, _)| due.at)
     }
 
-    /// What a batch of stamp `now` would sweep with a limit of `limit`, if it were applied next, in the order of the sweep: of
-    /// each its key, where the sweep leaves that free, for whoever adds a succession behind it.
+    /// Predicts the sweep of the next batch, given its stamp and limit, so that the leader can
+    /// grant the freed keys to waiters in the same batch.
+    ///
+    /// Returns one item per swept lease, in sweep order: its key if it becomes free, and `None`
+    /// otherwise.
     pub fn sweep_ahead(&self, now: Time, limit: u32) -> Vec<Option<Key>> {
         let due = self.deadlines.before(now, limit as usize, |slot| self.slab.get(slot)?.due());
         let freed = |slot: Slot| {
@@ -57,7 +60,7 @@ impl Table {
         self.deadlines.first(|slot| slab.get(slot)?.due())
     }
 
-    /// Ends what is over on the lease, grant or cooldown.
+    /// Ends the lease's grant or cooldown if it is over.
     pub(crate) fn settle(&mut self, slot: Slot, step: &mut Step) {
         let lease = self.lease(slot);
         if !lease.is_over(self.now) {
@@ -72,8 +75,8 @@ impl Table {
         step.untidy = Some(slot);
     }
 
-    /// Ends the living grant of `slot`, and grants to `heir`, or else to the heir that its revoke named, in
-    /// the same step.
+    /// Ends the live grant of `slot`. In the same step, grants the key to `heir`, or else to the
+    /// successor that a revoke named.
     pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Successor>, step: &mut Step) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
         let lease = self.lease(slot);
@@ -87,7 +90,7 @@ impl Table {
         self.tokens.set(end.token, slot, Trace::InHistory);
         self.spaces.get_mut(space).history.push(slot, end.clone());
         step.untidy = Some(slot);
-        // A grant of this very batch was made on a key that was free before, or that was noted already.
+        // If this batch made the grant, its key was free before the batch or is already in `freed`.
         if end.token < step.first {
             step.applied.freed.push(key.clone());
         }

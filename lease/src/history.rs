@@ -1,7 +1,8 @@
-//! A namespace's history: the newest of its ends, oldest first, shared with snapshots until the next one.
+//! A namespace's history: its most recent ends, oldest first. Snapshots share it copy-on-write.
 //!
-//! An end is forgotten when it rolls out of here, except the last one of a key that is in use, which its
-//! record keeps. So a holder that was cut off for long still learns what became of its grant.
+//! An end is dropped when it leaves the history. The exception is the last end of a key that is in
+//! use, which stays in the key's record. A holder can thus learn how its grant ended even after a
+//! long disconnection.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::{End, Token};
 pub(crate) struct Item {
     pub(crate) slot: Slot,
     pub(crate) end: Arc<End>,
-    /// The end's own, kept here so that a search by token reads one stretch of memory.
+    /// A copy of `end.token`, so that a search by token scans contiguous memory.
     pub(crate) token: Token,
 }
 
@@ -32,7 +33,7 @@ impl History {
         Arc::make_mut(&mut self.items).push_back(Item { slot, end, token });
     }
 
-    /// Forgets the oldest.
+    /// Removes the oldest end.
     pub(crate) fn pop(&mut self) -> Option<Item> {
         Arc::make_mut(&mut self.items).pop_front()
     }

@@ -1,11 +1,11 @@
-//! Keeping the books: every change of a record goes through [`Table::edit`], which keeps counts and index in
-//! step with it, and a record goes when nothing keeps it.
+//! Creates, updates and removes records. [`Table::edit`] keeps the counters and the deadline index
+//! consistent with a record. A record is removed once it is neither in use nor in the history.
 
 use crate::record::{Lease, Slot, SpaceId};
 use crate::tokens::Trace;
 use crate::{Key, Namespace, NamespaceSettings, Table, check};
 
-/// What a record adds to the counts.
+/// A record's contribution to the counters.
 struct Weight {
     held: bool,
     cooling: bool,
@@ -23,7 +23,8 @@ impl Table {
         self.slab.get(slot).unwrap_or_else(|| check::broken("a slot is empty"))
     }
 
-    /// For changes that neither free nor grant, and bring no deadline nearer; all others go through `edit`.
+    /// Only for changes that do not free or grant the key or make its deadline earlier. Use `edit`
+    /// for those.
     pub(crate) fn lease_mut(&mut self, slot: Slot) -> &mut Lease {
         self.slab.get_mut(slot).unwrap_or_else(|| check::broken("a slot is empty"))
     }
@@ -42,7 +43,7 @@ impl Table {
         self.spaces.find(namespace).map_or_else(NamespaceSettings::default, |space| space.settings)
     }
 
-    /// Changes a record, and the counts and the index with it.
+    /// Changes a record, and updates the counters and the deadline index.
     pub(crate) fn edit<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Lease) -> R) -> R {
         let lease = self.lease_mut(slot);
         let before = Weight::of(lease);
@@ -53,7 +54,7 @@ impl Table {
         result
     }
 
-    /// Counts a record that a snapshot has brought.
+    /// Adds a record from a snapshot to the counters.
     pub(crate) fn weigh_new(&mut self, lease: &Lease) {
         let nothing = Weight { held: false, cooling: false, counts: false };
         self.weigh(lease.space, &nothing, &Weight::of(lease));
@@ -70,7 +71,7 @@ impl Table {
         shift(&mut self.cooling, before.cooling, after.cooling);
     }
 
-    /// A new record for `key`, without a grant; `holder` is who is about to get one.
+    /// Creates a record without a grant. `holder` is the holder that is about to get one, if any.
     pub(crate) fn admit(&mut self, key: &Key, holder: Option<&str>) -> Slot {
         let settings = self.settings.of(&key.namespace);
         let space = self.spaces.enter(&key.namespace, settings);
@@ -79,7 +80,7 @@ impl Table {
         slot
     }
 
-    /// Lets the namespace's history roll, and the record go if nothing keeps it.
+    /// Removes the record if it is unused, and trims its namespace's history.
     pub(crate) fn tidy(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         let Some(lease) = self.slab.get(slot) else { return };
@@ -92,7 +93,7 @@ impl Table {
         self.trim(space);
     }
 
-    /// Forgets the oldest ends beyond the namespace's limit, and the namespace if nothing is left of it.
+    /// Drops the oldest ends beyond the history limit. Removes the namespace if it is then unused.
     pub(crate) fn trim(&mut self, id: SpaceId) {
         if !self.spaces.is_there(id) {
             return;

@@ -1,17 +1,18 @@
-//! Which clusters this one goes on from: after the recovery of a cluster whose majority was lost, the grants of the old cluster stand
-//! in the new one, and their holders must know that it is theirs.
+//! Records a cluster's predecessors. Recovery from a lost quorum creates a cluster with a new id,
+//! in which the old grants stay valid. Their holders must be able to recognize that cluster.
 //!
-//! Every member must know this, also one that joins later, and members of the first released version must be able to read it. So
-//! it is kept as what those know and pass on: the settings of a namespace whose name is `tenure:predecessor:` and the old
-//! cluster's id, in which no lease can be claimed. An operator sees it among the namespaces.
+//! Every member needs this list, including members that join later or run the first released
+//! version. It is therefore stored in a form that all versions replicate: as the settings of a
+//! namespace named `tenure:predecessor:` plus the old cluster id. That namespace allows no leases.
+//! Operators see it in the list of namespaces.
 
 use crate::{Namespace, NamespaceSettings, Recovery, Settings, Table};
 
-/// What the namespace of a predecessor begins with; its id follows, 32 hexadecimal digits.
+/// The prefix of a predecessor's namespace. The cluster id follows as 32 hexadecimal digits.
 const PREFIX: &str = "tenure:predecessor:";
 
 impl Settings {
-    /// The ids of the clusters whose grants go on in this one, in ascending order.
+    /// The ids of the clusters that this one inherited its grants from, in ascending order.
     pub fn predecessors(&self) -> impl Iterator<Item = u128> + '_ {
         let named = self.namespaces.keys().filter_map(|namespace| namespace.as_str().strip_prefix(PREFIX));
         named.filter(|digits| digits.len() == 32).filter_map(|digits| u128::from_str_radix(digits, 16).ok())
@@ -19,8 +20,8 @@ impl Settings {
 }
 
 impl Table {
-    /// After a recovery, which clusters the new one goes on from: the old one, and those that it went on from itself. After a restore
-    /// none, since all their grants have ended.
+    /// Adds `old` to the predecessors after a sole survivor's recovery. The other kinds of recovery
+    /// clear the list, because they end all grants.
     pub fn follow(&mut self, old: u128, how: Recovery) {
         let namespaces = &mut self.settings.namespaces;
         match how {

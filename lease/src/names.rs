@@ -1,13 +1,14 @@
-//! The names of a namespace in order, as the slots of their records, which have the texts.
+//! A namespace's ordered index of names. It stores only slots, and reads the names from the
+//! records.
 //!
 //! ```text
-//!     bound ""      [slot slot slot …]        at most 128 to a chunk, sorted by the names in their records
-//!     bound "m"     [slot slot …]             a bound is at or below each name of its chunk,
-//!     bound "t/7"   [slot slot slot …]        and above each of the chunk before
+//!     bound ""      [slot slot slot …]     up to 128 slots per chunk, sorted by name
+//!     bound "m"     [slot slot …]          a bound is <= every name in its chunk,
+//!     bound "t/7"   [slot slot slot …]     and > every name in the previous chunk
 //! ```
 //!
-//! Four bytes a name and a little, where a tree that has the names takes 35. The price is that a search looks
-//! into about seven records; the bounds are few, and lie in the processor's cache.
+//! This takes a little over 4 bytes per name, compared with 35 for a tree of names. In exchange, a
+//! search reads about seven records. The bounds are few and stay in the CPU cache.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -25,13 +26,13 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// The index of these records; none where a name comes twice. All at once, which takes a third of the time that one
-    /// insert after the other does.
+    /// Builds the index in bulk, three times as fast as by inserts. Returns `None` on a duplicate
+    /// name.
     pub(crate) fn index(slots: &[Slot], slab: &Slab) -> Option<Names> {
         let mut named: Vec<(&str, Slot)> = slots.iter().map(|slot| (name(slab, *slot), *slot)).collect();
         named.sort_unstable();
         let is_each_once = named.is_sorted_by(|a, b| a.0 < b.0);
-        // Not full, so that the next ones find room.
+        // Leave room in each chunk for later inserts.
         let chunks = named.chunks(CHUNK * 3 / 4).enumerate().map(|(number, chunk)| {
             let bound = if number == 0 { "" } else { chunk[0].0 };
             (bound.into(), chunk.iter().map(|(_, slot)| *slot).collect())
@@ -52,7 +53,7 @@ impl Names {
         find(chunk, wanted, slab).ok().map(|at| chunk[at])
     }
 
-    /// Adds the record at `slot`, whose name is not here yet.
+    /// Adds the record at `slot`. Its name must be new.
     pub(crate) fn insert(&mut self, slot: Slot, slab: &Slab) {
         let new = name(slab, slot);
         let is_last = self.chunks.last_key_value().is_none_or(|(bound, _)| **bound <= *new);
@@ -65,7 +66,7 @@ impl Names {
             chunk.insert(at, slot);
             self.len += 1;
         } else if at == CHUNK && is_last {
-            // Names that come in order leave full chunks behind.
+            // Start a new chunk instead of splitting, so that ascending inserts leave full chunks.
             self.begin(new, slot);
         } else {
             let upper = chunk.split_off(CHUNK / 2);
@@ -82,7 +83,7 @@ impl Names {
         self.len += 1;
     }
 
-    /// Takes out the record at `slot`, which is still there.
+    /// Removes `slot` from the index. Its record must still be in the slab.
     pub(crate) fn remove(&mut self, slot: Slot, slab: &Slab) {
         let gone = name(slab, slot);
         let Some((bound, chunk)) = self.chunks.range_mut::<str, _>(upto(gone)).next_back() else { return };
@@ -90,7 +91,7 @@ impl Names {
         chunk.remove(at);
         self.len -= 1;
         if chunk.is_empty() {
-            // What its bound kept out of the chunk before may go there from now on; the least has nobody before it.
+            // The previous chunk takes over this range. `keep_least` handles the first chunk.
             let bound = bound.clone();
             self.chunks.remove(&bound);
             self.keep_least();
@@ -99,7 +100,7 @@ impl Names {
         }
     }
 
-    /// Every name has a chunk: the first one's bound is the empty text.
+    /// Resets the first bound to the empty string, so that every name maps to a chunk.
     fn keep_least(&mut self) {
         match self.chunks.first_entry() {
             Some(first) if !first.key().is_empty() => {
@@ -142,7 +143,7 @@ fn upto(text: &str) -> (Bound<&str>, Bound<&str>) {
 }
 
 fn name(slab: &Slab, slot: Slot) -> &str {
-    slab.get(slot).map_or_else(|| check::broken("a name leads to no record"), Lease::name)
+    slab.get(slot).map_or_else(|| check::broken("the name index points to an empty slot"), Lease::name)
 }
 
 fn find(chunk: &[Slot], wanted: &str, slab: &Slab) -> Result<usize, usize> {
@@ -155,7 +156,7 @@ mod tests {
 
     use super::*;
 
-    /// The index, the records that it leads to, and a tree that has the names: its naive twin.
+    /// The index, its records, and a `BTreeMap` as the reference model.
     #[derive(Default)]
     struct Both {
         names: Names,
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_come_and_go_in_any_order_are_found_in_their_own() {
+    fn names_stay_sorted_in_any_insertion_order() {
         // In order, backwards, and scattered by a stride that hits each number once.
         for order in [|n: usize| n, |n: usize| 999 - n, |n: usize| n * 377 % 1_000] {
             let mut both = Both::default();
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_chunk_with_others_behind_it_is_split_and_not_followed_by_chunks_of_one() {
+    fn full_inner_chunk_is_split() {
         let mut both = Both::default();
         (0..CHUNK).for_each(|n| both.insert(&format!("a{n:03}")));
         (0..500).for_each(|n| both.insert(&format!("z{:03}", 999 - n)));
@@ -226,11 +227,11 @@ mod tests {
     }
 
     #[test]
-    fn an_index_made_at_once_is_as_one_made_of_inserts_and_refuses_a_name_that_comes_twice() {
+    fn bulk_index_matches_inserts_and_rejects_duplicates() {
         let mut both = Both::default();
         (0..1_000).for_each(|n| both.insert(&numbered(n * 377 % 1_000)));
         let slots: Vec<Slot> = (0..1_000).collect();
-        both.names = Names::index(&slots, &both.slab).unwrap_or_else(|| panic!("each comes once"));
+        both.names = Names::index(&slots, &both.slab).unwrap_or_else(|| panic!("the names are unique"));
         both.check();
         both.insert("n0400+");
         both.remove("n0000");
@@ -239,12 +240,12 @@ mod tests {
     }
 
     #[test]
-    fn chunks_are_well_filled_whether_names_come_in_order_or_scattered() {
+    fn chunks_stay_well_filled() {
         for order in [|n: usize| n, |n: usize| n * 377 % 1_000] {
             let mut both = Both::default();
             (0..1_000).for_each(|n| both.insert(&numbered(order(n))));
             let room: usize = both.names.chunks.values().map(Vec::capacity).sum();
-            assert!(room <= 2_000, "{room} places for 1000 names");
+            assert!(room <= 2_000, "capacity {room} for 1000 names");
         }
     }
 }

@@ -1,39 +1,38 @@
-//! What comes out of the table: one outcome for each request, a closed enum, so that whoever wants to know
-//! what can happen reads one list.
+//! The table's output: one outcome for each request.
 
 use crate::{Holder, Instance, Reason, Seq, Time, Token, Ttl};
 
-/// What came of one request.
+/// The result of one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// A new grant, or the present one of this holder and instance: of claim, succeed and transfer.
+    /// A claim, grant-next or transfer succeeded. A repeated claim returns the existing grant.
     Granted(Granted),
-    /// The grant's deadline stands at least its ttl from now: of extend.
+    /// An extend succeeded: the deadline is at least the requested ttl from now.
     Extended(Granted),
-    /// The grant has ended: of release, and of revoke now.
+    /// A release or an immediate revoke ended the grant.
     Released {
-        /// Which grant ended.
+        /// The grant's token.
         token: Token,
     },
-    /// The grant may not be extended and ends at its deadline: of revoke.
+    /// A revoke succeeded: the grant cannot be extended, and ends at its deadline.
     Ending {
-        /// Which grant.
+        /// The grant's token.
         token: Token,
         /// When it ends at the latest.
         deadline: Time,
     },
-    /// It is so: of pin and unpin.
+    /// A pin or unpin succeeded.
     Done,
-    /// The settings' new version: of set.
+    /// The settings were changed.
     Set {
-        /// The version that now stands.
+        /// Their new version.
         version: u64,
     },
-    /// Agreed by all replicas: no.
+    /// The command was refused. All members reach the same decision.
     Refused(Refusal),
 }
 
-/// A grant as its holder is told of it.
+/// A grant as reported to its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Granted {
     /// Its token.
@@ -42,29 +41,29 @@ pub struct Granted {
     pub ttl: Ttl,
     /// When it ends, on the lease clock.
     pub deadline: Time,
-    /// Whether the holder may believe yet, or must extend first.
+    /// If false, the holder must extend the grant before acting on it.
     pub confirmed: bool,
 }
 
-/// Why not.
+/// Why a command was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// Another holder, or another instance of the same one, has it.
+    /// Another holder, or another instance of the same holder, has the key.
     Held {
-        /// Who has it.
+        /// The current holder.
         holder: Holder,
-        /// Under which token.
+        /// The current grant's token.
         token: Token,
         /// How long until its deadline.
         remaining: Ttl,
-        /// Whether the holder's name is the asker's own, in another life.
+        /// Whether the current holder has the claimant's name.
         by_you: bool,
     },
-    /// It expired lately, and only the one named may claim it yet.
+    /// The key is in a cooldown.
     Cooldown {
-        /// Who may claim; none where nobody may.
+        /// The only holder that may claim it. `None` after a restore, when all claims are refused.
         holder: Option<Holder>,
-        /// For how long.
+        /// The remaining time.
         remaining: Ttl,
     },
     /// That grant ended, and this holder and instance have a newer one.
@@ -74,52 +73,52 @@ pub enum Refusal {
     },
     /// That grant ended.
     Lost {
-        /// How and when, where history still knows.
+        /// How and when, if the end is still retained.
         end: Option<End>,
     },
     /// No grant has had that token yet.
     NeverGiven {
-        /// The newest that one has; none where there is none of this epoch.
+        /// The newest token, or `None` if this epoch has issued none.
         newest: Option<Token>,
     },
-    /// That grant was revoked: it may not be extended nor transferred.
+    /// That grant was revoked, so it cannot be extended or transferred.
     Ending {
         /// When it ends.
         deadline: Time,
     },
-    /// The request came after its `not_after`, or its claim was overtaken: it had no effect.
+    /// The request missed its `not_after`, or a later claim overtook it. It had no effect.
     Late,
-    /// The batch was made for another term and had no effect: surely not done.
+    /// The batch was stamped in another term and had no effect. Retrying is safe.
     Retry,
-    /// The namespace's limit on its ttl.
+    /// The ttl is outside the namespace's range.
     Ttl {
-        /// What was asked for.
+        /// The requested ttl.
         ttl: Ttl,
         /// The shortest allowed.
         min: Ttl,
         /// The longest allowed.
         max: Ttl,
     },
-    /// The namespace has as many leases as it may, or the lease as many pins.
+    /// The limit on leases, pins or namespaces is reached.
     Full {
-        /// What there is too much of.
+        /// The exhausted resource.
         what: Full,
         /// The limit.
         limit: u64,
     },
-    /// The settings have changed since.
+    /// The settings are no longer at the expected version.
     Version {
-        /// The version that stands.
+        /// The current version.
         current: u64,
     },
     /// A change of the settings is out of bounds.
     Settings(
-        /// Which, its value, and what the bound is.
+        /// A message that names the setting, its value and the bound.
         String,
     ),
 }
 
-/// What there is too much of.
+/// A resource that has reached its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Full {
     /// Leases in the namespace.
@@ -130,26 +129,28 @@ pub enum Full {
     Namespaces,
 }
 
-/// How a grant ended: its last trace.
+/// The record of a grant that has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct End {
-    /// Which grant.
+    /// The grant's token.
     pub token: Token,
-    /// Who held it.
+    /// The holder.
     pub holder: Holder,
-    /// Which life of that holder. No reply or list shows it.
+    /// The holder's incarnation. Never included in a response.
     pub instance: Instance,
-    /// The claim's number. With `instance`, what tells a retry from a new claim.
+    /// The claim's sequence number. Together with `instance`, it distinguishes a retry from a new
+    /// claim.
     pub seq: Seq,
-    /// How.
+    /// Why the grant ended.
     pub why: Why,
-    /// When, on the lease clock.
+    /// When it ended, on the lease clock.
     pub at: Time,
-    /// How much of it remained when it was last extended or claimed anew: how close it ran.
+    /// The time that was left at its last extend or repeated claim. Shows how close it came to
+    /// expiring.
     pub remained: Ttl,
 }
 
-/// How a grant ends.
+/// Why a grant ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Why {
     /// Its deadline passed.
@@ -158,9 +159,9 @@ pub enum Why {
     Unconfirmed,
     /// Its holder released it.
     Released,
-    /// Its holder handed it on.
+    /// Its holder transferred it.
     Transferred,
-    /// An operator took it away.
+    /// An operator revoked it.
     Revoked(Reason),
     /// The cluster was restored from a backup.
     Restored,

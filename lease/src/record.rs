@@ -1,4 +1,4 @@
-//! One lease's record: who holds the key, or why nobody may, and what is remembered of it.
+//! The record of one lease: its grant or cooldown, its pins, and its last end.
 //!
 //! ```text
 //!              grant                         confirm
@@ -10,9 +10,9 @@
 //!      │◀──────────────────┴─────────┴── release, deadline ──▶ expired: cooldown ──▶ free
 //! ```
 //!
-//! A record lives as long as its key is held, pinned or cooling down, or its last end is in its
-//! namespace's history. Records are held a million at a time: the one struct is kept at 88 bytes, with its texts
-//! in one allocation beside it, and whatever most leases lack is behind one pointer.
+//! A record exists while its key is held, pinned or in a cooldown, or its last end is in the
+//! history. A table holds millions of records, so the struct is limited to 88 bytes. The name and
+//! holder share one allocation, and rarely used fields are boxed.
 
 use std::sync::Arc;
 
@@ -21,27 +21,28 @@ use crate::{
     Seq, Successor, Time, Token, Ttl, Value, Why,
 };
 
-/// Where a record is, within the table.
+/// A record's position in the slab.
 pub(crate) type Slot = u32;
 
-/// Which namespace, within the table.
+/// A namespace's internal id.
 pub(crate) type SpaceId = u16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
-    /// The name, and behind it the holder while there is a grant: one allocation for both, which a page that is copied shares.
+    /// The name, followed by the holder while there is a grant. Copies of a page share this
+    /// allocation.
     texts: Arc<str>,
-    /// How many of these bytes are the name's.
+    /// The length of the name within `texts`.
     name_bytes: u16,
     pub(crate) space: SpaceId,
     pub(crate) grant: Option<Grant>,
     pub(crate) extras: Option<Box<Extras>>,
-    /// Whether the grant is confirmed; false without a grant. It belongs in [`Grant`], where alignment
-    /// would make it 8 bytes.
+    /// Whether the grant is confirmed; false without a grant. It belongs in [`Grant`], where
+    /// alignment would make it 8 bytes.
     pub(crate) confirmed: bool,
 }
 
-const _: () = assert!(size_of::<Option<Lease>>() == 88, "see the story above");
+const _: () = assert!(size_of::<Option<Lease>>() == 88, "records must stay small");
 
 #[derive(Clone, Debug)]
 pub(crate) struct Grant {
@@ -51,16 +52,16 @@ pub(crate) struct Grant {
     /// The ttl that the deadline came from.
     pub(crate) ttl: Ttl,
     pub(crate) deadline: Time,
-    /// What remained at the last extend; the whole length before the first.
+    /// The time left at the last extend, or the full duration before the first extend.
     pub(crate) remained: Ttl,
 }
 
-/// What most leases lack.
+/// Fields that most leases do not need.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Extras {
     pub(crate) value: Option<Value>,
     pub(crate) last_end: Option<Arc<End>>,
-    /// In order of the entities.
+    /// Sorted by entity.
     pub(crate) pins: Vec<(Entity, Reason)>,
     /// Set while the grant is ending.
     pub(crate) revoked: Option<Box<Revoked>>,
@@ -74,39 +75,39 @@ pub(crate) struct Revoked {
 }
 
 impl Revoked {
-    /// The same revoke after an earlier one of the same grant: what it leaves out stays as that said.
+    /// Merges with an earlier revoke of the same grant. Omitted fields keep their earlier values.
     pub(crate) fn after(self, before: Option<&Revoked>) -> Revoked {
         let Some(before) = before else { return self };
         let why = if self.why.as_str().is_empty() { before.why.clone() } else { self.why };
         Revoked { why, heir: self.heir.or_else(|| before.heir.clone()) }
     }
 
-    /// Who is granted the lease when the grant ends.
+    /// The successor's name.
     pub(crate) fn heirs_holder(&self) -> Option<&Holder> {
         self.heir.as_ref().map(|heir| &heir.holder)
     }
 }
 
-/// Why a free key may not be claimed by everyone.
+/// A period in which claims of an unheld key are restricted.
 #[derive(Clone, Debug)]
 pub(crate) struct Cooldown {
     pub(crate) until: Time,
-    /// Nobody, where none.
+    /// The only holder that may claim the key. `None` refuses all claims.
     pub(crate) admitted: Option<Holder>,
-    /// How the grant before it ended.
+    /// Why the preceding grant ended.
     pub(crate) why: Why,
-    /// The token of that grant: unique, it orders the sweep.
+    /// The preceding grant's token, which breaks ties in the sweep order.
     pub(crate) token: Token,
 }
 
-/// When something ends by itself: what the sweep goes by.
+/// When a grant or cooldown expires. This is the sweep's sort key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Due {
     pub(crate) at: Time,
     pub(crate) token: Token,
 }
 
-/// What a record keeps its name and its holder in.
+/// Joins a name and a holder in one allocation.
 fn texts(name: &str, holder: &str) -> Arc<str> {
     match holder.is_empty() {
         true => name.into(),
@@ -115,8 +116,8 @@ fn texts(name: &str, holder: &str) -> Arc<str> {
 }
 
 impl Lease {
-    /// A record of `name` without a grant. Where `holder` is about to get one, its name is written down already: one allocation instead
-    /// of two.
+    /// Creates a record without a grant. Passing the `holder` that is about to get one saves an
+    /// allocation.
     pub(crate) fn new(space: SpaceId, name: &str, holder: Option<&str>) -> Lease {
         let (texts, name_bytes) = (texts(name, holder.unwrap_or_default()), name.len() as u16);
         Lease { texts, name_bytes, space, grant: None, extras: None, confirmed: false }
@@ -126,12 +127,12 @@ impl Lease {
         &self.texts[..usize::from(self.name_bytes)]
     }
 
-    /// Who holds the lease; nobody is empty.
+    /// The holder, or an empty string if there is none.
     pub(crate) fn holder(&self) -> &str {
         &self.texts[usize::from(self.name_bytes)..]
     }
 
-    /// Has `holder` hold the lease by `grant`, whether it may believe or not.
+    /// Sets the grant and its holder. Does not change `confirmed`.
     pub(crate) fn hold(&mut self, holder: &str, grant: Grant) {
         self.grant = Some(grant);
         self.set_holder(holder);
@@ -143,7 +144,7 @@ impl Lease {
         }
     }
 
-    /// Whether the key is held, pinned or cooling down: what limits count.
+    /// Whether the key is held, pinned or in a cooldown, and so counts towards `leases_max`.
     pub(crate) fn counts(&self) -> bool {
         self.grant.is_some() || self.cooldown().is_some() || !self.pins().is_empty()
     }
@@ -153,13 +154,14 @@ impl Lease {
         self.grant.is_none() && self.cooldown().is_none()
     }
 
-    /// Whether nobody may claim the key, because somebody may believe in a grant of before a restore.
+    /// Whether all claims are refused, because a holder may still believe in a grant from before a
+    /// restore.
     pub(crate) fn is_unclaimable(&self) -> bool {
         self.cooldown().is_some_and(|cooldown| cooldown.admitted.is_none())
     }
 
-    /// When the grant or cooldown ends if nothing is done: never for a confirmed grant that is pinned
-    /// and not ending.
+    /// When the grant or cooldown expires. A confirmed, pinned grant never does, unless it is
+    /// ending.
     pub(crate) fn due(&self) -> Option<Due> {
         let confirmed = self.confirmed;
         #[cfg(planted)]
@@ -172,7 +174,7 @@ impl Lease {
         }
     }
 
-    /// Whether the grant or cooldown is over at `now`. A deadline equal to now still stands.
+    /// Whether the grant or cooldown is over at `now`. It is still valid exactly at its deadline.
     pub(crate) fn is_over(&self, now: Time) -> bool {
         self.due().is_some_and(|due| due.at < now)
     }
@@ -186,7 +188,7 @@ impl Lease {
         }
     }
 
-    /// Ends the grant, if there is one: value and revocation go with it, pins stay.
+    /// Ends the grant, if any. Clears its value and revocation, and keeps the pins.
     fn end(&mut self, now: Time, why: Why) -> Option<(Arc<End>, Option<Successor>)> {
         let grant = self.grant.take()?;
         self.confirmed = false;
@@ -208,8 +210,8 @@ impl Lease {
         Some((end, heir))
     }
 
-    /// Ends the grant and lets follow what must: the heir's grant under `next`, or a cooldown after an
-    /// expiry. Returns the end.
+    /// Ends the grant and returns its end. Then grants the key to the successor with token `next`,
+    /// or starts the cooldown after an expiry.
     pub(crate) fn finish(
         &mut self,
         now: Time,
@@ -229,7 +231,8 @@ impl Lease {
         Some(end)
     }
 
-    /// Ends what is over, as [`Table::settle`](crate::Table) does, without the books: to ask ahead.
+    /// Like `Table::settle`, but updates no counters or indexes. Used on a copy, to predict an
+    /// outcome.
     pub(crate) fn settle(&mut self, now: Time, cooldown: Ttl, next: Token) {
         match self.grant.is_some() {
             true => drop(self.finish(now, self.why_over(), None, cooldown, next)),
@@ -243,7 +246,7 @@ impl Lease {
         self.extras_mut().cooldown = Some(Box::new(cooldown));
     }
 
-    /// Grants the key to `claim`'s holder, who asked for it and may believe.
+    /// Gives the claimant a confirmed grant.
     pub(crate) fn grant_claim(&mut self, now: Time, token: Token, claim: &Claim) {
         self.end_cooldown();
         self.confirmed = true;
@@ -261,7 +264,7 @@ impl Lease {
         }
     }
 
-    /// Grants the key to `heir`, who does not know yet.
+    /// Gives `heir` an unconfirmed grant.
     pub(crate) fn grant_heir(&mut self, now: Time, token: Token, heir: &Successor) {
         self.end_cooldown();
         self.confirmed = false;
@@ -276,8 +279,9 @@ impl Lease {
         self.hold(heir.holder.as_str(), grant);
     }
 
-    /// An heir's grant comes of no claim. It keeps the number that the same life of the holder used here
-    /// last, or an older claim of its own, still under way, would count as new once this grant has ended.
+    /// A successor's grant has no claim, so it inherits the last seq of the same holder and
+    /// instance. Otherwise an old claim that is still in flight would look new after this grant
+    /// ends.
     fn seq_of_heir(&self, heir: &Successor) -> Seq {
         match self.last_end() {
             Some(end) if end.holder == heir.holder && end.instance == heir.instance => end.seq,
@@ -285,7 +289,7 @@ impl Lease {
         }
     }
 
-    /// Moves the deadline; never back. Returns whether that confirmed the grant.
+    /// Moves the deadline forward, never back. Returns true if this confirmed the grant.
     pub(crate) fn extend(&mut self, now: Time, ttl: Ttl) -> bool {
         let Some(grant) = &mut self.grant else { return false };
         grant.remained = now.until(grant.deadline);

@@ -1,32 +1,38 @@
-//! What an operator's recovery does to the table: restore from a backup, or a sole survivor going on alone.
+//! Adjusts the table after a restore from a backup, or a recovery from a sole surviving member.
 //!
-//! Both may have lost the last entries of the log, so a holder may believe in a grant that the table knows
-//! nothing of, or knows under an older deadline. Therefore tokens go on in a new epoch, above all that can have
-//! been given out; and a key that the table knows is kept from everyone, or with its holder, for as long as a
-//! belief can last: its grant's whole ttl. A key that the table does not know is not protected.
+//! Both may have lost the newest log entries. A holder may therefore believe in a grant that the
+//! table lacks, or has with an earlier deadline. Two measures limit the harm:
+//!
+//! * Tokens continue in a new epoch, above any token that may have been issued.
+//! * Each held key is blocked, or stays with its holder, for its grant's whole ttl. That is the
+//!   longest that a belief can last.
+//!
+//! Keys that are missing from the table are not protected.
 
 use crate::record::{Cooldown, Lease, Slot};
 use crate::table::Step;
 use crate::{Applied, Table, Time, Token, Why};
 
-/// Which recovery.
+/// The kind of recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
     /// From a backup: every grant ends as `restored`, and its key is unclaimable for its whole ttl.
     Restore,
-    /// Of a cluster's last member: every grant stays, and ends no earlier than its ttl from now.
+    /// From a cluster's last member: every grant stays valid for at least its ttl from now.
     SoleSurvivor,
-    /// Either, where the operator knows that nobody believes any more: every grant ends, and every key that an earlier restore
-    /// made unclaimable is free too. The cooldowns that follow expiries stay: they are a namespace's own rule.
+    /// From either source, if the operator knows that all holders have stopped. Ends every grant,
+    /// and frees the keys that an earlier restore blocked. Cooldowns after expiries stay, because
+    /// they are the namespace's own policy.
     DiscardGrants,
 }
 
 impl Table {
-    /// Recovers the table, once, before it serves a cluster of a new id. Tokens go on in the epoch of `epoch`
-    /// (seconds since 2020), or in the next one, where that is higher. Gives the events, and the keys freed.
+    /// Recovers the table. Call it once, before the table serves a cluster with a new id. Returns
+    /// the events and the freed keys.
     ///
-    /// The last epoch of all has no next one: tokens then go on behind those that the table knows. By the clock that is in
-    /// 2156.
+    /// Tokens continue in `epoch` (seconds since 2020) or in the table's next epoch, whichever is
+    /// higher. In the last possible epoch, which the clock reaches in 2156, the counter just
+    /// continues.
     pub fn recover(&mut self, epoch: u32, how: Recovery) -> Applied {
         let mut step = self.step(0);
         for slot in self.slots_where(|lease| lease.grant.is_some()) {
@@ -46,13 +52,13 @@ impl Table {
         self.finish(step)
     }
 
-    /// In the order of their keys.
+    /// The matching slots, in key order.
     fn slots_where(&self, is_wanted: impl Fn(&Lease) -> bool) -> Vec<Slot> {
         let slots = self.spaces.iter().flat_map(|(_, space)| space.names.slots());
         slots.filter(|slot| is_wanted(self.lease(*slot))).collect()
     }
 
-    /// Ends the grant. Nobody inherits it: an heir would be told of a grant while its holder may believe.
+    /// Ends the grant and drops its successor, because the old holder may still believe in it.
     fn end_restored(&mut self, slot: Slot, kept: Kept, step: &mut Step) {
         let Some((ttl, token)) = self.lease(slot).grant.as_ref().map(|grant| (grant.ttl, grant.token)) else {
             return;

@@ -1,20 +1,21 @@
-//! What is refused, and with what: the one place that decides, for [`Table::apply`] before it does anything
-//! and for [`Table::refusal`], which asks ahead.
+//! Decides whether a command is refused, and why. [`Table::apply`] and the dry run
+//! [`Table::refusal`] share this code.
 //!
-//! A command is judged against its lease as it stands once what is over has ended. The order is: overtaken
-//! (`late`), then what is asked for (ttl), then who has the key, then whether there is room.
+//! A command is validated after any overdue grant or cooldown of its lease has ended. The checks
+//! run in this order: overtaken claim (`late`), ttl, current holder, capacity.
 //!
-//! Finer points:
-//! * A claim of the grant's own holder and instance is an extend also where the grant is pinned or
-//!   unconfirmed. Where it is *ending*, the claim is refused `ending` like an extend: it must neither move the
-//!   deadline nor be told `held`, as if somebody else were in its way.
-//! * "The same instance" means the same holder and instance: two holders that share a number by chance, or by
-//!   a door's choice, are two.
-//! * `late` by seq is decided before anything else, also where somebody else holds the key by now.
-//! * `succeed` is refused during a cooldown, whoever is admitted: the queue is served at its end.
-//! * Release, transfer and revoke of a grant that has ended are `lost`; only an extend learns `stale_token`.
-//! * The heir's ttl is checked when the heir is named, not when it is granted; an heir and a transfer need no
-//!   room, since their key is held and counted already.
+//! * A claim by the grant's own holder and instance acts as an extend, even if the grant is pinned
+//!   or unconfirmed. If the grant is ending, the refusal is `ending`, because `held` would suggest
+//!   another holder.
+//! * Instances are compared together with their holders. Two holders with the same instance number
+//!   are distinct.
+//! * An overtaken claim is `late` even if another holder has the key by now.
+//! * A grant to the next waiter is always refused during a cooldown. The queue is served when the
+//!   cooldown ends.
+//! * A release, transfer or revoke of an ended grant is `lost`. Only an extend can get
+//!   `stale_token`.
+//! * A successor's ttl is checked when the successor is named, not when it gets the grant.
+//!   Transfers and revokes need no capacity, because their key already counts.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,23 +27,25 @@ use crate::{
 };
 
 impl Table {
-    /// What `command` would be refused with if it were applied now, at `now` (the lease clock's reading, at
-    /// least [`Table::now`]); none where it would take effect. The same code as apply's decides. Only what the
-    /// command itself touches is settled first: a namespace that is full of grants that are over but not yet
-    /// swept is still full.
+    /// Predicts the refusal of `command` at lease time `now` (at least [`Table::now`]). Returns
+    /// `None` if the command would take effect.
+    ///
+    /// Only the command's own lease is expired first. A namespace that is full of overdue, unswept
+    /// grants still counts as full.
     pub fn refusal(&self, now: Time, command: &Command) -> Option<Refusal> {
         let now = now.max(self.now);
         let lease = self.locate(command).and_then(|slot| self.settled(slot, now));
         self.judge(now, lease.as_deref(), command).err()
     }
 
-    /// Whether a claim on `key` by anyone could be granted if it were applied at `now`: neither held nor cooling down then.
+    /// Whether `key` would be neither held nor in a cooldown at `now`, so that any holder could
+    /// claim it.
     pub fn is_open(&self, now: Time, key: &Key) -> bool {
         let lease = self.slot(key).and_then(|slot| self.settled(slot, now.max(self.now)));
         lease.is_none_or(|lease| lease.is_free())
     }
 
-    /// The lease as it will be once a command has touched it.
+    /// The lease as it would be after its overdue grant or cooldown has ended.
     fn settled(&self, slot: Slot, now: Time) -> Option<Cow<'_, Lease>> {
         let lease = self.slab.get(slot)?;
         if !lease.is_over(now) {
@@ -53,7 +56,7 @@ impl Table {
         Some(Cow::Owned(lease))
     }
 
-    /// The record that `command` touches: its key's, or that of its token where the token is still known.
+    /// Finds the record that `command` touches, by key or by token.
     pub(crate) fn locate(&self, command: &Command) -> Option<Slot> {
         match command {
             Command::Claim(claim) => self.slot(&claim.key),
@@ -67,7 +70,7 @@ impl Table {
         }
     }
 
-    /// Refuses `command`, or lets it take effect on `lease`, of which nothing is over.
+    /// Validates `command` against `lease`, which must already be settled.
     pub(crate) fn judge(&self, now: Time, lease: Option<&Lease>, command: &Command) -> Result<(), Refusal> {
         match command {
             Command::Claim(claim) => self.judge_claim(now, lease, claim),
@@ -152,7 +155,7 @@ impl Table {
         self.judge_room(key, lease)
     }
 
-    /// The settings as they will be.
+    /// Validates `changes`, and returns the resulting settings.
     pub(crate) fn judge_set(&self, version: u64, changes: &[Change]) -> Result<Settings, Refusal> {
         let next = self.settings.changed(version, changes)?;
         let unset = |namespace: &Namespace| !next.namespaces.contains_key(namespace);
@@ -172,7 +175,7 @@ impl Table {
         }
     }
 
-    /// Whether `key` may become one lease more, where it does not count as one already.
+    /// Checks the lease and namespace limits, unless `key` already counts towards them.
     fn judge_room(&self, key: &Key, lease: Option<&Lease>) -> Result<(), Refusal> {
         if lease.is_some_and(Lease::counts) {
             return Ok(());
@@ -185,7 +188,7 @@ impl Table {
                 false => Ok(()),
             };
         };
-        // Asked ahead, the record may still count although what is over in it no longer will.
+        // In a dry run, the stored record may still count although its settled copy does not.
         let recorded = self.slot(key).and_then(|slot| self.slab.get(slot));
         let others = space.leases - u64::from(recorded.is_some_and(Lease::counts));
         match others >= limit {
@@ -194,7 +197,8 @@ impl Table {
         }
     }
 
-    /// The lease whose living grant has `token`; refused with its end where it has none.
+    /// Returns the lease if `token` is its live grant. Otherwise the refusal says how that grant
+    /// ended.
     fn living<'a>(&self, lease: Option<&'a Lease>, token: Token) -> Result<&'a Lease, Refusal> {
         let Some(lease) = lease else { return Err(self.unheard_of(token)) };
         match &lease.grant {
@@ -203,7 +207,7 @@ impl Table {
         }
     }
 
-    /// A token that neither a grant nor history has: from before what history knows, or never given.
+    /// The refusal for an unknown token: it is either older than the history or was never issued.
     fn unheard_of(&self, token: Token) -> Refusal {
         match token < self.next_token {
             true => Refusal::Lost { end: None },
@@ -219,7 +223,8 @@ impl Table {
     }
 }
 
-/// Whether `claim` came after a later claim of the same instance, or after the end of its own grant.
+/// Whether `claim` came after a later claim of the same instance, or after the end of its own
+/// grant.
 fn is_overtaken(lease: &Lease, claim: &Claim) -> bool {
     let of = |holder: &str, instance: Instance| (holder, instance) == (claim.holder.as_str(), claim.instance);
     let by_grant = |grant: &Grant| of(lease.holder(), grant.instance) && claim.seq < grant.seq;
@@ -227,7 +232,8 @@ fn is_overtaken(lease: &Lease, claim: &Claim) -> bool {
     lease.grant.as_ref().is_some_and(by_grant) || lease.last_end().is_some_and(by_end)
 }
 
-/// Whether the grant is the claimer's own, or was forced on it and waits for its first claim.
+/// Whether the grant is the claimant's own, or a forced grant that awaits this holder's first
+/// claim.
 fn belongs(lease: &Lease, grant: &Grant, claim: &Claim) -> bool {
     let forced = !lease.confirmed && grant.instance == Instance(0);
     #[cfg(planted)]
@@ -256,7 +262,7 @@ fn cooling(now: Time, lease: &Lease) -> Refusal {
     Refusal::Cooldown { holder, remaining: now.until(until) }
 }
 
-/// Where the holder and instance of a lost grant have a newer one on its key, that is what they need to know.
+/// Turns `lost` into `stale_token` if the same holder and instance have a newer grant on the key.
 fn newer_of(lease: Option<&Lease>, lost: Refusal) -> Refusal {
     let (Some(lease @ Lease { grant: Some(grant), .. }), Refusal::Lost { end: Some(end) }) = (lease, &lost)
     else {

@@ -1,7 +1,8 @@
-//! What operators may set, the same on every member: an ordered map with a version, changed by
-//! [`Command::Set`](crate::Command::Set), all of a change or none of it, and only from the version that the
-//! change was made against. Present leases are never taken away by a change: a lower limit meets the next
-//! claim, a shorter history forgets at once.
+//! The replicated settings. [`Command::Set`](crate::Command::Set) changes them atomically, with a
+//! compare-and-set on their version.
+//!
+//! A change never ends a grant. A lower limit applies from the next claim on. A shorter history is
+//! trimmed immediately.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,13 +19,13 @@ pub struct Settings {
     pub version: u64,
     /// Gates newer kinds of command.
     pub cluster_version: u32,
-    /// What each namespace allows where it is not the default.
+    /// The namespaces with non-default limits.
     pub namespaces: BTreeMap<Namespace, NamespaceSettings>,
-    /// Who may come, and as what. Shared with whoever looks: there may be many.
+    /// The credentials. There may be many, so readers share the map instead of copying it.
     pub credentials: Arc<BTreeMap<CredentialId, Credential>>,
 }
 
-/// What a namespace allows.
+/// A namespace's limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NamespaceSettings {
     /// The shortest ttl.
@@ -33,9 +34,9 @@ pub struct NamespaceSettings {
     pub ttl_max: Ttl,
     /// How long after an expiry only the same holder may claim.
     pub cooldown: Ttl,
-    /// The most leases; free names with pins and cooldowns count.
+    /// The maximum number of leases. Unheld keys with pins or cooldowns count.
     pub leases_max: u64,
-    /// The most ends kept in history.
+    /// The maximum number of ends in the history.
     pub history_max: u32,
 }
 
@@ -52,18 +53,18 @@ impl Default for NamespaceSettings {
 }
 
 impl NamespaceSettings {
-    /// Refuses what is outside the table of limits.
+    /// Rejects values outside the global limits.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let NamespaceSettings { ttl_min, ttl_max, cooldown, history_max, leases_max: _ } = self;
         let why = match self {
-            s if s.ttl_min < TTL_MIN => format!("ttl_min is {ttl_min}, and the least is {TTL_MIN}"),
-            s if s.ttl_max > TTL_MAX => format!("ttl_max is {ttl_max}, and the most is {TTL_MAX}"),
-            s if s.ttl_min > s.ttl_max => format!("ttl_min is {ttl_min}, and ttl_max only {ttl_max}"),
+            s if s.ttl_min < TTL_MIN => format!("ttl_min is {ttl_min}, but the minimum is {TTL_MIN}"),
+            s if s.ttl_max > TTL_MAX => format!("ttl_max is {ttl_max}, but the maximum is {TTL_MAX}"),
+            s if s.ttl_min > s.ttl_max => format!("ttl_min is {ttl_min}, but ttl_max is only {ttl_max}"),
             s if s.cooldown > COOLDOWN_MAX => {
-                format!("cooldown is {cooldown}, and the most is {COOLDOWN_MAX}")
+                format!("cooldown is {cooldown}, but the maximum is {COOLDOWN_MAX}")
             }
             s if s.history_max as usize > HISTORY_MAX => {
-                format!("history_max is {history_max}, and the most is {HISTORY_MAX}")
+                format!("history_max is {history_max}, but the maximum is {HISTORY_MAX}")
             }
             _ => return Ok(()),
         };
@@ -80,12 +81,12 @@ impl NamespaceSettings {
 }
 
 impl Settings {
-    /// What `namespace` allows.
+    /// The limits of `namespace`.
     pub fn of(&self, namespace: &Namespace) -> NamespaceSettings {
         self.namespaces.get(namespace).copied().unwrap_or_default()
     }
 
-    /// The settings after `changes`, made against `version`; these where nothing is refused.
+    /// Returns a copy with `changes` applied, if `version` is current and all changes are valid.
     pub(crate) fn changed(&self, version: u64, changes: &[Change]) -> Result<Settings, Refusal> {
         if version != self.version {
             return Err(Refusal::Version { current: self.version });
@@ -100,12 +101,10 @@ impl Settings {
 
     fn change(&mut self, change: &Change) -> Result<(), Refusal> {
         match change {
-            // A member that has applied a newer kind of command cannot unlearn it.
+            // Newer kinds of command may already have been applied, and cannot be undone.
             Change::ClusterVersion(version) if *version < self.cluster_version => {
-                let why = format!(
-                    "cluster_version is {}, and never lowered: not to {version}",
-                    self.cluster_version
-                );
+                let why =
+                    format!("cluster_version is {} and cannot be lowered to {version}", self.cluster_version);
                 return Err(Refusal::Settings(why));
             }
             Change::ClusterVersion(version) => self.cluster_version = *version,

@@ -1,8 +1,10 @@
-//! Where the records lie: pages of 32, shared with snapshots and copied on the first write after one.
+//! Stores the records in pages of 32, which snapshots share copy-on-write.
 //!
-//! A snapshot of a million leases is a clone of 31,250 pointers, and an extend after it copies one page
-//! of less than 3 KiB at most once; the texts are not copied. A new record takes the lowest free slot, so that two members that applied the same
-//! log have the same slots, and so the same bytes in their snapshots.
+//! A snapshot of a million leases clones 31,250 pointers. The first write to a page after that
+//! copies less than 3 KiB, and no strings.
+//!
+//! A new record takes the lowest free slot. Members that applied the same log therefore have the
+//! same slots and byte-identical snapshots.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,11 +56,12 @@ impl Slab {
         (page * PAGE + within.unwrap_or(0)) as Slot
     }
 
-    /// Puts `lease` where a snapshot had it. Returns false where the slot is taken.
+    /// Puts `lease` into `slot`. Returns false if the slot is taken.
     pub(crate) fn put(&mut self, slot: Slot, lease: Lease) -> bool {
         let at = slot as usize / PAGE;
         if self.pages.len() <= at {
-            // A snapshot may have gaps: their empty pages are one page until they are written.
+            // A snapshot may have gaps. Their empty pages share one allocation until they are
+            // written.
             self.vacant.extend(self.pages.len() as u32..=at as u32);
             self.pages.resize(at + 1, Arc::default());
         }
@@ -89,7 +92,7 @@ impl Slab {
         walk(&self.pages)
     }
 
-    /// The pages as they are now; later writes copy.
+    /// A copy-on-write view of the pages.
     pub(crate) fn share(&self) -> Vec<Arc<Page>> {
         self.pages.clone()
     }

@@ -1,44 +1,52 @@
-//! The whole table as bytes, and back: tagged sections, each complete in itself.
+//! The binary encoding of the whole table, as a sequence of tagged sections.
 //!
-//! A snapshot is taken by [`Table::freeze`], which shares pages and histories with the table; the bytes are made
-//! from that elsewhere, while the table goes on. They depend on what was applied alone: records come in slot
-//! order, and slots are given out by rule. What the index of deadlines went through is not in them.
+//! [`Table::freeze`] takes a copy-on-write view, which another thread encodes while the table keeps
+//! changing. The bytes depend only on the applied batches: records are written in slot order, slots
+//! are assigned deterministically, and indexes are not stored.
 //!
 //! ```text
 //! section   ┌────────┬─────────────┬──────────────┬───────────────────────┐
 //!           │ tag u8 │ version = 1 │ length u32   │ body, of that length  │
 //!           └────────┴─────────────┴──────────────┴───────────────────────┘
 //!
-//! in this order, those marked * any number of times, at most 256 KiB each:
+//! Sections come in this order. Those marked * occur any number of times, at most 256 KiB each.
 //!
 //! tag 1  head        now u64 ns, revision u64, next token u64
-//!     2  settings    version u64, cluster version u32, count u32, count x (namespace text, limits)
-//!     7* credentials count u32, count x (id u64, credential), by id: behind 2, and none where there are none, so that a
-//!                    program that knows none reads the rest
-//!     3  namespaces  count u32, count x text, in order: those with records, numbered from 0
-//!     4* leases      count u32, count x lease, by slot
-//!     5* ends        count u32, count x end in history, by namespace, oldest first
-//!     6  tail        leases u64, ends in history u64: how many there were
+//!     2  settings    version u64, cluster version u32, count u32,
+//!                    count x (namespace text, limits)
+//!     7* credentials count u32, count x (id u64, credential), sorted by id
+//!     3  namespaces  count u32, count x text: those with records, sorted, numbered from 0
+//!     4* leases      count u32, count x lease, sorted by slot
+//!     5* ends        count u32, count x history item, by namespace, oldest first
+//!     6  tail        number of leases u64, number of history items u64
 //!
-//! lease     ┌──────────┬───────────────┬───────────┬──────────┬─────────────────────────────┐
-//!           │ slot u32 │ namespace u32 │ name text │ flags u8 │ what the flags say, in order│
-//!           └──────────┴───────────────┴───────────┴──────────┴─────────────────────────────┘
-//!   flag 1  held       holder text, instance u64, seq u64, token u64, ttl u64 ns, deadline u64 ns, remained u64 ns
-//!        2  confirmed  (nothing; only with 1)
+//! lease     ┌──────────┬───────────────┬───────────┬──────────┬──────────────────────────────┐
+//!           │ slot u32 │ namespace u32 │ name text │ flags u8 │ fields of each flag, in order│
+//!           └──────────┴───────────────┴───────────┴──────────┴──────────────────────────────┘
+//!   flag 1  held       holder text, instance u64, seq u64, token u64, ttl u64 ns,
+//!                      deadline u64 ns, remained u64 ns
+//!        2  confirmed  no fields (only with 1)
 //!        4  value      text (only with 1)
 //!        8  last end   end
-//!       16  pins       count u8 (1 to 16), count x (entity text, why text), in order
-//!       32  ending     why text, heir: option heir (only with 1)
-//!       64  cooldown   until u64 ns, admitted: option holder text, why, token u64 (only without 1)
+//!       16  pins       count u8 (1 to 16), count x (entity text, why text), sorted by entity
+//!       32  ending     why text, option successor (only with 1)
+//!       64  cooldown   until u64 ns, admitted holder: option text, why, token u64 (not with 1)
 //!
-//! end       token u64, holder text, instance u64, seq u64, why, at u64 ns, remained u64 ns
-//! why       u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred, 4 revoked (then a text), 5 restored
-//! end in history   namespace u32, slot u32, u8: 1 = the last end of that slot's lease, 0 = another, then end
+//! end           token u64, holder text, instance u64, seq u64, why, at u64 ns, remained u64 ns
+//! why           u8: 0 expired, 1 unconfirmed, 2 released, 3 transferred,
+//!               4 revoked (followed by a text), 5 restored
+//! history item  namespace u32, slot u32, u8: 1 = that slot's last end, 0 = an end follows
 //! ```
 //!
-//! Texts, options, heirs, limits and credentials are those of the [codec](crate::codec). A snapshot is refused whole if a
-//! section is missing, out of order, of another version or longer than it says, if a slot, name or token
-//! comes twice, or if it says what no table could: the members that sent it would disagree with us for ever.
+//! Texts, options, successors, limits and credentials use the batch [codec](crate::codec). A table
+//! without credentials has no section 7, so versions that predate credentials can read it.
+//!
+//! A member that loaded an invalid snapshot would diverge permanently. The decoder therefore
+//! rejects the whole snapshot if:
+//!
+//! * a section is missing, is out of order, or has an unknown version or a wrong length
+//! * a slot, name or token occurs twice
+//! * the contents violate an invariant of the table
 
 mod record;
 mod thaw;
@@ -60,10 +68,10 @@ const ENDS: u8 = 5;
 const TAIL: u8 = 6;
 const CREDENTIALS: u8 = 7;
 
-/// A section is closed before it grows past this, in bytes.
+/// A section is closed once it reaches this many bytes.
 const SECTION_BYTES: usize = 248 * 1024;
 
-/// A table that no longer changes.
+/// An immutable view of a table.
 #[derive(Debug)]
 pub struct Frozen {
     now: Time,
@@ -71,14 +79,13 @@ pub struct Frozen {
     next_token: Token,
     settings: Settings,
     pages: Vec<Arc<Page>>,
-    /// The namespaces with records, in order; a record's number of one leads to it by `ranks`.
+    /// The namespaces with records, sorted. `ranks` maps a namespace's id to its position here.
     spaces: Vec<(Namespace, History)>,
     ranks: Vec<u32>,
 }
 
 impl Table {
-    /// A view of the whole table that later batches do not change, to be encoded elsewhere. Cheap: it shares
-    /// what it can and copies on write.
+    /// Takes a cheap copy-on-write view of the whole table, for encoding on another thread.
     pub fn freeze(&self) -> Frozen {
         let used = || self.spaces.iter().filter(|(_, space)| !space.names.is_empty());
         let mut ranks = Vec::new();
@@ -99,8 +106,8 @@ impl Table {
 }
 
 impl Frozen {
-    /// The table as tagged sections, each at most a few hundred KiB, in an order and with bytes that depend on
-    /// what was applied alone.
+    /// Encodes the table as sections of at most a few hundred KiB. The output depends only on the
+    /// applied batches.
     pub fn sections(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let credentials =
             packed(CREDENTIALS, self.settings.credentials.iter(), |writer, (id, credential)| {
@@ -170,7 +177,7 @@ fn section(tag: u8, write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {
     bytes
 }
 
-/// As many things to a section as fit, and as many sections as it takes.
+/// Packs `things` into as many sections as needed.
 fn packed<T>(
     tag: u8,
     things: impl Iterator<Item = T>,

@@ -1,7 +1,7 @@
-//! A namespace: the names in it, what it allows, how much it has, and its history.
+//! The state of each namespace: name index, limits, counters and history.
 //!
-//! A namespace is there while it has a record or settings of its own. Its number is the table's own
-//! business: nothing outside, no outcome and no byte of a snapshot, depends on it.
+//! A namespace exists while it has a record or non-default settings. Its id is internal: no outcome
+//! or snapshot depends on it.
 
 use std::collections::BTreeMap;
 
@@ -16,9 +16,9 @@ pub(crate) struct Space {
     pub(crate) settings: NamespaceSettings,
     pub(crate) names: Names,
     pub(crate) history: History,
-    /// Names that are held.
+    /// The number of held keys.
     pub(crate) held: u64,
-    /// Names that are held, pinned or cooling down: what `leases_max` limits.
+    /// The number of keys that are held, pinned or in a cooldown. `leases_max` limits it.
     pub(crate) leases: u64,
 }
 
@@ -53,14 +53,14 @@ impl Spaces {
     pub(crate) fn get(&self, id: SpaceId) -> &Space {
         match self.spaces.get(id as usize) {
             Some(Some(space)) => space,
-            _ => crate::check::broken("a lease is in a namespace that is not there"),
+            _ => crate::check::broken("a lease's namespace does not exist"),
         }
     }
 
     pub(crate) fn get_mut(&mut self, id: SpaceId) -> &mut Space {
         match self.spaces.get_mut(id as usize) {
             Some(Some(space)) => space,
-            _ => crate::check::broken("a lease is in a namespace that is not there"),
+            _ => crate::check::broken("a lease's namespace does not exist"),
         }
     }
 
@@ -68,7 +68,7 @@ impl Spaces {
         self.spaces.get(id as usize).is_some_and(Option::is_some)
     }
 
-    /// The namespace's number; it is made where it is new.
+    /// Returns the namespace's id, and creates the namespace if necessary.
     pub(crate) fn enter(&mut self, namespace: &Namespace, settings: NamespaceSettings) -> SpaceId {
         if let Some(id) = self.id(namespace) {
             return id;
@@ -89,7 +89,7 @@ impl Spaces {
         at as SpaceId
     }
 
-    /// Forgets the namespace if nothing is left of it.
+    /// Removes the namespace if it has no records and default settings.
     pub(crate) fn leave(&mut self, id: SpaceId) {
         let space = self.get(id);
         if space.names.is_empty() && space.settings == NamespaceSettings::default() {

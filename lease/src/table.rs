@@ -1,32 +1,33 @@
-//! The lease table: what a batch does to it.
+//! The lease table, and how a batch is applied to it.
 //!
 //! ```text
-//!     batch {term, stamp, N, requests} ──▶ now = max(now, stamp) ──▶ sweep at most N ──▶ each request, in order
-//!                                                                                          │
-//!     Applied {outcomes, events, freed} ◀── its outcome ◀── effect or refusal ◀── what it touches is settled
+//! batch ──▶ now = max(now, stamp) ──▶ sweep ──▶ for each request: ──▶ outcomes, events, freed keys
+//!                                               settle, validate, execute
 //! ```
 //!
-//! Invariants ([`Table::check`] checks them):
+//! Invariants (see [`Table::check`]):
 //! * A name has at most one holder.
-//! * Tokens only grow; none is issued twice, not even after a restart.
-//! * A grant never becomes shorter while it is held; only a revoke ends it before its deadline.
-//! * `now` never runs backwards, and the same batches give the same table, to the byte.
+//! * Tokens only increase. None is issued twice, even after a restart.
+//! * A grant's deadline never moves back. Only a revoke takes a grant from its holder early.
+//! * `now` never decreases, and the same batches produce a byte-identical table.
 //!
-//! Finer points:
-//! * A command **touches** the lease of its key, or of its token as long as history knows the token. What is
-//!   over there ends first, whatever becomes of the command; one refused `late` by its `not_after`, and one of
-//!   another term, touches nothing. What the command itself makes over (an unpin of an overdue grant, say)
-//!   waits for the next sweep or touch.
-//! * A key counts as a lease while it is held, pinned or cooling down; a free key that is only remembered does
-//!   not count, and is bounded by the history's length.
-//! * `Granted::ttl` of a claim or extend is what was *asked*, and never more than is left: a holder may
-//!   reckon its belief from it. [`GrantView::ttl`] is the ttl that the deadline came from.
+//! Details:
+//! * A command **touches** the lease of its key or token. That lease is **settled** first: an
+//!   overdue grant or cooldown ends, even if the command is then refused. A command that missed its
+//!   `not_after`, or is from another term, touches nothing.
+//! * If the command itself lets a grant expire, such as an unpin after the deadline, the grant ends
+//!   at the next sweep or touch.
+//! * A key counts as a lease while it is held, pinned or in a cooldown. Other records exist only
+//!   for the history, which bounds their number.
+//! * `Granted::ttl` of a claim or extend is the *requested* ttl. It never exceeds the remaining
+//!   time, so a holder may compute its belief from it. `GrantView::ttl` is the ttl that set the
+//!   deadline.
 //! * A claim that acts as an extend raises the grant's seq to its own.
-//! * A pin again by the same entity takes its new reason, and is no event.
-//! * A second revoke keeps of the first what it leaves out: an heir, and a reason that is not empty. It is an event
-//!   if reason or heir is new.
-//! * A new value is an event only where it differs.
-//! * When a grant is handed on, its end is told before the new grant.
+//! * A repeated pin by the same entity updates the reason, and produces no event.
+//! * A repeated revoke keeps the earlier successor and reason if it omits them. It produces an
+//!   event only if one of them changes.
+//! * Setting a value produces an event only if the value changes.
+//! * When a key passes to a successor, the event for the end precedes the event for the new grant.
 
 use crate::deadline::Deadlines;
 use crate::record::{Lease, Revoked, Slot};
@@ -35,10 +36,10 @@ use crate::space::Spaces;
 use crate::tokens::{Tokens, Trace};
 use crate::*;
 
-/// How many commands ahead their records are fetched into the processor's cache.
+/// The number of commands for which records are prefetched together.
 const WARM: usize = 32;
 
-/// Who holds which name, until when, under which token.
+/// The replicated state machine: all leases, their history, and the settings.
 #[derive(Debug, Default)]
 pub struct Table {
     pub(crate) now: Time,
@@ -53,23 +54,24 @@ pub struct Table {
     pub(crate) cooling: u64,
 }
 
-/// What a batch has done so far.
+/// The state of a batch while it is applied.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) applied: Applied,
-    /// The first token that this batch could mint: a grant with a lower one was there before.
+    /// The first token that this batch can issue. Grants with lower tokens predate the batch.
     pub(crate) first: Token,
-    /// The record that the command may have left without a reason to be kept.
+    /// A record that the current command may have left unused.
     pub(crate) untidy: Option<Slot>,
 }
 
 impl Table {
-    /// An empty table whose tokens start in `epoch` (the upper 32 bits). Token 0 is never given out.
+    /// An empty table whose tokens start in `epoch` (the upper 32 bits). Token 0 is never given
+    /// out.
     pub fn new(epoch: u32) -> Table {
         Table { next_token: Token::from_u64(u64::from(epoch) << 32 | 1), ..Table::default() }
     }
 
-    /// Applies one committed batch of an entry of `term`.
+    /// Applies a committed batch. `term` is the term of its log entry.
     pub fn apply(&mut self, term: u64, batch: &Batch) -> Applied {
         let foreign = batch.term != term;
         #[cfg(planted)]
@@ -98,15 +100,16 @@ impl Table {
         Step { applied, first: self.next_token, untidy: None }
     }
 
-    /// Of the keys that were not claimable when the batch came, those that are now.
+    /// Completes the batch. Drops keys from `freed` that are not free at its end.
     pub(crate) fn finish(&self, mut step: Step) -> Applied {
         step.applied.freed.retain(|key| self.is_free(key));
         step.applied
     }
 
-    /// Reads what the extends among `commands` will need, and does nothing with it. Among a million leases each is
-    /// a chain of cache misses; here the chains of many run side by side, which one command after the
-    /// other does not let them, and the extends take half the time.
+    /// Prefetches the records that the extends among `commands` will change.
+    ///
+    /// With a million leases, each lookup is a chain of cache misses. This loop lets many chains
+    /// overlap, which halves the time of an extend.
     pub fn warm<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
         let mut commands = commands.peekable();
         while commands.peek().is_some() {
@@ -142,7 +145,7 @@ impl Table {
         outcome
     }
 
-    /// The effect of a command that was judged good.
+    /// Executes a validated command.
     fn carry_out(&mut self, slot: Option<Slot>, command: &Command, step: &mut Step) -> Outcome {
         match command {
             Command::Claim(claim) => self.claim(slot, claim, step),
@@ -165,8 +168,8 @@ impl Table {
         if self.lease(slot).grant.is_some() {
             return self.claim_again(slot, claim, step);
         }
-        // It was not everyone's to claim, and may be by the batch's end; unless what it cools down from ended in this very batch,
-        // which has noted it.
+        // The key was in a cooldown, and may be free by the end of the batch. It is already in
+        // `freed` if the preceding grant ended in this batch.
         if self.lease(slot).cooldown().is_some() && !step.applied.freed.contains(&claim.key) {
             step.applied.freed.push(claim.key.clone());
         }
@@ -175,7 +178,7 @@ impl Table {
         self.tell_granted(slot, claim.key.clone(), claim.holder.clone(), step)
     }
 
-    /// A claim of the grant's own holder: as an extend, same token.
+    /// A claim by the current holder acts as an extend, and keeps the token.
     fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut Step) -> Outcome {
         let Outcome::Extended(granted) = self.extend(slot, claim.ttl, step) else {
             check::broken("an extend did not extend")
@@ -287,7 +290,7 @@ impl Table {
 
     fn set(&mut self, version: u64, changes: &[Change], step: &mut Step) -> Outcome {
         let Ok(next) = self.judge_set(version, changes) else {
-            check::broken("a change was judged twice, and twice otherwise")
+            check::broken("a validated settings change failed")
         };
         self.settings = next;
         for namespace in changes.iter().filter_map(Change::namespace) {
@@ -318,10 +321,11 @@ impl Table {
         step.applied.events.push(Event { revision: self.revision, what });
     }
 
-    /// Tells of the grant of `slot`, whose key and holder these are: who made it has them at hand, to be shared.
+    /// Emits the event for the new grant of `slot`. The caller passes `key` and `holder` to avoid
+    /// allocating them again.
     pub(crate) fn tell_granted(&mut self, slot: Slot, key: Key, holder: Holder, step: &mut Step) -> Outcome {
         let lease = self.lease(slot);
-        let Some(grant) = &lease.grant else { check::broken("a grant was made and is not there") };
+        let Some(grant) = &lease.grant else { check::broken("a new grant is missing") };
         let outcome = granted(lease, grant.ttl);
         let what = What::Granted {
             key,
@@ -335,13 +339,13 @@ impl Table {
     }
 }
 
-/// What the holder is told of the grant, for the `ttl` that it asked.
+/// The grant as reported to its holder, with the requested `ttl`.
 fn granted(lease: &Lease, ttl: Ttl) -> Granted {
-    let Some(grant) = &lease.grant else { check::broken("a grant is told of and is not there") };
+    let Some(grant) = &lease.grant else { check::broken("the grant to report is missing") };
     Granted { token: grant.token, ttl, deadline: grant.deadline, confirmed: lease.confirmed }
 }
 
-/// The record that the judge saw.
+/// Unwraps the slot of a validated command.
 fn there(slot: Option<Slot>) -> Slot {
-    slot.unwrap_or_else(|| check::broken("a command was judged good on a lease that is not there"))
+    slot.unwrap_or_else(|| check::broken("a validated command has no lease"))
 }

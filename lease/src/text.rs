@@ -1,13 +1,13 @@
-//! How text that others wrote stands in messages: so that it cannot hide, forge a line, move the reader's cursor, or end the
-//! quotes that it stands in.
+//! Escapes untrusted text for messages. Escaped text cannot hide characters, forge a log line, move
+//! the cursor, or break out of its quotes.
 
 use std::fmt::{self, Write};
 
-/// The most characters of a text that [`Quoted`] shows.
+/// The maximum number of characters that [`Quoted`] shows.
 pub const SHOWN_CHARS_MAX: usize = 64;
 
-/// Whether a reader would not see `character` as what it is: control characters, line and paragraph separators, and the marks
-/// that reorder or hide text, with which a name could be made to look like another.
+/// Whether `character` is invisible: a control character, a line or paragraph separator, or a
+/// bidirectional or zero-width mark. These can make one name look like another.
 pub fn is_hidden(character: char) -> bool {
     character.is_control()
         || matches!(
@@ -16,7 +16,7 @@ pub fn is_hidden(character: char) -> bool {
         )
 }
 
-/// Displays a text with what is hidden in it escaped; its quotes and backslashes stay.
+/// Displays text with invisible characters escaped. Quotes and backslashes are unchanged.
 #[derive(Clone, Copy, Debug)]
 pub struct Shown<'a>(pub &'a str);
 
@@ -26,8 +26,8 @@ impl fmt::Display for Shown<'_> {
     }
 }
 
-/// Displays a text in quotes, what is hidden in it escaped, and quotes and backslashes too; a text of more than
-/// [`SHOWN_CHARS_MAX`] characters is cut, with `…` behind the quotes.
+/// Displays text in quotes, and escapes invisible characters, quotes and backslashes. Truncates it
+/// after [`SHOWN_CHARS_MAX`] characters, and then appends `…`.
 #[derive(Clone, Copy, Debug)]
 pub struct Quoted<'a>(pub &'a str);
 
@@ -48,7 +48,7 @@ impl fmt::Display for Quoted<'_> {
 
 fn show(character: char, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match character {
-        // A line end as `\n`, which readers know.
+        // Prefer familiar escapes such as `\n`.
         control if control.is_control() => write!(f, "{}", control.escape_debug()),
         hidden if is_hidden(hidden) => write!(f, "{}", hidden.escape_unicode()),
         plain => f.write_char(plain),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_cannot_end_the_quotes_that_it_stands_in() {
+    fn text_cannot_break_out_of_its_quotes() {
         assert_eq!(Quoted(r#"a" is held; "b\"#).to_string(), r#""a\" is held; \"b\\""#);
         assert_eq!(Shown(r#"field "a\b""#).to_string(), r#"field "a\b""#, "a message's own quotes stay");
     }

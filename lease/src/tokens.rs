@@ -1,9 +1,9 @@
-//! From a token to its record: for living grants, and for ends that are still remembered.
+//! The index from tokens to records, for live grants and retained ends.
 //!
-//! Tokens come from one counter and end in about the order in which they came, so they lie in chunks of
-//! 256 neighbours, each a sorted vector: 8 bytes a token, where a tree or a hash table takes 30. In a chunk
-//! from which nothing is missing yet, the token is its own place; otherwise the search is as wide as the
-//! number of those missing.
+//! Tokens come from one counter and end in roughly the same order. The index therefore keeps each
+//! run of 256 tokens in a sorted vector. This takes 8 bytes per token, compared with 30 for a tree
+//! or hash table. In a full chunk, a token's low byte is its position. Each missing token widens
+//! the search by one.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use crate::record::Slot;
 
 const CHUNK: usize = 256;
 
-/// What the table still knows of a token.
+/// The state of an indexed token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trace {
-    /// Its grant lives.
+    /// Its grant is live.
     Lives,
     /// Its end is in the namespace's history.
     InHistory,
-    /// History has rolled past its end, which is kept as the last one of a key that is in use.
+    /// Its end has left the history, but is retained as the last end of a key in use.
     LastEnd,
 }
 
@@ -45,7 +45,7 @@ impl Tokens {
         Some((entry.slot, entry.trace))
     }
 
-    /// Notes what is known of `token` now.
+    /// Inserts or updates the entry of `token`.
     pub(crate) fn set(&mut self, token: Token, slot: Slot, trace: Trace) {
         let (high, low) = split(token);
         let chunk = self.chunks.entry(high).or_default();
@@ -81,7 +81,8 @@ fn split(token: Token) -> (u64, u8) {
     (token.as_u64() >> 8, token.as_u64() as u8)
 }
 
-/// Each missing token shifts the entry left by at most one, so its index is between `low - missing` and `low`.
+/// Each missing token shifts the entry left by at most one, so its index is between `low - missing`
+/// and `low`.
 fn find(chunk: &[Entry], low: u8) -> Result<usize, usize> {
     let end = chunk.len().min(low as usize + 1);
     let start = (low as usize).saturating_sub(CHUNK - chunk.len()).min(end);

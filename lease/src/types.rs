@@ -1,4 +1,4 @@
-//! The words of the domain as types: parsed once at the edge, trusted inside.
+//! The basic domain types. They are validated when parsed, and trusted afterwards.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use crate::{NAME_BYTES_MAX, NAMESPACE_BYTES_MAX, VALUE_BYTES_MAX, WHY_BYTES_MAX, is_hidden};
 
-/// A reading of the lease clock, in nanoseconds since the cluster's first batch. Never a wall clock.
+/// A reading of the lease clock, in nanoseconds since the cluster's first batch. Never a wall
+/// clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(u64);
 
@@ -24,12 +25,12 @@ impl Time {
         self.0
     }
 
-    /// The reading `ttl` later; stays at the largest reading instead of wrapping.
+    /// Adds `ttl`, saturating on overflow.
     pub const fn after(self, ttl: Ttl) -> Time {
         Time(self.0.saturating_add(ttl.0))
     }
 
-    /// How long from `self` until `later`: zero where that is past.
+    /// The time from `self` until `later`, or zero if `later` has passed.
     pub const fn until(self, later: Time) -> Ttl {
         Ttl(later.0.saturating_sub(self.0))
     }
@@ -40,7 +41,7 @@ impl Time {
 pub struct Ttl(u64);
 
 impl Ttl {
-    /// No time at all.
+    /// The zero duration.
     pub const ZERO: Ttl = Ttl(0);
 
     /// A length of `millis` milliseconds.
@@ -64,8 +65,8 @@ impl Ttl {
     }
 }
 
-/// Names one grant, and fences with it: 32 bits of epoch above 32 bits of counter, strictly higher for
-/// every grant of the cluster, never reused, kept over extends.
+/// A fencing token, which identifies one grant: a 32-bit epoch above a 32-bit counter. Each new
+/// grant in the cluster has a higher token. Extends keep the token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(u64);
 
@@ -86,12 +87,13 @@ impl Token {
     }
 }
 
-/// Which life of a holder: a random number made once a session. Zero is a *forced* grant's, which the
-/// holder's first claim takes over.
+/// An incarnation of a holder: a random number chosen once per session. Zero marks a *forced*
+/// grant, which the holder's first claim takes over.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instance(pub u64);
 
-/// An instance proves that a call is its holder's, so that it is not shown: 16 bits of a hash tell one from another.
+/// An instance proves that a call comes from the holder, so it is secret. This prints a 16-bit hash
+/// of it.
 impl fmt::Debug for Instance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Instance(#{:04x})", self.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48)
@@ -115,24 +117,25 @@ pub enum InvalidName {
     TooLong {
         /// Its length in bytes.
         bytes: usize,
-        /// The most allowed.
+        /// The maximum length in bytes.
         limit: usize,
     },
     /// A control character, or one that reorders or hides text: see [`is_hidden`].
     Forbidden {
-        /// Where, in bytes from the start.
+        /// The byte offset.
         offset: usize,
         /// The character.
         character: char,
     },
     /// White space at its start or end, which a reader would not see.
     Surrounded {
-        /// Where, in bytes from the start.
+        /// The byte offset.
         offset: usize,
     },
-    /// A path segment `.` or `..`, which HTTP clients resolve before they send it: nobody could ask for the name.
+    /// A path segment `.` or `..`. HTTP clients resolve these before sending, so the name would be
+    /// unreachable.
     Dots {
-        /// Where, in bytes from the start.
+        /// The byte offset.
         offset: usize,
         /// The segment.
         segment: &'static str,
@@ -197,7 +200,7 @@ macro_rules! text_type {
         pub struct $type(Arc<str>);
 
         impl $type {
-            /// Checks `text` and takes it.
+            /// Validates `text`.
             ///
             /// # Errors
             /// [`InvalidName`] names the offending byte or the limit.
@@ -206,9 +209,8 @@ macro_rules! text_type {
                 Ok($type(text.into()))
             }
 
-            /// Takes text that was accepted once and comes back from the log or a snapshot: the length
-            /// is checked, the characters are not, so that a rule made stricter later cannot make an
-            /// old log unreadable.
+            /// Accepts text from the log or a snapshot. Checks only the length, so that stricter
+            /// rules for characters cannot make an old log unreadable.
             pub(crate) fn stored(text: &str) -> Option<$type> {
                 (text.len() <= $limit).then(|| $type(text.into()))
             }
@@ -248,31 +250,32 @@ text_type!(
     Name, check_name, NAME_BYTES_MAX
 );
 text_type!(
-    /// Who holds a lease, or would: an opaque string of 1 to 256 bytes of UTF-8, such as `mysql/0`.
+    /// The name of a holder or claimant: an opaque string of 1 to 256 bytes of UTF-8, such as
+    /// `mysql/0`.
     Holder, check_name, NAME_BYTES_MAX
 );
 text_type!(
-    /// Who pins a lease: 1 to 256 bytes of UTF-8.
+    /// The owner of a pin: 1 to 256 bytes of UTF-8.
     Entity, check_name, NAME_BYTES_MAX
 );
 text_type!(
-    /// What a holder tells readers of its lease, such as where to reach it: up to 1 KiB of UTF-8.
+    /// A value that a holder publishes with its grant, such as its address: up to 1 KiB of UTF-8.
     Value, check_value, VALUE_BYTES_MAX
 );
 text_type!(
-    /// A person's reason for a pin or a revoke: up to 256 bytes of UTF-8, perhaps none.
+    /// The reason for a pin or a revoke: 0 to 256 bytes of UTF-8.
     Reason, check_text, WHY_BYTES_MAX
 );
 
 impl Name {
-    /// Takes text that a table keeps, which was a name when it came.
+    /// Wraps an already validated name from a record.
     pub(crate) fn kept(text: &str) -> Name {
         Name(text.into())
     }
 }
 
 impl Holder {
-    /// Takes text that a table keeps, which was a holder when it came.
+    /// Wraps an already validated holder from a record.
     pub(crate) fn kept(text: &str) -> Holder {
         Holder(text.into())
     }
@@ -285,12 +288,12 @@ fn check_value(text: &str, limit: usize) -> Result<(), InvalidName> {
     }
 }
 
-/// What a lease is known by.
+/// Identifies a lease.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// Its namespace.
     pub namespace: Namespace,
-    /// Its name there.
+    /// Its name within the namespace.
     pub name: Name,
 }
 

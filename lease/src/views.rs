@@ -1,8 +1,7 @@
-//! What readers see: single leases, lists in key order, counts, history.
+//! Reads of the table: single leases, lists in key order, counts and history.
 //!
-//! A read shows what the table holds. A grant that is over but not yet swept is still shown as held, with
-//! nothing remaining, and its key is not free: it becomes so in the batch that ends it, and whoever waits is
-//! told then.
+//! Reads never expire anything. An overdue grant is shown as held, with no time remaining, until a
+//! batch ends it. That batch also frees the key and wakes its waiters.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
@@ -16,26 +15,26 @@ use crate::{
 /// A lease as readers see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseView {
-    /// Which key.
+    /// The key.
     pub key: Key,
-    /// The grant, where it is held.
+    /// The grant, if the key is held.
     pub grant: Option<GrantView>,
-    /// Until when only one holder may claim it, where it expired lately.
+    /// The cooldown, if any.
     pub cooldown: Option<CooldownView>,
-    /// Who pins it, in order, and why.
+    /// The owner and reason of each pin, sorted by owner.
     pub pins: Vec<(Entity, Reason)>,
-    /// Its last end, where history still knows.
+    /// The last end, if it is still retained.
     pub last_end: Option<End>,
 }
 
-/// A living grant as readers see it.
+/// A live grant as readers see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantView {
-    /// Who holds it.
+    /// The holder.
     pub holder: Holder,
-    /// Which life of that holder. No reply or list shows it.
+    /// The holder's incarnation. Never included in a response.
     pub instance: Instance,
-    /// The number of the claim that made it.
+    /// The sequence number of its claim.
     pub seq: Seq,
     /// Its token.
     pub token: Token,
@@ -45,38 +44,38 @@ pub struct GrantView {
     pub deadline: Time,
     /// Whether its holder has confirmed it.
     pub confirmed: bool,
-    /// The operator's reason, where it is ending.
+    /// The operator's reason, if the grant was revoked.
     pub ending: Option<Reason>,
-    /// Who is granted the lease then, where it is ending and a revoke named one.
+    /// The successor, if a revoke named one.
     pub heir: Option<Holder>,
-    /// What its readers see.
+    /// The published value.
     pub value: Option<Value>,
 }
 
-/// A cooldown, or a key that nobody may claim.
+/// A cooldown after an expiry or a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CooldownView {
-    /// Until when.
+    /// When it ends.
     pub until: Time,
-    /// Who may claim; none where nobody may.
+    /// The only holder that may claim the key. `None` refuses all claims.
     pub admitted: Option<Holder>,
-    /// How the grant before it ended.
+    /// Why the preceding grant ended.
     pub why: Why,
 }
 
-/// Whose a grant is or was. A token never changes its key.
+/// The key and instance of a live or ended grant. A token's key never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantOf<'a> {
     /// The namespace of its key.
     pub namespace: &'a Namespace,
     /// The name of its key.
     pub name: &'a str,
-    /// Which life of its holder.
+    /// The holder's incarnation.
     pub instance: Instance,
 }
 
 impl GrantOf<'_> {
-    /// Whether it is or was one of `key`.
+    /// Whether the grant belongs to `key`.
     pub fn is_of(&self, key: &Key) -> bool {
         self.name == key.name.as_str() && *self.namespace == key.namespace
     }
@@ -87,11 +86,11 @@ impl GrantOf<'_> {
 pub struct Filter {
     /// Only in this namespace.
     pub namespace: Option<Namespace>,
-    /// Only names that start so.
+    /// Only names with this prefix.
     pub prefix: Option<String>,
     /// Only held by this holder.
     pub holder: Option<Holder>,
-    /// Where a holder is given: or by one of these, which are other spellings of the same name.
+    /// Other spellings of `holder` that also match. Ignored without `holder`.
     pub other_holders: Vec<Holder>,
 }
 
@@ -111,35 +110,37 @@ impl Table {
         self.next_token
     }
 
-    /// The token of the newest grant; none where none was made in this epoch.
+    /// The token of the newest grant, or `None` if this epoch has issued none.
     pub fn newest_token(&self) -> Option<Token> {
         let newest = self.next_token.as_u64().saturating_sub(1);
         // The counter of an epoch starts at 1.
         (newest as u32 != 0).then(|| Token::from_u64(newest))
     }
 
-    /// How many keys nobody may claim, because of a restore. Walks over the whole table.
+    /// The number of keys that a restore has blocked. Scans the whole table.
     pub fn unclaimable(&self) -> u64 {
         self.slab.iter().filter(|(_, lease)| lease.is_unclaimable()).count() as u64
     }
 
-    /// The settings' version, the cluster's version, and each namespace's settings that are not the defaults.
+    /// The replicated settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// Whether anything needs time to pass: a grant (pinned ones too), a cooldown or an unclaimable key.
+    /// Whether the lease clock must keep advancing: true if any grant (even a pinned one) or
+    /// cooldown exists.
     pub fn needs_ticks(&self) -> bool {
         self.held + self.cooling > 0
     }
 
-    /// The lease of `key`, if the table or its history knows of it.
+    /// The lease of `key`, if it is in use or in the history.
     pub fn get(&self, key: &Key) -> Option<LeaseView> {
         let slot = self.slot(key)?;
         Some(self.slab.get(slot)?.view(&key.namespace))
     }
 
-    /// The keys that have a namespace or a name of which `is_wanted` holds, in no order. Walks over the whole table.
+    /// The keys with a namespace or name that satisfies `is_wanted`, unordered. Scans the whole
+    /// table.
     pub fn keys(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<Key> {
         let wanted = self.slab.iter().filter(|(_, lease)| {
             is_wanted(lease.name()) || is_wanted(self.spaces.get(lease.space).namespace.as_str())
@@ -147,13 +148,13 @@ impl Table {
         wanted.map(|(slot, _)| self.key(slot)).collect()
     }
 
-    /// Whether a claim on `key` by anyone could be granted now: neither held nor cooling down. A grant that is
-    /// over but not swept is still held here; it is free from the batch on that ends it.
+    /// Whether `key` is neither held nor in a cooldown. An overdue grant counts as held until a
+    /// batch ends it.
     pub fn is_free(&self, key: &Key) -> bool {
         self.slot(key).and_then(|slot| self.slab.get(slot)).is_none_or(Lease::is_free)
     }
 
-    /// The living grant of `token`.
+    /// The live grant with `token`.
     pub fn grant(&self, token: Token) -> Option<(Key, GrantView)> {
         let (slot, _) = self.tokens.get(token)?;
         let lease = self.slab.get(slot)?;
@@ -161,7 +162,7 @@ impl Table {
         Some((self.spaces.get(lease.space).key(lease), grant))
     }
 
-    /// Whose the grant of `token` is or was, as long as history knows.
+    /// The key and instance of the grant with `token`, if it is live or its end is retained.
     pub fn whose(&self, token: Token) -> Option<GrantOf<'_>> {
         let (slot, _) = self.tokens.get(token)?;
         let lease = self.slab.get(slot)?;
@@ -172,8 +173,8 @@ impl Table {
         Some(GrantOf { namespace: &self.spaces.get(lease.space).namespace, name: lease.name(), instance })
     }
 
-    /// At most `limit` leases that match, in key order, after `after`. Free names are listed only where they
-    /// are pinned or cooling down. With a holder given, it may walk over every lease to find `limit` of them.
+    /// At most `limit` matching leases after `after`, in key order. Unheld keys are listed only if
+    /// pinned or in a cooldown. Filtering by holder may scan every lease.
     pub fn list(&self, filter: &Filter, after: Option<&Key>, limit: usize) -> Vec<LeaseView> {
         let first = filter.namespace.as_ref().max(after.map(|key| &key.namespace));
         let spaces = self.spaces.range(first).take_while(|space| is_wanted(space, filter));
@@ -184,7 +185,7 @@ impl Table {
         leases.take(limit).collect()
     }
 
-    /// How many leases are held that match.
+    /// The number of held leases that match.
     pub fn count(&self, filter: &Filter) -> u64 {
         let spaces =
             self.spaces.range(filter.namespace.as_ref()).take_while(|space| is_wanted(space, filter));
@@ -195,8 +196,8 @@ impl Table {
         spaces.map(held).sum()
     }
 
-    /// The newest `limit` ends of `namespace`, the newest first; of one name only, where given. The last end of
-    /// a key in use is there also when the namespace's history has rolled past it, if its name is given.
+    /// The newest `limit` ends of `namespace`, newest first, optionally for one `name` only. With
+    /// `name`, the last end of a key in use is returned even if it has left the history.
     pub fn history(&self, namespace: &Namespace, name: Option<&Name>, limit: usize) -> Vec<(Key, End)> {
         let Some(space) = self.spaces.find(namespace) else { return Vec::new() };
         let of = |lease: &Lease, end: &End| (space.key(lease), end.clone());

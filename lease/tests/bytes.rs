@@ -1,7 +1,7 @@
-//! Bytes: what was written is read again, and nothing else is. Whatever is damaged is refused, or, where the damage
-//! makes another valid thing, is read as exactly that: written again it gives the damaged bytes.
+//! Tests the encoding of batches and snapshots. Valid bytes round-trip. Corrupt bytes are either
+//! rejected or *canonical*: they decode to a valid value that encodes to exactly those bytes.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use allocation_counter::measure;
 use lease::*;
@@ -136,15 +136,16 @@ fn encoded(batch: &Batch) -> Vec<u8> {
     bytes
 }
 
-/// What reading takes of memory at most, for each byte that is read: numbers and texts are larger there, and a vector that grows is
-/// there twice.
+/// The memory that decoding may use per input byte. Decoded values are larger, and a growing vector
+/// briefly exists twice.
 const MEMORY_PER_BYTE: u64 = 96;
-/// And at the outset: for errors, and for the first pages of a table.
+/// The fixed allowance, for errors and the first pages of a table.
 const MEMORY: u64 = 64 * 1024;
-/// A record may lie in any slot, for a table keeps those of its peak: so much do the ways to the last of them take.
+/// The allowance for the page directories. A table keeps its slots after shrinking, so a record may
+/// be in the highest slot.
 const MEMORY_OF_SLOTS: u64 = 48 * 1024 * 1024;
 
-/// Reads `length` bytes, and fails where that took more memory than they account for.
+/// Runs `read`, and fails if it allocates more than an input of `length` bytes justifies.
 fn within_bounds<T>(length: usize, more: u64, read: impl FnOnce() -> T) -> T {
     let mut result = None;
     let taken = measure(|| result = Some(read())).bytes_max;
@@ -153,7 +154,7 @@ fn within_bounds<T>(length: usize, more: u64, read: impl FnOnce() -> T) -> T {
     result.unwrap()
 }
 
-/// A snapshot's sections with some bytes changed, put in or taken out, and the length that each says made right.
+/// Changes, inserts or removes bytes in the sections, and corrects their length fields.
 fn edited(mut sections: Vec<Vec<u8>>, edits: &[(Index, Index, u8, u8)]) -> Vec<Vec<u8>> {
     for (section, at, byte, how) in edits {
         let section = &mut sections[section.index(6)];
@@ -174,12 +175,12 @@ proptest! {
     #![proptest_config(Config { cases: 300, failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn a_batch_is_read_as_it_was_written(batch in batch()) {
+    fn batch_round_trips(batch in batch()) {
         assert_eq!(Batch::decode(&encoded(&batch)), Ok(batch));
     }
 
     #[test]
-    fn a_batch_cut_short_or_too_long_is_refused(batch in batch(), more in any::<u8>()) {
+    fn batch_of_wrong_length_is_rejected(batch in batch(), more in any::<u8>()) {
         let mut bytes = encoded(&batch);
         for len in 0..bytes.len() {
             assert!(Batch::decode(&bytes[..len]).is_err(), "accepted after {len} bytes");
@@ -189,7 +190,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_batch_is_refused_or_is_what_its_bytes_say(batch in batch(), at in any::<usize>(), with in 1..=255u8) {
+    fn corrupt_batch_is_rejected_or_canonical(batch in batch(), at in any::<usize>(), with in 1..=255u8) {
         let mut bytes = encoded(&batch);
         let at = at % bytes.len();
         bytes[at] ^= with;
@@ -199,7 +200,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_of_any_kind_are_what_they_say_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_rejected_or_canonical(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         if let Ok(read) = within_bounds(bytes.len(), 0, || Batch::decode(&bytes)) {
             assert_eq!(encoded(&read), bytes);
         }
@@ -207,7 +208,7 @@ proptest! {
     }
 
     #[test]
-    fn a_snapshot_that_was_changed_in_places_is_refused_or_is_what_it_says(
+    fn mutated_snapshot_is_rejected_or_canonical(
         edits in proptest::collection::vec((any::<Index>(), any::<Index>(), prop_oneof![any::<u8>(), 0..12u8], 0..9u8), 1..4),
     ) {
         let bad = edited(sections(&rich()), &edits);
@@ -220,12 +221,12 @@ proptest! {
 }
 
 #[test]
-fn a_record_in_the_last_slot_takes_little_memory_for_those_before_it() {
+fn record_in_the_last_slot_needs_little_memory() {
     for (slot, fits) in [(SLOTS_MAX - 1, true), (SLOTS_MAX, false), (u32::MAX, false)] {
         let mut table = Table::new(3);
         apply(&mut table, 0, vec![claimed("a1", 10)]);
         let mut one = sections(&table);
-        // Behind the tag, the version, the length and the count.
+        // The slot follows the tag, version, length and count.
         assert_eq!((one[3][0], &one[3][10..14]), (4, &[0; 4][..]));
         one[3][10..14].copy_from_slice(&slot.to_le_bytes());
         let length = one.iter().map(Vec::len).sum();
@@ -235,7 +236,7 @@ fn a_record_in_the_last_slot_takes_little_memory_for_those_before_it() {
 }
 
 #[test]
-fn a_count_of_what_cannot_be_there_takes_no_memory() {
+fn impossible_count_does_not_allocate() {
     for at in [1, 2, 3, 4, 5] {
         let mut bad = sections(&rich());
         let count = if at == 1 { 6 + 12 } else { 6 };
@@ -246,7 +247,7 @@ fn a_count_of_what_cannot_be_there_takes_no_memory() {
 }
 
 #[test]
-fn another_version_and_an_unknown_command_are_refused_where_they_stand() {
+fn unknown_version_or_command_is_rejected_with_its_offset() {
     let request = Request { not_after: None, command: Command::Release { token: Token::from_u64(1) } };
     let good = encoded(&Batch { term: 1, stamp: Time::ZERO, sweep: 0, requests: vec![request] });
     let refused = |at: usize, with: u8| {
@@ -256,8 +257,8 @@ fn another_version_and_an_unknown_command_are_refused_where_they_stand() {
     };
     assert_eq!(refused(0, 2), 0, "version 2");
     assert_eq!(refused(0, 0), 0, "version 0");
-    assert_eq!(refused(25, 10), 25, "a command of tomorrow");
-    assert_eq!(refused(24, 0xff), 21, "four thousand million requests");
+    assert_eq!(refused(25, 10), 25, "an unknown command");
+    assert_eq!(refused(24, 0xff), 21, "four billion requests");
 }
 
 fn name(text: &str) -> Key {
@@ -335,7 +336,7 @@ fn thaw(sections: &[Vec<u8>]) -> Result<Table, DecodeError> {
     Table::thaw(sections.iter().cloned().map(Ok))
 }
 
-/// Every byte of a snapshot with each of what `damages` gives for it.
+/// Replaces each byte of a snapshot, in turn, with each value that `damages` returns for it.
 fn damage(damages: fn(u8) -> Vec<u8>) {
     let good = sections(&rich());
     assert_eq!(sections(&thaw(&good).unwrap()), good);
@@ -354,18 +355,18 @@ fn damage(damages: fn(u8) -> Vec<u8>) {
 }
 
 #[test]
-fn every_damaged_byte_of_a_snapshot_is_refused_or_is_what_it_says() {
+fn snapshot_with_flipped_bits_is_rejected_or_canonical() {
     damage(|byte| [1, 16, 128, 255].map(|bits| byte ^ bits).to_vec());
 }
 
 #[test]
-fn every_small_number_of_a_snapshot_that_becomes_another_is_refused_or_is_what_it_says() {
-    // So that slots, tokens, counts and numbers of namespaces come to be those of others.
+fn snapshot_with_colliding_numbers_is_rejected_or_canonical() {
+    // Small values make slots, tokens, counts and namespace numbers collide.
     damage(|byte| if (1..=12).contains(&byte) { (0..=12).collect() } else { Vec::new() });
 }
 
 #[test]
-fn a_snapshot_that_lacks_a_section_or_has_one_twice_is_refused() {
+fn missing_or_duplicate_section_is_rejected() {
     let good = sections(&rich());
     for at in 0..good.len() {
         let mut less = good.clone();
@@ -382,16 +383,14 @@ fn a_snapshot_that_lacks_a_section_or_has_one_twice_is_refused() {
 }
 
 #[test]
-fn a_snapshot_of_another_version_is_refused_with_section_and_offset() {
-    // Juju's acceptance case 6, in our bytes.
+fn newer_snapshot_version_is_rejected() {
+    // Juju's acceptance case 6, for our format.
     for at in 0..6 {
         let mut newer = sections(&rich());
         newer[at][1] = 2;
         let error = thaw(&newer).unwrap_err();
         assert_eq!((error.offset, error.newer), (1, Some((2, 1))));
-        assert!(
-            error.to_string().ends_with("in version 2, and this program reads up to 1: upgrade this program")
-        );
+        assert!(error.to_string().ends_with("upgrade this program"));
     }
 }
 

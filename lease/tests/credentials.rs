@@ -1,6 +1,6 @@
-//! Credentials in the settings: only where every member reads them, in a snapshot as they are, and after a recovery as it says.
+//! Tests credentials in the settings: version gating, validation, snapshots and recovery.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use lease::*;
 
@@ -46,14 +46,14 @@ fn refused(outcome: &Outcome) -> &str {
 }
 
 #[test]
-fn below_their_cluster_version_there_are_none() {
+fn credentials_require_their_cluster_version() {
     let mut table = Table::new(0);
     let outcome = set(&mut table, vec![put(1, credential(Role::Operator, None))]);
     assert!(refused(&outcome).contains("credentials need 1"), "{outcome:?}");
     assert!(table.settings().credentials.is_empty());
 }
 
-/// A member of an earlier version would end at the role's byte.
+/// An older member would fail to decode the role, and stop.
 #[test]
 fn backup_role_waits_for_its_cluster_version() {
     let mut table = known();
@@ -67,7 +67,7 @@ fn backup_role_waits_for_its_cluster_version() {
 }
 
 #[test]
-fn what_no_door_could_act_on_is_refused_by_name() {
+fn inconsistent_credential_is_rejected() {
     let mut table = known();
     let nowhere = credential(Role::Unit, None);
     let owner = Credential { lease: Some(Name::parse("db").unwrap()), ..credential(Role::Reader, None) };
@@ -84,24 +84,24 @@ fn what_no_door_could_act_on_is_refused_by_name() {
 }
 
 #[test]
-fn a_snapshot_has_them_all_and_none_where_there_are_none() {
+fn snapshot_has_a_credentials_section_only_if_needed() {
     let table = known();
     let sections: Vec<Vec<u8>> = table.freeze().sections().collect();
     let thawed = Table::thaw(sections.iter().cloned().map(Ok)).unwrap();
     assert_eq!(thawed.settings(), table.settings());
     assert_eq!(thawed.freeze().sections().collect::<Vec<_>>(), sections);
     assert_eq!(sections.iter().filter(|section| section[0] == 7).count(), 1);
-    // A program from before reads the sections of a table without any.
+    // Older versions can read the snapshot of a table without credentials.
     assert!(Table::new(0).freeze().sections().all(|section| section[0] != 7));
 }
 
 #[test]
-fn a_snapshot_whose_credentials_could_not_be_is_refused() {
+fn snapshot_with_invalid_credentials_is_rejected() {
     let sections: Vec<Vec<u8>> = known().freeze().sections().collect();
     let thaw = |sections: Vec<Vec<u8>>| Table::thaw(sections.into_iter().map(Ok)).is_ok();
     assert!(thaw(sections.clone()));
     let at = sections.iter().position(|section| section[0] == 7).unwrap();
-    // The cluster's version is behind the settings' own, in the section before.
+    // The cluster version follows the settings version in the previous section.
     let mut older = sections.clone();
     older[at - 1][6 + 8] = 0;
     assert!(!thaw(older), "below their cluster version");
@@ -127,7 +127,7 @@ fn many_credentials_take_several_sections() {
 }
 
 #[test]
-fn a_sole_survivors_go_on_and_a_backups_are_forgotten() {
+fn recovery_keeps_credentials_and_restore_deletes_them() {
     let mut survivor = known();
     survivor.readdress(5, Recovery::SoleSurvivor);
     assert!(survivor.settings().credentials.values().all(|it| it.audience == 5));
@@ -140,7 +140,7 @@ fn a_sole_survivors_go_on_and_a_backups_are_forgotten() {
 }
 
 #[test]
-fn one_that_is_forgotten_is_gone_and_its_id_may_be_forgotten_again() {
+fn deleting_a_credential_is_idempotent() {
     let mut table = known();
     for _ in 0..2 {
         assert!(matches!(

@@ -1,6 +1,7 @@
-//! Nothing grows with what is done over and over: the table's own check bounds its index by its records.
+//! Repeated operations must not grow the table. `Table::check` bounds the deadline index by the
+//! number of records.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use lease::*;
 
@@ -44,7 +45,7 @@ fn claim_and_release(table: &mut Table, leader_asks: impl Fn(&mut Table)) {
 }
 
 #[test]
-fn claiming_and_releasing_for_ever_leaves_one_record() {
+fn repeated_claim_and_release_leaves_one_record() {
     claim_and_release(&mut Table::new(0), |_| ());
     claim_and_release(&mut Table::new(0), |table| assert!(table.next_deadline().is_some()));
 }
@@ -61,12 +62,12 @@ fn claiming_and_releasing_without_history_leaves_nothing() {
 }
 
 #[test]
-fn deadlines_given_up_beyond_one_that_stands_are_forgotten() {
+fn stale_deadlines_after_a_live_one_are_cleaned() {
     let mut table = Table::new(0);
     let limits = NamespaceSettings { history_max: 0, ..NamespaceSettings::default() };
     let change = Change::Namespace(key().namespace, Some(limits));
     apply(&mut table, Command::Set { version: 0, changes: vec![change] });
-    // It stands before all the others, so that the sweep never comes to them.
+    // This grant has the earliest deadline, so the sweep never reaches the others.
     let first = Key { name: Name::parse("first").unwrap(), ..key() };
     apply(&mut table, claim_of(first, 1, 1_000));
     for seq in 1..20_000 {
@@ -78,7 +79,7 @@ fn deadlines_given_up_beyond_one_that_stands_are_forgotten() {
 }
 
 #[test]
-fn pinning_and_unpinning_for_ever_leaves_one_deadline() {
+fn repeated_pin_and_unpin_leaves_one_deadline() {
     let mut table = Table::new(0);
     apply(&mut table, claim(1, 80_000));
     let entity = Entity::parse("machine-0").unwrap();
@@ -95,7 +96,7 @@ fn pinning_and_unpinning_for_ever_leaves_one_deadline() {
 }
 
 #[test]
-fn succession_for_ever_within_one_moment_is_bounded_by_the_next() {
+fn repeated_transfers_keep_the_index_bounded() {
     let mut table = Table::new(0);
     apply(&mut table, claim(1, 10));
     let heir = |seq: u64| Successor {

@@ -1,7 +1,8 @@
-//! The table and a naive twin are given the same random batches and must say the same of everything; and so must
-//! a table that went through bytes and back at a random moment, whatever its indexes look like inside.
+//! Model-based test. The table and a naive reference model (the *twin*) get the same random
+//! batches, and must agree on everything. So must a table that was loaded from a snapshot at a
+//! random moment.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 #[path = "model/twin.rs"]
 mod twin;
@@ -17,9 +18,9 @@ const SECOND: u64 = 1_000_000_000;
 
 #[derive(Clone, Debug)]
 enum Turn {
-    /// A batch whose entry has this term.
+    /// A batch, with the term of its log entry.
     Batch(u64, Batch),
-    /// From now on there is another table, thawed from the first.
+    /// Loads a second table from a snapshot of the first.
     Restore,
     /// An operator recovers the table, in this epoch or the next.
     Recover(u32, Recovery),
@@ -160,7 +161,7 @@ fn restored(table: &Table) -> Table {
     Table::thaw(bytes(table).into_iter().map(Ok)).unwrap()
 }
 
-/// The table from the start, and the one that was restored last.
+/// The original table, and the one most recently loaded from a snapshot.
 struct Tables(Vec<Table>);
 
 impl StateMachineTest for Tables {
@@ -175,7 +176,8 @@ impl StateMachineTest for Tables {
         match turn {
             Turn::Batch(term, batch) => {
                 tables.0.iter_mut().for_each(|table| step(table, term, &batch, &twin.last));
-                // Only the restored one is asked: the two indexes are in different states from then on.
+                // Query only the restored table, so that the two deadline indexes differ
+                // internally.
                 let asked = tables.0.iter_mut().skip(1).map(Table::next_deadline);
                 asked.for_each(|next| assert_eq!(next, earliest(twin)));
             }
@@ -197,7 +199,7 @@ impl StateMachineTest for Tables {
         for table in &tables.0 {
             assert_eq!(table.check(), Ok(()));
             compare(table, twin);
-            assert!(bytes(table) == written, "a restored table writes other bytes");
+            assert!(bytes(table) == written, "a restored table encodes differently");
             assert_eq!(restored(table).next_deadline(), earliest(twin));
         }
     }
@@ -219,14 +221,14 @@ fn step(table: &mut Table, term: u64, batch: &Batch, expected: &Applied) {
     assert_eq!(&applied, expected);
     if batch.requests.is_empty() && batch.term == term {
         let ahead: Vec<Key> = ahead.into_iter().flatten().collect();
-        assert_eq!(ahead, applied.freed, "a sweep looked at ahead, and then applied");
+        assert_eq!(ahead, applied.freed, "the predicted sweep differs from the applied one");
     }
     if let Some(asked) = asked {
         let refused = match &applied.outcomes[0] {
             Outcome::Refused(refusal) => Some(refusal.clone()),
             _ => None,
         };
-        assert_eq!(asked, refused, "asked ahead, and then applied");
+        assert_eq!(asked, refused, "the predicted refusal differs from the applied one");
     }
     assert!(frozen.sections().eq(before), "a frozen table changed");
 }
@@ -270,5 +272,5 @@ prop_state_machine! {
     #![proptest_config(Config { cases: 800, failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn the_table_does_what_its_naive_twin_does(sequential 1..60 => Tables);
+    fn table_matches_the_reference_model(sequential 1..60 => Tables);
 }

@@ -1,6 +1,6 @@
-//! Outcomes and requests cross between members: what is read is what was written, and nothing else is read.
+//! Tests the encoding of the requests and outcomes that members exchange.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use lease::*;
 use proptest::prelude::*;
@@ -67,19 +67,19 @@ fn encoded(outcome: &Outcome) -> Vec<u8> {
 }
 
 #[test]
-fn an_outcome_comes_back_as_it_was_and_none_that_is_cut_or_longer_is_taken() {
+fn outcomes_round_trip_and_wrong_lengths_are_rejected() {
     for outcome in outcomes() {
         let bytes = encoded(&outcome);
         assert_eq!(Outcome::decode(&bytes), Ok(outcome.clone()));
         for length in 0..bytes.len() {
             assert!(Outcome::decode(&bytes[..length]).is_err(), "{outcome:?} cut at {length}");
         }
-        assert!(Outcome::decode(&[&bytes[..], &[0]].concat()).is_err(), "{outcome:?} and a byte more");
+        assert!(Outcome::decode(&[&bytes[..], &[0]].concat()).is_err(), "{outcome:?} with a trailing byte");
     }
 }
 
 #[test]
-fn a_request_comes_back_as_it_was() {
+fn request_round_trips() {
     let command = Command::Extend { token: token(1), ttl: Ttl::from_millis(2) };
     let request = Request { not_after: Some(Time::from_nanos(3)), command };
     let mut bytes = Vec::new();
@@ -89,7 +89,7 @@ fn a_request_comes_back_as_it_was() {
 }
 
 #[test]
-fn a_text_longer_than_is_ever_written_is_refused() {
+fn decoder_rejects_oversized_text() {
     let mut bytes = encoded(&Outcome::Refused(Refusal::Settings("w".repeat(4_096))));
     assert!(Outcome::decode(&bytes).is_ok());
     bytes[2..4].copy_from_slice(&4_097_u16.to_le_bytes());
@@ -98,24 +98,24 @@ fn a_text_longer_than_is_ever_written_is_refused() {
 }
 
 #[test]
-fn a_text_that_is_too_long_for_the_wire_is_cut_at_a_character() {
+fn encoder_truncates_text_at_a_character_boundary() {
     let long = Outcome::Refused(Refusal::Settings("ä".repeat(3_000)));
     let Ok(Outcome::Refused(Refusal::Settings(text))) = Outcome::decode(&encoded(&long)) else {
-        panic!("it is read")
+        panic!("expected a settings refusal")
     };
     assert_eq!(text, "ä".repeat(2_048));
 }
 
 proptest! {
     #[test]
-    fn bytes_of_any_kind_are_read_as_what_they_say_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
+    fn random_outcome_is_rejected_or_canonical(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
         if let Ok(outcome) = Outcome::decode(&bytes) {
             prop_assert_eq!(encoded(&outcome), bytes);
         }
     }
 
     #[test]
-    fn a_changed_byte_is_read_as_what_it_says_or_refused(which in 0_usize..28, at: prop::sample::Index, by in 1_u8..=255) {
+    fn corrupt_outcome_is_rejected_or_canonical(which in 0_usize..28, at: prop::sample::Index, by in 1_u8..=255) {
         let outcomes = outcomes();
         let mut bytes = encoded(&outcomes[which % outcomes.len()]);
         let at = at.index(bytes.len());

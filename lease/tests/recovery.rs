@@ -1,7 +1,7 @@
-//! What a restore owes to those who may still believe, said one by one; that the table does all else as it should is its
-//! twin's to say, which is recovered at random moments in `model`.
+//! Tests how a restore protects holders that may still believe in their grants. `model.rs` covers
+//! the rest of recovery.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use lease::*;
 
@@ -34,7 +34,7 @@ fn apply(table: &mut Table, stamp: Time, commands: Vec<Command>) -> Applied {
     applied
 }
 
-/// A table at 100 s, one of whose grants is pinned.
+/// A table at 100 s, with one pinned grant.
 fn backup() -> Table {
     let mut table = Table::new(5);
     let at = Time::from_nanos(100 * SECOND);
@@ -49,12 +49,12 @@ fn bytes(table: &Table) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn a_restored_key_is_nobodys_for_its_grants_whole_ttl_and_then_anyones() {
+fn restored_key_is_blocked_for_its_whole_ttl() {
     for (name, ttl_s) in HELD {
         let mut table = backup();
         table.recover(0, Recovery::Restore);
         let until = table.now().after(Ttl::from_millis(ttl_s * 1_000));
-        // The second claim of its instance, or it would be a retry of the first.
+        // Use seq 2, because seq 1 would be a retry of the original claim.
         for holder in ["h1", "h2"] {
             let applied = apply(&mut table, until, vec![claim_by(name, holder, 2, 10)]);
             let refused = Refusal::Cooldown { holder: None, remaining: Ttl::ZERO };
@@ -71,7 +71,7 @@ fn a_restored_key_is_nobodys_for_its_grants_whole_ttl_and_then_anyones() {
 }
 
 #[test]
-fn a_restored_grant_is_lost_as_restored_and_its_pins_and_settings_stay() {
+fn restore_ends_grants_and_keeps_pins_and_settings() {
     let mut table = backup();
     let (settings, token) = (table.settings().clone(), table.newest_token().unwrap());
     table.recover(0, Recovery::Restore);
@@ -84,9 +84,9 @@ fn a_restored_grant_is_lost_as_restored_and_its_pins_and_settings_stay() {
 }
 
 #[test]
-fn tokens_rise_above_all_of_the_lineage_whatever_the_clock_says() {
+fn restore_raises_tokens_regardless_of_the_clock() {
     let mut table = backup();
-    // Those that the cluster went on to give after the backup are of the backup's epoch.
+    // Tokens issued after the backup are in the backup's epoch.
     let given_after_the_backup = Token::from_u64(u64::from(table.next_token().epoch()) << 32 | 0xffff_ffff);
     for seconds_since_2020 in [0, 4, 5, 200_000_000, 100] {
         let before = table.next_token();
@@ -97,11 +97,11 @@ fn tokens_rise_above_all_of_the_lineage_whatever_the_clock_says() {
     table.recover(u32::MAX, Recovery::Restore);
     let before = table.next_token();
     table.recover(u32::MAX, Recovery::Restore);
-    assert!(table.next_token() >= before, "after the last epoch they go on");
+    assert!(table.next_token() >= before, "tokens do not decrease in the last epoch");
 }
 
 #[test]
-fn a_recovered_table_survives_its_bytes() {
+fn recovered_table_round_trips() {
     for how in [Recovery::Restore, Recovery::SoleSurvivor, Recovery::DiscardGrants] {
         let mut table = backup();
         table.recover(9, how);
@@ -113,7 +113,7 @@ fn a_recovered_table_survives_its_bytes() {
 }
 
 #[test]
-fn grants_that_are_discarded_free_what_an_earlier_restore_kept_too() {
+fn discarding_grants_frees_keys_blocked_by_a_restore() {
     let mut table = backup();
     table.recover(0, Recovery::Restore);
     assert!(HELD.iter().all(|(name, _)| !table.is_free(&key(name))));

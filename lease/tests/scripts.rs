@@ -1,12 +1,14 @@
-//! Golden scripts: each file of `tests/scripts` shows one behaviour, which its name states.
+//! Golden scripts. Each file in `tests/scripts` shows the behaviour that its name states.
 //!
-//! A command is a batch of its own, at the lease clock's present reading or at `at=`, with a sweep of 1,024 or of
-//! `sweep=`; between `begin` and `commit` the commands make one batch. Times are written `2s`, `1500ms`,
-//! `2s_1ns`. After each batch the whole table is checked, and must survive its own bytes.
-//! `UPDATE_GOLDENFILES=1`, as `just fix` sets it, rewrites the expectations; read the diff as if
-//! someone else had written it.
+//! Each command is its own batch, except between `begin` and `commit`. `at=` sets the stamp
+//! (default: the lease clock), and `sweep=` the sweep limit (default: 1,024). Times are written
+//! `2s`, `1500ms` or `2s_1ns`. After each batch, the table must pass its checks and a snapshot
+//! round trip.
+//!
+//! `just fix` sets `UPDATE_GOLDENFILES=1`, which rewrites the expected output. Review that diff
+//! carefully.
 
-#![allow(clippy::unwrap_used, reason = "a failed test is what an unwrap is for here")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 #[path = "script/parse.rs"]
 mod parse;
@@ -25,9 +27,9 @@ const TERM: u64 = 1;
 
 struct Script {
     table: Table,
-    /// The seq of the next claim that names none.
+    /// The default seq of the next claim.
     seq: u64,
-    /// The requests of the batch that was begun.
+    /// The requests since `begin`.
     begun: Option<Vec<Request>>,
 }
 
@@ -40,7 +42,7 @@ impl Runner for Script {
                 String::new()
             }
             "commit" => {
-                let requests = self.begun.take().ok_or("nothing was begun")?;
+                let requests = self.begun.take().ok_or("commit without begin")?;
                 self.apply(requests, &mut args)?
             }
             "tick" => self.apply(Vec::new(), &mut args)?,
@@ -90,7 +92,7 @@ impl Script {
         Ok(show::applied(&applied))
     }
 
-    /// What a command would be refused with.
+    /// Predicts a command's refusal without applying it.
     fn ask(&mut self, args: &mut Args<'_>) -> Result<String, Box<dyn Error>> {
         let now = args.key("at").map(time).transpose()?.unwrap_or(self.table.now());
         let name = args.positional()?.to_string();
@@ -105,14 +107,14 @@ impl Script {
             "restore" => Recovery::Restore,
             "sole_survivor" => Recovery::SoleSurvivor,
             "discard_grants" => Recovery::DiscardGrants,
-            other => return Err(format!("{other} is no recovery").into()),
+            other => return Err(format!("unknown recovery {other}").into()),
         };
         let applied = self.table.recover(epoch, how);
         self.table.check()?;
         Ok(show::applied(&applied))
     }
 
-    /// Goes on with the table that the bytes of this one give.
+    /// Replaces the table with one loaded from its snapshot.
     fn restore(&mut self) -> Result<String, Box<dyn Error>> {
         self.table = restored(&self.table)?;
         Ok("restored: the same bytes again".into())
@@ -163,18 +165,18 @@ impl Script {
     }
 }
 
-/// The table after its own bytes; they must be the same again.
+/// Loads a table from the snapshot of `table`, and checks that both encode identically.
 fn restored(table: &Table) -> Result<Table, Box<dyn Error>> {
     let sections: Vec<_> = table.freeze().sections().collect();
     let restored = Table::thaw(sections.iter().cloned().map(Ok))?;
     match restored.freeze().sections().eq(sections) {
         true => Ok(restored),
-        false => Err("a restored table writes other bytes".into()),
+        false => Err("a restored table encodes differently".into()),
     }
 }
 
 #[test]
-fn every_script_does_what_its_name_says() {
+fn golden_scripts_pass() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
     let mut paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
@@ -186,7 +188,7 @@ fn every_script_does_what_its_name_says() {
 }
 
 #[test]
-fn tokens_of_an_epoch_lie_above_those_of_the_one_before() {
+fn later_epoch_has_higher_tokens() {
     assert!(Table::new(7).next_token() > Token::from_u64(u64::from(6u32) << 32 | u64::from(u32::MAX)));
     assert_eq!(Table::new(0).now(), Time::ZERO);
 }

@@ -1,4 +1,4 @@
-//! Against what Go prints and reads.
+//! Compares printing and parsing with Go's.
 
 use proptest::prelude::*;
 
@@ -60,7 +60,7 @@ fn reads_as_go_does() {
     ];
     for (text, nanos) in cases {
         let read = GoDuration::parse(text).map(GoDuration::as_nanos);
-        // Go computes the long fraction in floats: a nanosecond's difference is below what anyone reads.
+        // Go computes long fractions in floating point, so allow a difference of one nanosecond.
         assert!(read.as_ref().is_ok_and(|read| read.abs_diff(nanos) <= 1), "{text}: {read:?}, not {nanos}");
     }
 }
@@ -90,7 +90,7 @@ fn refuses_what_go_refuses() {
 }
 
 #[test]
-fn what_is_printed_reads_back() {
+fn boundary_values_round_trip() {
     for nanos in [1, 999, 1_001, 1_000_001, 59_999_999_999, 3_599_999_999_999, 86_400_000_000_000, i64::MAX] {
         let printed = GoDuration::from_nanos(nanos).to_string();
         assert_eq!(GoDuration::parse(&printed).map(GoDuration::as_nanos), Ok(nanos), "{printed}");
@@ -106,7 +106,7 @@ fn rounds_halves_away_from_zero() {
     assert_eq!(GoDuration::from_nanos(89_500_000_000).to_secs().to_string(), "1m30s");
 }
 
-/// What whole numbers with their units add up to, in nanoseconds; none where a unit is none, or it is too much.
+/// The sum of `parts` in nanoseconds, or `None` on an unknown unit or overflow.
 fn naive(parts: &[(u64, &str)]) -> Option<i64> {
     let units = [("ns", 1), ("us", 1_000), ("µs", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
     let more = [("m", 60_000_000_000), ("h", 3_600_000_000_000)];
@@ -120,7 +120,7 @@ fn naive(parts: &[(u64, &str)]) -> Option<i64> {
 
 proptest! {
     #[test]
-    fn what_is_printed_is_read_as_the_same(
+    fn any_duration_round_trips(
         nanos in prop_oneof![any::<i64>(), -10_000_000_000_000..10_000_000_000_000_i64, -1_000..1_000_i64],
     ) {
         let duration = GoDuration::from_nanos(nanos);
@@ -137,8 +137,8 @@ proptest! {
     }
 
     #[test]
-    fn a_text_of_any_kind_is_a_duration_or_refused(text in prop_oneof!["\\PC{0,20}", "[-+0-9.µnumsh eE_]{0,24}"]) {
-        // Accepted is what begins with a sign, a digit or a dot, ends with a unit, and is the same when it is printed.
+    fn arbitrary_text_is_parsed_or_rejected(text in prop_oneof!["\\PC{0,20}", "[-+0-9.µnumsh eE_]{0,24}"]) {
+        // Accepted text starts with a sign, digit or dot, ends with a unit, and round-trips.
         if let Ok(duration) = GoDuration::parse(&text) {
             assert!(text.starts_with(|c: char| c.is_ascii_digit() || "-+.".contains(c)), "{text}");
             assert!(text.trim_start_matches(['-', '+']) == "0" || text.ends_with(['s', 'm', 'h']), "{text}");
@@ -147,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn digits_without_end_are_read_or_refused(count in 1_usize..3_000, fraction in any::<bool>()) {
+    fn very_long_numbers_are_parsed_or_rejected(count in 1_usize..3_000, fraction in any::<bool>()) {
         let digits = "9".repeat(count);
         let text = if fraction { format!("1.{digits}h") } else { format!("{digits}ns") };
         assert_eq!(GoDuration::parse(&text).is_ok(), fraction || count < 19, "{text}");

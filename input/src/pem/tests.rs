@@ -1,4 +1,4 @@
-//! Files as secret stores and Windows leave them, and damaged ones, whose errors tell nothing of their bytes.
+//! Tests with damaged PEM files, and with files altered by secret stores or Windows.
 
 use proptest::prelude::*;
 
@@ -7,7 +7,7 @@ use super::*;
 /// The example of RFC 8410.
 const BASE64: &str = "MC4CAQAwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhC";
 
-/// The key with this between its parts.
+/// The example key, with `line_break` between its lines.
 fn key(line_break: &str) -> String {
     let (one, two) = BASE64.split_at(32);
     ["-----BEGIN PRIVATE KEY-----", one, two, "-----END PRIVATE KEY-----", ""].join(line_break)
@@ -42,7 +42,7 @@ fn a_file_may_hold_several_certificates_and_a_key() {
     assert_eq!(found.iter().map(|it| it.as_ref()).collect::<Vec<_>>(), [[0, 0, 0], [4, 16, 65]]);
     assert!(private_key(file.as_bytes()).is_ok());
     let texts = certificate_texts(file.as_bytes()).unwrap();
-    assert_eq!(texts, [certificate("AAAA"), certificate("BBBB")], "each in the usual form");
+    assert_eq!(texts, [certificate("AAAA"), certificate("BBBB")], "each certificate is normalized");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn each_fault_is_named() {
 
 proptest! {
     #[test]
-    fn any_change_of_a_file_is_read_or_refused(at in 0..130_usize, with in "\\PC{0,3}|-{1,6}|\n") {
+    fn mutated_file_never_panics(at in 0..130_usize, with in "\\PC{0,3}|-{1,6}|\n") {
         let mut text = key("\n");
         let at = at.min(text.len());
         text.replace_range(at..(at + with.len()).min(text.len()), &with);

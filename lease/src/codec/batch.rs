@@ -1,4 +1,4 @@
-//! The batch in bytes, as drawn in the module above.
+//! Encodes and decodes batches. The parent module describes the format.
 
 use crate::codec::{Reader, Writer};
 use crate::{
@@ -7,9 +7,9 @@ use crate::{
 };
 
 const VERSION: u8 = 1;
-/// The fewest bytes of a request: a release without `not_after`.
+/// The size of the smallest request: a release without `not_after`.
 const REQUEST_BYTES_MIN: usize = 1 + 1 + 8;
-/// The fewest bytes of a change.
+/// The minimum size of a change.
 const CHANGE_BYTES_MIN: usize = 1 + 3;
 
 const CLAIM: u8 = 1;
@@ -27,7 +27,7 @@ const NAMESPACE: u8 = 2;
 const CREDENTIAL: u8 = 3;
 
 impl Batch {
-    /// Appends the batch's bytes: versioned and tagged, as docs/format.md draws them.
+    /// Appends the encoded batch. See docs/format.md.
     pub fn encode(&self, into: &mut Vec<u8>) {
         let mut writer = Writer(into);
         writer.u8(VERSION);
@@ -38,10 +38,10 @@ impl Batch {
         self.requests.iter().for_each(|request| writer.request(request));
     }
 
-    /// The batch that [`Batch::encode`] wrote.
+    /// Decodes the output of [`Batch::encode`].
     ///
     /// # Errors
-    /// [`DecodeError`], also for a version or a command that this program does not know.
+    /// The bytes are malformed, or have an unknown version or command.
     pub fn decode(bytes: &[u8]) -> Result<Batch, DecodeError> {
         let mut reader = Reader::new(bytes, "a batch");
         reader.version(VERSION)?;
@@ -54,15 +54,15 @@ impl Batch {
 }
 
 impl Request {
-    /// Appends the request's bytes, as they stand in a batch.
+    /// Appends the request, encoded as in a batch.
     pub fn encode(&self, into: &mut Vec<u8>) {
         Writer(into).request(self);
     }
 
-    /// The request that [`Request::encode`] wrote.
+    /// Decodes the output of [`Request::encode`].
     ///
     /// # Errors
-    /// [`DecodeError`], also for a command that this program does not know.
+    /// The bytes are malformed, or have an unknown command.
     pub fn decode(bytes: &[u8]) -> Result<Request, DecodeError> {
         let mut reader = Reader::new(bytes, "a request");
         let request = reader.request()?;
@@ -163,7 +163,7 @@ fn kind_of(command: &Command) -> u8 {
 impl Reader<'_> {
     fn request(&mut self) -> Result<Request, DecodeError> {
         let kind = self.u8()?;
-        // A kind that this program does not know is the first thing wrong with a request, so it is told first.
+        // Check the kind now, so that the error points at the first invalid byte.
         if !(CLAIM..=SET).contains(&kind) {
             return self.damaged_before(1);
         }

@@ -1,12 +1,16 @@
-//! Events in bytes, for whoever keeps very many of them in memory. They are neither stored nor sent, so they have no version.
+//! A compact encoding for keeping many events in memory. It is never stored or sent, so it has no
+//! version.
 //!
 //! ```text
-//! event   revision u64, kind u8, key unless it is of the settings, then by the kind:
+//! event   revision u64, kind u8, key (except for settings), then by kind:
 //!
 //! kind 1  granted     token u64, holder text, confirmed u8, value: option text
-//!      2  confirmed   token u64                3  valued    token u64, value text
-//!      4  ended       end, as in a snapshot    5  ending    token u64, why text, heir: option text
-//!      6  pinned      entity text              7  unpinned  entity text
+//!      2  confirmed   token u64
+//!      3  valued      token u64, value text
+//!      4  ended       end, as in a snapshot
+//!      5  ending      token u64, why text, successor: option text
+//!      6  pinned      entity text
+//!      7  unpinned    entity text
 //!      8  settings    version u64
 //! ```
 
@@ -47,10 +51,10 @@ impl Event {
         }
     }
 
-    /// The event that [`Event::encode`] wrote.
+    /// Decodes the output of [`Event::encode`].
     ///
     /// # Errors
-    /// [`DecodeError`], where it did not.
+    /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Event, DecodeError> {
         let mut from = Reader::new(bytes, "an event");
         let revision = Revision(from.u64()?);
@@ -59,7 +63,8 @@ impl Event {
         Ok(Event { revision, what })
     }
 
-    /// The namespace and the name of the lease that an event is about whose bytes these are; none where it is about the settings.
+    /// Reads only the namespace and name from an encoded event. Returns `None` for a settings
+    /// event.
     pub fn encoded_key(bytes: &[u8]) -> Option<(&str, &str)> {
         let mut from = Reader::new(bytes, "an event");
         from.u64().ok()?;
@@ -150,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn each_event_comes_back_as_it_was_and_no_other_bytes_are_one() {
+    fn events_round_trip_and_wrong_lengths_are_rejected() {
         for what in each() {
             let event = Event { revision: Revision(42), what };
             let mut bytes = Vec::new();
@@ -162,7 +167,7 @@ mod tests {
                 assert!(Event::decode(&bytes[..cut]).is_err(), "{event:?} cut at {cut}");
             }
             bytes.push(0);
-            assert!(Event::decode(&bytes).is_err(), "{event:?} with a byte more");
+            assert!(Event::decode(&bytes).is_err(), "{event:?} with a trailing byte");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Outcomes in bytes, for members that ask the leader on a client's behalf.
+//! The binary encoding of outcomes, which the leader sends in response to forwarded requests.
 //!
 //! ```text
 //! kind 1  granted    grant                    2  extended   grant
@@ -20,7 +20,7 @@
 use super::{Reader, Writer};
 use crate::{DecodeError, Full, Granted, Holder, Outcome, Refusal, Token};
 
-/// How much of a settings refusal's text crosses the wire, in bytes.
+/// The text of a settings refusal is truncated to this many bytes.
 const SETTINGS_TEXT_MAX: usize = 4_096;
 
 impl Outcome {
@@ -51,10 +51,10 @@ impl Outcome {
         }
     }
 
-    /// The outcome that [`Outcome::encode`] wrote.
+    /// Decodes the output of [`Outcome::encode`].
     ///
     /// # Errors
-    /// [`DecodeError`], also for an outcome that this program does not know.
+    /// The bytes are malformed, or have an unknown outcome.
     pub fn decode(bytes: &[u8]) -> Result<Outcome, DecodeError> {
         let mut from = Reader::new(bytes, "an outcome");
         let outcome = match from.u8()? {

@@ -1,4 +1,4 @@
-//! Records and ends in bytes, as drawn in the module above.
+//! Encodes and decodes records and ends. The parent module describes the format.
 
 use std::sync::Arc;
 
@@ -15,9 +15,9 @@ const PINS: u8 = 16;
 const ENDING: u8 = 32;
 const COOLDOWN: u8 = 64;
 
-/// The fewest bytes of a lease.
+/// The minimum size of an encoded lease.
 pub(crate) const LEASE_BYTES_MIN: usize = 4 + 4 + 2 + 1;
-/// The fewest bytes of an end in history.
+/// The minimum size of an encoded history item.
 pub(crate) const ITEM_BYTES_MIN: usize = 4 + 4 + 1;
 
 impl Writer<'_> {
@@ -89,7 +89,7 @@ impl Writer<'_> {
         self.u64(cooldown.token.as_u64());
     }
 
-    /// An end in history; `lease` is its slot's, whose last end is not written twice.
+    /// Writes a history item. Omits the end if it was already written as the last end of `lease`.
     pub(crate) fn item(&mut self, namespace: u32, item: &Item, lease: Option<&Lease>) {
         let is_last = lease.and_then(Lease::last_end).is_some_and(|end| end.token == item.token);
         self.u32(namespace);
@@ -112,7 +112,7 @@ fn flags_of(lease: &Lease) -> u8 {
         | flag(COOLDOWN, lease.cooldown().is_some())
 }
 
-/// No table writes these: parts of a grant without one, or a cooldown beside one.
+/// False for unknown flags, for grant fields without a grant, and for a grant with a cooldown.
 fn is_possible(flags: u8) -> bool {
     let has = |flag| flags & flag != 0;
     match has(HELD) {

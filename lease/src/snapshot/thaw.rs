@@ -1,4 +1,4 @@
-//! From sections back to a table: the records as they were, and every index made anew from them.
+//! Decodes a snapshot's sections into a table, and rebuilds the indexes.
 
 use std::sync::Arc;
 
@@ -13,16 +13,16 @@ use crate::{
     SLOTS_MAX, Table, Time, Token,
 };
 
-/// The fewest bytes of a credential and its id.
+/// The minimum size of an encoded credential with its id.
 const CREDENTIAL_BYTES_MIN: usize = 8 + 32 + 2 + 1 + 1 + 1 + 16 + 1 + 1 + 1;
 
-/// A table being put together.
+/// A partly decoded table.
 #[derive(Default)]
 struct Thaw {
     table: Table,
     /// The tag of the section read last.
     tag: u8,
-    /// The table's number of each of the snapshot's namespaces, and the records found in it.
+    /// For each namespace of the snapshot: its id in the table, and the slots decoded so far.
     spaces: Vec<(SpaceId, Vec<Slot>)>,
     next_slot: Slot,
     leases: u64,
@@ -30,7 +30,7 @@ struct Thaw {
 }
 
 impl Table {
-    /// The table that [`Frozen::sections`](crate::Frozen::sections) wrote.
+    /// Decodes the output of [`Frozen::sections`](crate::Frozen::sections).
     ///
     /// # Errors
     /// [`DecodeError`] names the section and the offset.
@@ -74,7 +74,7 @@ impl Thaw {
         if reader.u32()? as usize != reader.left() {
             return reader.damaged_before(4);
         }
-        // The names are complete, and the ends refer to the records.
+        // All leases have been read, so their names can be indexed.
         if matches!(self.tag, NAMESPACES | LEASES) && matches!(tag, ENDS | TAIL) {
             self.index_names(&reader)?;
         }
@@ -169,7 +169,7 @@ impl Thaw {
         Ok(())
     }
 
-    /// Enters the record into counts and indexes. False where it cannot be.
+    /// Adds the record to the counters and indexes. Returns false if it violates an invariant.
     fn enter(&mut self, slot: Slot, lease: &Lease) -> bool {
         let table = &mut self.table;
         if let Some(end) = lease.last_end() {
@@ -190,7 +190,7 @@ impl Thaw {
         true
     }
 
-    /// Makes the namespaces' indexes.
+    /// Builds each namespace's name index.
     fn index_names(&mut self, reader: &Reader<'_>) -> Result<(), DecodeError> {
         for (space, slots) in &mut self.spaces {
             let names = Names::index(&std::mem::take(slots), &self.table.slab);
@@ -207,7 +207,7 @@ impl Thaw {
             let table = &mut self.table;
             let last = table.slab.get(slot).filter(|lease| lease.space == *space).and_then(Lease::last_end);
             let Some(last) = last.cloned() else { return reader.damaged_before(5) };
-            // Ends lie in the order in which they came, so what follows a lease's last end is not its own.
+            // The history is chronological, so a lease has no items after its last end.
             if table.tokens.get(last.token) != Some((slot, Trace::LastEnd)) {
                 return reader.damaged_before(1);
             }
@@ -263,6 +263,6 @@ fn name_of(tag: u8) -> &'static str {
         LEASES => "a snapshot's leases section",
         ENDS => "a snapshot's history section",
         TAIL => "a snapshot's tail section",
-        _ => "a snapshot's section of no known tag",
+        _ => "a snapshot section with an unknown tag",
     }
 }

@@ -1,5 +1,5 @@
-//! The naive twin: the lease rules once more, over plain maps, with no index at all.
-//! Every question is answered by walking over everything.
+//! The reference model: a second implementation of the lease rules, with plain maps and full scans
+//! instead of indexes.
 
 #[path = "twin_look.rs"]
 mod look;
@@ -40,7 +40,7 @@ impl Lease {
         self.grant.is_none() && self.cooldown.is_none()
     }
 
-    /// When it can end by itself.
+    /// When the grant or cooldown expires.
     pub(crate) fn due(&self) -> Option<(Time, Token)> {
         if let Some(grant) = &self.grant {
             let expires = self.pins.is_empty() || !grant.confirmed || grant.ending.is_some();
@@ -86,7 +86,7 @@ impl Twin {
         self.last.freed = freed;
     }
 
-    /// What an operator's recovery does.
+    /// Models `Table::recover`.
     pub(crate) fn recover(&mut self, epoch: u32, how: Recovery) {
         self.last = Applied::default();
         self.free_before = self.leases.iter().map(|(key, lease)| (key.clone(), lease.free())).collect();
@@ -96,7 +96,7 @@ impl Twin {
             let until = self.now.after(grant.ttl);
             if how == Recovery::SoleSurvivor {
                 let grant = self.leases.get_mut(&key).unwrap().grant.as_mut().unwrap();
-                // A confirmation may take longer than the ttl that it leads to.
+                // A confirmation timeout may be longer than the ttl.
                 grant.deadline = grant.deadline.max(until);
                 continue;
             }
@@ -122,7 +122,7 @@ impl Twin {
         self.last.freed = freed;
     }
 
-    /// Ends what is over on `key`.
+    /// Ends the overdue grant or cooldown of `key`.
     pub(crate) fn touch(&mut self, key: &Key) {
         let Some(lease) = self.leases.get_mut(key) else { return };
         if lease.due().is_none_or(|(at, _)| at >= self.now) {

@@ -1,4 +1,4 @@
-//! What the twin looks up, and what it refuses: by walking over everything.
+//! The reference model's lookups and refusals.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use lease::*;
 use super::{Lease, Twin};
 
 impl Twin {
-    /// The end of `token` where anything still knows it.
+    /// The end of `token`, if it is retained.
     pub(crate) fn end_of(&self, token: Token) -> Option<(Key, End)> {
         let kept = self.leases.iter().filter_map(|(key, lease)| Some((key, lease.last_end.as_ref()?)));
         let all = self.history.iter().map(|(key, end)| (key, end)).chain(kept);
@@ -23,7 +23,7 @@ impl Twin {
     fn unheard_of(&self, token: Token) -> Refusal {
         match token.as_u64() < self.next_token {
             true => Refusal::Lost { end: None },
-            // The first of an epoch.
+            // This epoch has issued no token yet.
             false if self.next_token as u32 == 1 => Refusal::NeverGiven { newest: None },
             false => Refusal::NeverGiven { newest: Some(Token::from_u64(self.next_token - 1)) },
         }
@@ -88,7 +88,7 @@ impl Twin {
         }
     }
 
-    /// Lets history roll, and records go that nothing keeps.
+    /// Trims the history and removes unused records.
     pub(crate) fn forget(&mut self) {
         let mut kept: BTreeMap<Namespace, u32> = BTreeMap::new();
         let settings = &self.settings;

@@ -1,4 +1,4 @@
-//! From a line of a script to a command.
+//! Parses script lines into commands.
 
 use std::error::Error;
 
@@ -24,7 +24,7 @@ impl<'a> Args<'a> {
     }
 
     pub(crate) fn positional(&mut self) -> Result<&'a str> {
-        Ok(self.0.next_pos().map(|argument| argument.value.as_str()).ok_or("something is missing")?)
+        Ok(self.0.next_pos().map(|argument| argument.value.as_str()).ok_or("an argument is missing")?)
     }
 
     pub(crate) fn reject_rest(&self) -> Result<()> {
@@ -59,7 +59,7 @@ impl<'a> Args<'a> {
         Ok(Instance(self.number("i")?.unwrap_or(1)))
     }
 
-    /// Whom `to=` names, if anyone.
+    /// The successor named by `to=`, if any.
     fn heir(&mut self) -> Result<Option<Successor>> {
         let Some(holder) = self.key("to") else { return Ok(None) };
         let ttl = self.ttl("ttl")?.unwrap_or(Ttl::from_millis(10_000));
@@ -84,13 +84,13 @@ fn nanos(text: &str) -> Result<u64> {
 }
 
 fn part(text: &str) -> Result<u64> {
-    let digits = text.find(|character: char| !character.is_ascii_digit()).ok_or("a time has a unit")?;
+    let digits = text.find(|character: char| !character.is_ascii_digit()).ok_or("a time needs a unit")?;
     let number: u64 = text[..digits].parse()?;
     match &text[digits..] {
         "s" => Ok(number * 1_000_000_000),
         "ms" => Ok(number * 1_000_000),
         "ns" => Ok(number),
-        unit => Err(format!("{unit} is no unit").into()),
+        unit => Err(format!("unknown unit {unit}").into()),
     }
 }
 

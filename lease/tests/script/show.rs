@@ -1,4 +1,4 @@
-//! What scripts show of outcomes, events and leases.
+//! Formats outcomes, events and leases for the scripts.
 
 use lease::*;
 
@@ -17,7 +17,7 @@ pub(crate) fn moment(at: Option<Time>) -> String {
     at.map_or("none".into(), time)
 }
 
-/// The token, with its epoch where it has one.
+/// Formats a token, with its epoch unless that is 0.
 pub(crate) fn token(token: Token) -> String {
     match (token.as_u64() >> 32, token.as_u64() as u32) {
         (0, number) => number.to_string(),
@@ -57,7 +57,7 @@ fn granted(it: &Granted) -> String {
 fn refused(refusal: &Refusal) -> String {
     match refusal {
         Refusal::Held { holder, token: it, remaining, by_you } => {
-            let by_you = if *by_you { ", by you in another life" } else { "" };
+            let by_you = if *by_you { ", by another instance of you" } else { "" };
             format!("held by {holder} token={} for {}{by_you}", token(*it), ttl(*remaining))
         }
         Refusal::Cooldown { holder: Some(holder), remaining } => {
