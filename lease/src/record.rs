@@ -163,9 +163,7 @@ impl Lease {
     /// When the grant or cooldown expires. A confirmed, pinned grant never does, unless it is
     /// ending.
     pub(crate) fn due(&self) -> Option<Due> {
-        let confirmed = self.confirmed;
-        #[cfg(planted)]
-        let confirmed = confirmed || crate::planted::is(crate::planted::Bug::PinKeepsUnconfirmed);
+        let confirmed = self.confirmed || crate::planted!(PinKeepsUnconfirmed);
         match (&self.grant, self.cooldown()) {
             (Some(_), _) if confirmed && !self.pins().is_empty() && self.revoked().is_none() => None,
             (Some(grant), _) => Some(Due { at: grant.deadline, token: grant.token }),

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use crate::record::{Grant, Lease, Slot};
 use crate::{
     Change, Claim, Command, End, Entity, Full, Holder, Instance, Key, NAMESPACES_MAX, Namespace, PINS_MAX,
-    Refusal, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl,
+    Refusal, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -131,14 +131,10 @@ impl Table {
     fn judge_revoke(
         &self,
         lease: Option<&Lease>,
-        token: Token,
+        mut token: Token,
         heir: Option<&Successor>,
     ) -> Result<(), Refusal> {
-        #[cfg(planted)]
-        let token = match (crate::planted::is(crate::planted::Bug::RevokeWithoutToken), lease) {
-            (true, Some(Lease { grant: Some(grant), .. })) => grant.token,
-            _ => token,
-        };
+        planted!(RevokeWithoutToken => token = lease.and_then(Lease::grant_view).map_or(token, |it| it.token));
         let lease = self.living(lease, token)?;
         let namespace = &self.spaces.get(lease.space).namespace;
         heir.map_or(Ok(()), |heir| self.judge_heir(namespace, heir))
@@ -236,8 +232,7 @@ fn is_overtaken(lease: &Lease, claim: &Claim) -> bool {
 /// claim.
 fn belongs(lease: &Lease, grant: &Grant, claim: &Claim) -> bool {
     let forced = !lease.confirmed && grant.instance == Instance(0);
-    #[cfg(planted)]
-    let forced = forced || crate::planted::is(crate::planted::Bug::InstanceIgnored);
+    let forced = forced || planted!(InstanceIgnored);
     lease.holder() == claim.holder.as_str() && (forced || grant.instance == claim.instance)
 }
 

@@ -73,10 +73,7 @@ impl Table {
 
     /// Applies a committed batch. `term` is the term of its log entry.
     pub fn apply(&mut self, term: u64, batch: &Batch) -> Applied {
-        let foreign = batch.term != term;
-        #[cfg(planted)]
-        let foreign = foreign && !planted::is(planted::Bug::BatchOfAnotherTerm);
-        if foreign {
+        if batch.term != term && !planted!(BatchOfAnotherTerm) {
             return Applied {
                 outcomes: vec![Outcome::Refused(Refusal::Retry); batch.requests.len()],
                 ..Applied::default()
@@ -126,11 +123,8 @@ impl Table {
     }
 
     fn perform(&mut self, request: &Request, step: &mut Step) -> Outcome {
-        let late = request.not_after.is_some_and(|not_after| not_after < self.now);
-        #[cfg(planted)]
-        let late = late
-            && !(planted::is(planted::Bug::LateRelease)
-                && matches!(request.command, Command::Release { .. }));
+        let mut late = request.not_after.is_some_and(|not_after| not_after < self.now);
+        planted!(LateRelease if matches!(request.command, Command::Release { .. }) => late = false);
         if late {
             return Outcome::Refused(Refusal::Late);
         }
@@ -306,10 +300,7 @@ impl Table {
 
     /// The next token, for the grant that `slot` is about to get.
     pub(crate) fn mint(&mut self, slot: Slot) -> Token {
-        #[cfg(planted)]
-        if self.held == 0 && planted::is(planted::Bug::TokensCountedAnew) {
-            self.next_token = Token::from_u64(1);
-        }
+        planted!(TokensCountedAnew if self.held == 0 => self.next_token = Token::from_u64(1));
         let token = self.next_token;
         self.next_token = Token::from_u64(token.as_u64() + 1);
         self.tokens.set(token, slot, Trace::Lives);

@@ -39,26 +39,11 @@ impl Table {
         for section in sections {
             thaw.section(&section?)?;
         }
+        crate::planted!(TokensNotRestored => thaw.table.next_token = Token::from_u64(1));
+        crate::planted!(ClockNotRestored => thaw.table.now = Time::ZERO);
         match thaw.tag {
-            TAIL => {
-                #[cfg(planted)]
-                thaw.forget();
-                Ok(thaw.table)
-            }
+            TAIL => Ok(thaw.table),
             _ => Err(DecodeError::damaged("a snapshot that has no tail section", 0)),
-        }
-    }
-}
-
-#[cfg(planted)]
-impl Thaw {
-    /// The planted bugs of a restore.
-    fn forget(&mut self) {
-        if crate::planted::is(crate::planted::Bug::TokensNotRestored) {
-            self.table.next_token = Token::from_u64(1);
-        }
-        if crate::planted::is(crate::planted::Bug::ClockNotRestored) {
-            self.table.now = Time::ZERO;
         }
     }
 }
