@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use crate::{Change, Holder, Name, Namespace, Recovery, Refusal, Settings, Table};
+use crate::{Holder, Name, Namespace, Refusal};
 
 /// The first `cluster_version` that supports credentials.
 pub const CREDENTIALS_SINCE: u32 = 1;
@@ -150,66 +150,6 @@ impl Credential {
             _ => return Ok(()),
         };
         Err(Refusal::Settings(why))
-    }
-}
-
-impl Settings {
-    pub(crate) fn change_credential(
-        &mut self,
-        id: CredentialId,
-        credential: Option<&Credential>,
-    ) -> Result<(), Refusal> {
-        let since = credential.map_or(CREDENTIALS_SINCE, |credential| credential.role.since());
-        if self.cluster_version < since {
-            let what =
-                credential.filter(|_| since > CREDENTIALS_SINCE).map(|it| format!(" of role {}", it.role));
-            let why = format!(
-                "cluster_version is {}, but credentials{} need {since}: raise it once every member \
-                 runs a version that supports them",
-                self.cluster_version,
-                what.unwrap_or_default()
-            );
-            return Err(Refusal::Settings(why));
-        }
-        let credentials = std::sync::Arc::make_mut(&mut self.credentials);
-        match credential {
-            None => drop(credentials.remove(&id)),
-            Some(credential) => {
-                credential.check()?;
-                credentials.insert(id, credential.clone());
-            }
-        }
-        match credentials.len() > crate::CREDENTIALS_MAX {
-            false => Ok(()),
-            true => Err(Refusal::Settings(format!(
-                "the limit of {} credentials is reached: forget some that are revoked or expired",
-                crate::CREDENTIALS_MAX
-            ))),
-        }
-    }
-}
-
-impl Table {
-    /// Updates the credentials for the new cluster id `audience` after a recovery.
-    ///
-    /// A sole survivor's credentials stay valid. A backup's credentials are deleted, because any
-    /// that were revoked after the backup would become valid again.
-    pub fn readdress(&mut self, audience: u128, how: Recovery) {
-        let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
-        match how {
-            Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),
-            Recovery::Restore | Recovery::DiscardGrants => credentials.clear(),
-        }
-    }
-}
-
-impl Change {
-    /// The namespace that this change affects, if any.
-    pub(crate) fn namespace(&self) -> Option<&Namespace> {
-        match self {
-            Change::Namespace(namespace, _) => Some(namespace),
-            Change::ClusterVersion(_) | Change::Credential(..) => None,
-        }
     }
 }
 

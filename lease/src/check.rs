@@ -14,13 +14,6 @@ use crate::record::{Lease, Slot};
 use crate::tokens::Trace;
 use crate::{PINS_MAX, Table};
 
-/// Panics on a violated invariant. A member with a corrupt table must stop instead of guessing.
-#[cold]
-#[track_caller]
-pub(crate) fn broken(what: &str) -> ! {
-    panic!("the lease table is broken: {what}")
-}
-
 /// Returns `Err` with the message unless the condition holds.
 macro_rules! holds {
     ($condition:expr, $($words:tt)+) => {

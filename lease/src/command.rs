@@ -152,3 +152,13 @@ pub enum Change {
     /// Stores a credential. `None` deletes it.
     Credential(CredentialId, Option<Credential>),
 }
+
+impl Change {
+    /// The namespace that this change affects, if any.
+    pub(crate) fn namespace(&self) -> Option<&Namespace> {
+        match self {
+            Change::Namespace(namespace, _) => Some(namespace),
+            Change::ClusterVersion(_) | Change::Credential(..) => None,
+        }
+    }
+}

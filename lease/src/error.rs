@@ -34,3 +34,10 @@ impl fmt::Display for DecodeError {
 }
 
 impl std::error::Error for DecodeError {}
+
+/// Panics on a violated invariant. A member with a corrupt table must stop instead of guessing.
+#[cold]
+#[track_caller]
+pub(crate) fn broken(what: &str) -> ! {
+    panic!("the lease table is broken: {what}")
+}

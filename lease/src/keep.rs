@@ -1,9 +1,10 @@
 //! Creates, updates and removes records. [`Table::edit`] keeps the counters and the deadline index
 //! consistent with a record. A record is removed once it is neither in use nor in the history.
 
+use crate::error::broken;
 use crate::record::{Lease, Slot, SpaceId};
 use crate::tokens::Trace;
-use crate::{Key, Namespace, NamespaceSettings, Table, check};
+use crate::{Key, Namespace, NamespaceSettings, Table};
 
 /// A record's contribution to the counters.
 struct Weight {
@@ -20,13 +21,13 @@ impl Weight {
 
 impl Table {
     pub(crate) fn lease(&self, slot: Slot) -> &Lease {
-        self.slab.get(slot).unwrap_or_else(|| check::broken("a slot is empty"))
+        self.slab.get(slot).unwrap_or_else(|| broken("a slot is empty"))
     }
 
     /// Only for changes that do not free or grant the key or make its deadline earlier. Use `edit`
     /// for those.
     pub(crate) fn lease_mut(&mut self, slot: Slot) -> &mut Lease {
-        self.slab.get_mut(slot).unwrap_or_else(|| check::broken("a slot is empty"))
+        self.slab.get_mut(slot).unwrap_or_else(|| broken("a slot is empty"))
     }
 
     /// The record of `key`.
@@ -124,7 +125,7 @@ impl Table {
     fn forget_record(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         self.spaces.get_mut(space).names.remove(slot, &self.slab);
-        let Some(lease) = self.slab.remove(slot) else { check::broken("a slot is empty") };
+        let Some(lease) = self.slab.remove(slot) else { broken("a slot is empty") };
         self.deadlines.leave(slot);
         lease.last_end().into_iter().for_each(|end| self.tokens.remove(end.token));
     }

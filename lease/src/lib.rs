@@ -19,7 +19,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `types`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
+//! | `types`, `time`, `text`, `limits`, `command`, `outcome`, `event` | inputs and outputs |
 //! | `table` | applies a batch |
 //! | `rules` | decides which commands are refused |
 //! | `expiry` | ends grants and cooldowns |
@@ -54,6 +54,7 @@ mod snapshot;
 mod space;
 mod table;
 mod text;
+mod time;
 mod tokens;
 mod types;
 mod views;
@@ -71,5 +72,6 @@ pub use settings::*;
 pub use snapshot::Frozen;
 pub use table::Table;
 pub use text::*;
+pub use time::*;
 pub use types::*;
 pub use views::*;

@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use crate::check;
+use crate::error::broken;
 use crate::record::{Lease, Slot};
 use crate::slab::Slab;
 
@@ -61,7 +61,7 @@ impl Names {
             Some(found) => found,
             None => return self.begin("", slot),
         };
-        let Err(at) = find(chunk, new, slab) else { check::broken("a name has two records") };
+        let Err(at) = find(chunk, new, slab) else { broken("a name has two records") };
         if chunk.len() < CHUNK {
             chunk.insert(at, slot);
             self.len += 1;
@@ -143,7 +143,7 @@ fn upto(text: &str) -> (Bound<&str>, Bound<&str>) {
 }
 
 fn name(slab: &Slab, slot: Slot) -> &str {
-    slab.get(slot).map_or_else(|| check::broken("the name index points to an empty slot"), Lease::name)
+    slab.get(slot).map_or_else(|| broken("the name index points to an empty slot"), Lease::name)
 }
 
 fn find(chunk: &[Slot], wanted: &str, slab: &Slab) -> Result<usize, usize> {

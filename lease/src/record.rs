@@ -16,10 +16,7 @@
 
 use std::sync::Arc;
 
-use crate::{
-    Claim, CooldownView, End, Entity, GrantView, Holder, Instance, Key, LeaseView, Name, Namespace, Reason,
-    Seq, Successor, Time, Token, Ttl, Value, Why,
-};
+use crate::{Claim, End, Entity, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl, Value, Why};
 
 /// A record's position in the slab.
 pub(crate) type Slot = u32;
@@ -333,37 +330,5 @@ impl Lease {
 
     pub(crate) fn cooldown(&self) -> Option<&Cooldown> {
         self.extras.as_ref()?.cooldown.as_deref()
-    }
-
-    /// The record as readers see it.
-    pub(crate) fn view(&self, namespace: &Namespace) -> LeaseView {
-        LeaseView {
-            key: Key { namespace: namespace.clone(), name: Name::kept(self.name()) },
-            grant: self.grant_view(),
-            cooldown: self.cooldown().map(|cooldown| CooldownView {
-                until: cooldown.until,
-                admitted: cooldown.admitted.clone(),
-                why: cooldown.why.clone(),
-            }),
-            pins: self.pins().to_vec(),
-            last_end: self.last_end().map(|end| End::clone(end)),
-        }
-    }
-
-    /// The grant as readers see it.
-    pub(crate) fn grant_view(&self) -> Option<GrantView> {
-        let grant = self.grant.as_ref()?;
-        Some(GrantView {
-            holder: Holder::kept(self.holder()),
-            instance: grant.instance,
-            seq: grant.seq,
-            token: grant.token,
-            ttl: grant.ttl,
-            deadline: grant.deadline,
-            confirmed: self.confirmed,
-            ending: self.revoked().map(|revoked| revoked.why.clone()),
-            heir: self.revoked().and_then(Revoked::heirs_holder).cloned(),
-            value: self.value().cloned(),
-        })
     }
 }

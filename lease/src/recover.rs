@@ -87,6 +87,18 @@ impl Table {
             }
         });
     }
+
+    /// Updates the credentials for the new cluster id `audience` after a recovery.
+    ///
+    /// A sole survivor's credentials stay valid. A backup's credentials are deleted, because any
+    /// that were revoked after the backup would become valid again.
+    pub fn readdress(&mut self, audience: u128, how: Recovery) {
+        let credentials = std::sync::Arc::make_mut(&mut self.settings.credentials);
+        match how {
+            Recovery::SoleSurvivor => credentials.values_mut().for_each(|it| it.audience = audience),
+            Recovery::Restore | Recovery::DiscardGrants => credentials.clear(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

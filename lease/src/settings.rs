@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::{
-    COOLDOWN_MAX, Change, Credential, CredentialId, HISTORY_MAX, LEASES_MAX_DEFAULT, Namespace, Refusal,
-    TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
+    COOLDOWN_MAX, CREDENTIALS_MAX, CREDENTIALS_SINCE, Change, Credential, CredentialId, HISTORY_MAX,
+    LEASES_MAX_DEFAULT, Namespace, Refusal, TTL_MAX, TTL_MIN, TTL_MIN_DEFAULT, Ttl,
 };
 
 /// The replicated settings.
@@ -122,6 +122,40 @@ impl Settings {
             }
         }
         Ok(())
+    }
+
+    fn change_credential(
+        &mut self,
+        id: CredentialId,
+        credential: Option<&Credential>,
+    ) -> Result<(), Refusal> {
+        let since = credential.map_or(CREDENTIALS_SINCE, |credential| credential.role.since());
+        if self.cluster_version < since {
+            let what =
+                credential.filter(|_| since > CREDENTIALS_SINCE).map(|it| format!(" of role {}", it.role));
+            let why = format!(
+                "cluster_version is {}, but credentials{} need {since}: raise it once every member \
+                 runs a version that supports them",
+                self.cluster_version,
+                what.unwrap_or_default()
+            );
+            return Err(Refusal::Settings(why));
+        }
+        let credentials = Arc::make_mut(&mut self.credentials);
+        match credential {
+            None => drop(credentials.remove(&id)),
+            Some(credential) => {
+                credential.check()?;
+                credentials.insert(id, credential.clone());
+            }
+        }
+        match credentials.len() > CREDENTIALS_MAX {
+            false => Ok(()),
+            true => Err(Refusal::Settings(format!(
+                "the limit of {} credentials is reached: forget some that are revoked or expired",
+                CREDENTIALS_MAX
+            ))),
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::error::broken;
 use crate::history::History;
 use crate::names::Names;
 use crate::record::{Lease, SpaceId};
@@ -53,14 +54,14 @@ impl Spaces {
     pub(crate) fn get(&self, id: SpaceId) -> &Space {
         match self.spaces.get(id as usize) {
             Some(Some(space)) => space,
-            _ => crate::check::broken("a lease's namespace does not exist"),
+            _ => broken("a lease's namespace does not exist"),
         }
     }
 
     pub(crate) fn get_mut(&mut self, id: SpaceId) -> &mut Space {
         match self.spaces.get_mut(id as usize) {
             Some(Some(space)) => space,
-            _ => crate::check::broken("a lease's namespace does not exist"),
+            _ => broken("a lease's namespace does not exist"),
         }
     }
 

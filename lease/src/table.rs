@@ -30,11 +30,15 @@
 //! * When a key passes to a successor, the event for the end precedes the event for the new grant.
 
 use crate::deadline::Deadlines;
+use crate::error::broken;
 use crate::record::{Lease, Revoked, Slot};
 use crate::slab::Slab;
 use crate::space::Spaces;
 use crate::tokens::{Tokens, Trace};
-use crate::*;
+use crate::{
+    Applied, Batch, Change, Claim, Command, Entity, Event, GrantNext, Granted, Holder, Key, Outcome, Reason,
+    Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl, What, Why, planted,
+};
 
 /// The number of commands for which records are prefetched together.
 const WARM: usize = 32;
@@ -175,7 +179,7 @@ impl Table {
     /// A claim by the current holder acts as an extend, and keeps the token.
     fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut Step) -> Outcome {
         let Outcome::Extended(granted) = self.extend(slot, claim.ttl, step) else {
-            check::broken("an extend did not extend")
+            broken("an extend did not extend")
         };
         let lease = self.lease_mut(slot);
         if let Some(grant) = &mut lease.grant {
@@ -283,9 +287,7 @@ impl Table {
     }
 
     fn set(&mut self, version: u64, changes: &[Change], step: &mut Step) -> Outcome {
-        let Ok(next) = self.judge_set(version, changes) else {
-            check::broken("a validated settings change failed")
-        };
+        let Ok(next) = self.judge_set(version, changes) else { broken("a validated settings change failed") };
         self.settings = next;
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);
@@ -316,7 +318,7 @@ impl Table {
     /// allocating them again.
     pub(crate) fn tell_granted(&mut self, slot: Slot, key: Key, holder: Holder, step: &mut Step) -> Outcome {
         let lease = self.lease(slot);
-        let Some(grant) = &lease.grant else { check::broken("a new grant is missing") };
+        let Some(grant) = &lease.grant else { broken("a new grant is missing") };
         let outcome = granted(lease, grant.ttl);
         let what = What::Granted {
             key,
@@ -332,11 +334,11 @@ impl Table {
 
 /// The grant as reported to its holder, with the requested `ttl`.
 fn granted(lease: &Lease, ttl: Ttl) -> Granted {
-    let Some(grant) = &lease.grant else { check::broken("the grant to report is missing") };
+    let Some(grant) = &lease.grant else { broken("the grant to report is missing") };
     Granted { token: grant.token, ttl, deadline: grant.deadline, confirmed: lease.confirmed }
 }
 
 /// Unwraps the slot of a validated command.
 fn there(slot: Option<Slot>) -> Slot {
-    slot.unwrap_or_else(|| check::broken("a validated command has no lease"))
+    slot.unwrap_or_else(|| broken("a validated command has no lease"))
 }

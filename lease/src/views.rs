@@ -5,7 +5,7 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use crate::record::Lease;
+use crate::record::{Lease, Revoked};
 use crate::space::Space;
 use crate::{
     End, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table, Time, Token,
@@ -239,4 +239,38 @@ fn is_held_by(lease: &Lease, filter: &Filter) -> bool {
     let Some(holder) = &filter.holder else { return true };
     let mut wanted = std::iter::once(holder).chain(&filter.other_holders);
     lease.grant.is_some() && wanted.any(|holder| lease.holder() == holder.as_str())
+}
+
+impl Lease {
+    /// The record as readers see it.
+    pub(crate) fn view(&self, namespace: &Namespace) -> LeaseView {
+        LeaseView {
+            key: Key { namespace: namespace.clone(), name: Name::kept(self.name()) },
+            grant: self.grant_view(),
+            cooldown: self.cooldown().map(|cooldown| CooldownView {
+                until: cooldown.until,
+                admitted: cooldown.admitted.clone(),
+                why: cooldown.why.clone(),
+            }),
+            pins: self.pins().to_vec(),
+            last_end: self.last_end().map(|end| End::clone(end)),
+        }
+    }
+
+    /// The grant as readers see it.
+    pub(crate) fn grant_view(&self) -> Option<GrantView> {
+        let grant = self.grant.as_ref()?;
+        Some(GrantView {
+            holder: Holder::kept(self.holder()),
+            instance: grant.instance,
+            seq: grant.seq,
+            token: grant.token,
+            ttl: grant.ttl,
+            deadline: grant.deadline,
+            confirmed: self.confirmed,
+            ending: self.revoked().map(|revoked| revoked.why.clone()),
+            heir: self.revoked().and_then(Revoked::heirs_holder).cloned(),
+            value: self.value().cloned(),
+        })
+    }
 }
