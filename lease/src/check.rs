@@ -33,7 +33,7 @@ impl Table {
             self.check_lease(slot, lease)?;
         }
         self.check_tokens()?;
-        self.check_spaces()?;
+        self.check_namespaces()?;
         let records = self.slab.iter().count();
         let named: usize = self.spaces.iter().map(|(_, space)| space.names.len()).sum();
         holds!(records == named, "{records} records have {named} names");
@@ -105,7 +105,7 @@ impl Table {
         Ok(())
     }
 
-    fn check_spaces(&self) -> Result<(), String> {
+    fn check_namespaces(&self) -> Result<(), String> {
         let (mut held, mut cooling) = (0, 0);
         for (id, space) in self.spaces.iter() {
             let leases = || space.names.slots().filter_map(|slot| self.slab.get(slot));

@@ -2,7 +2,7 @@
 //! consistent with a record. A record is removed once it is neither in use nor in the history.
 
 use crate::error::broken;
-use crate::record::{Lease, Slot, SpaceId};
+use crate::record::{Lease, NamespaceId, Slot};
 use crate::tokens::Trace;
 use crate::{Key, Namespace, NamespaceSettings, Table};
 
@@ -61,7 +61,7 @@ impl Table {
         self.weigh(lease.space, &nothing, &Weight::of(lease));
     }
 
-    fn weigh(&mut self, space: SpaceId, before: &Weight, after: &Weight) {
+    fn weigh(&mut self, space: NamespaceId, before: &Weight, after: &Weight) {
         let space = self.spaces.get_mut(space);
         let shift = |count: &mut u64, before: bool, after: bool| {
             *count = *count + u64::from(after) - u64::from(before)
@@ -75,7 +75,7 @@ impl Table {
     /// Creates a record without a grant. `holder` is the holder that is about to get one, if any.
     pub(crate) fn admit(&mut self, key: &Key, holder: Option<&str>) -> Slot {
         let settings = self.settings.of(&key.namespace);
-        let space = self.spaces.enter(&key.namespace, settings);
+        let space = self.spaces.get_or_create(&key.namespace, settings);
         let slot = self.slab.insert(Lease::new(space, key.name.as_str(), holder));
         self.spaces.get_mut(space).names.insert(slot, &self.slab);
         slot
@@ -95,8 +95,8 @@ impl Table {
     }
 
     /// Drops the oldest ends beyond the history limit. Removes the namespace if it is then unused.
-    pub(crate) fn trim(&mut self, id: SpaceId) {
-        if !self.spaces.is_there(id) {
+    pub(crate) fn trim(&mut self, id: NamespaceId) {
+        if !self.spaces.contains(id) {
             return;
         }
         loop {
@@ -113,13 +113,13 @@ impl Table {
                 (false, _) => self.tokens.remove(item.token),
             }
         }
-        self.spaces.leave(id);
+        self.spaces.remove_if_unused(id);
     }
 
     fn forget(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         self.forget_record(slot);
-        self.spaces.leave(space);
+        self.spaces.remove_if_unused(space);
     }
 
     fn forget_record(&mut self, slot: Slot) {

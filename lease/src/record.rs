@@ -22,7 +22,7 @@ use crate::{Claim, End, Entity, Holder, Instance, Reason, Seq, Successor, Time, 
 pub(crate) type Slot = u32;
 
 /// A namespace's internal id.
-pub(crate) type SpaceId = u16;
+pub(crate) type NamespaceId = u16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
@@ -31,7 +31,7 @@ pub(crate) struct Lease {
     texts: Arc<str>,
     /// The length of the name within `texts`.
     name_bytes: u16,
-    pub(crate) space: SpaceId,
+    pub(crate) space: NamespaceId,
     pub(crate) grant: Option<Grant>,
     pub(crate) extras: Option<Box<Extras>>,
     /// Whether the grant is confirmed; false without a grant. It belongs in [`Grant`], where
@@ -115,7 +115,7 @@ fn texts(name: &str, holder: &str) -> Arc<str> {
 impl Lease {
     /// Creates a record without a grant. Passing the `holder` that is about to get one saves an
     /// allocation.
-    pub(crate) fn new(space: SpaceId, name: &str, holder: Option<&str>) -> Lease {
+    pub(crate) fn new(space: NamespaceId, name: &str, holder: Option<&str>) -> Lease {
         let (texts, name_bytes) = (texts(name, holder.unwrap_or_default()), name.len() as u16);
         Lease { texts, name_bytes, space, grant: None, extras: None, confirmed: false }
     }

@@ -55,7 +55,7 @@ use std::sync::Arc;
 
 use crate::codec::Writer;
 use crate::history::History;
-use crate::record::{Lease, SpaceId};
+use crate::record::{Lease, NamespaceId};
 use crate::slab::{Page, walk};
 use crate::{Namespace, Revision, Settings, Table, Time, Token};
 
@@ -125,7 +125,7 @@ impl Frozen {
         first.chain(leases).chain(ends).chain(std::iter::once_with(|| self.tail()))
     }
 
-    fn rank(&self, space: SpaceId) -> u32 {
+    fn rank(&self, space: NamespaceId) -> u32 {
         self.ranks.get(space as usize).copied().unwrap_or(u32::MAX)
     }
 

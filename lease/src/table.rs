@@ -31,9 +31,9 @@
 
 use crate::deadline::Deadlines;
 use crate::error::broken;
+use crate::namespace::Namespaces;
 use crate::record::{Lease, Revoked, Slot};
 use crate::slab::Slab;
-use crate::space::Spaces;
 use crate::tokens::{Tokens, Trace};
 use crate::{
     Applied, Batch, Change, Claim, Command, Entity, Event, GrantNext, Granted, Holder, Key, Outcome, Reason,
@@ -51,7 +51,7 @@ pub struct Table {
     pub(crate) next_token: Token,
     pub(crate) settings: Settings,
     pub(crate) slab: Slab,
-    pub(crate) spaces: Spaces,
+    pub(crate) spaces: Namespaces,
     pub(crate) tokens: Tokens,
     pub(crate) deadlines: Deadlines,
     pub(crate) held: u64,
@@ -291,7 +291,7 @@ impl Table {
         self.settings = next;
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);
-            let id = self.spaces.enter(namespace, settings);
+            let id = self.spaces.get_or_create(namespace, settings);
             self.spaces.get_mut(id).settings = settings;
             self.trim(id);
         }

@@ -5,8 +5,8 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use crate::namespace::NamespaceState;
 use crate::record::{Lease, Revoked};
-use crate::space::Space;
 use crate::{
     End, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table, Time, Token,
     Ttl, Value, Why,
@@ -189,7 +189,7 @@ impl Table {
     pub fn count(&self, filter: &Filter) -> u64 {
         let spaces =
             self.spaces.range(filter.namespace.as_ref()).take_while(|space| is_wanted(space, filter));
-        let held = |space: &Space| match (&filter.prefix, &filter.holder) {
+        let held = |space: &NamespaceState| match (&filter.prefix, &filter.holder) {
             (None, None) => space.held,
             _ => self.matching(space, filter, None).filter(|lease| lease.grant.is_some()).count() as u64,
         };
@@ -218,7 +218,7 @@ impl Table {
     /// The namespace's leases that match, in order, after `after`.
     fn matching<'a>(
         &'a self,
-        space: &'a Space,
+        space: &'a NamespaceState,
         filter: &'a Filter,
         after: Option<&'a Key>,
     ) -> impl Iterator<Item = &'a Lease> {
@@ -231,7 +231,7 @@ impl Table {
     }
 }
 
-fn is_wanted(space: &Space, filter: &Filter) -> bool {
+fn is_wanted(space: &NamespaceState, filter: &Filter) -> bool {
     filter.namespace.as_ref().is_none_or(|namespace| *namespace == space.namespace)
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::codec::{Reader, Writer};
 use crate::history::Item;
-use crate::record::{Cooldown, Grant, Lease, Revoked, Slot, SpaceId};
+use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revoked, Slot};
 use crate::{DecodeError, End, Entity, Holder, Instance, Name, PINS_MAX, Reason, Seq, Token, Value, Why};
 
 const HELD: u8 = 1;
@@ -124,7 +124,7 @@ fn is_possible(flags: u8) -> bool {
 impl Reader<'_> {
     pub(crate) fn lease(
         &mut self,
-        space_of: impl FnOnce(u32) -> Option<SpaceId>,
+        space_of: impl FnOnce(u32) -> Option<NamespaceId>,
     ) -> Result<(Slot, Lease), DecodeError> {
         let slot = self.u32()?;
         let Some(space) = space_of(self.u32()?) else { return self.damaged_before(4) };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::codec::Reader;
 use crate::names::Names;
-use crate::record::{Lease, Slot, SpaceId};
+use crate::record::{Lease, NamespaceId, Slot};
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
 use crate::snapshot::{CREDENTIALS, ENDS, HEAD, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION};
 use crate::tokens::Trace;
@@ -23,7 +23,7 @@ struct Thaw {
     /// The tag of the section read last.
     tag: u8,
     /// For each namespace of the snapshot: its id in the table, and the slots decoded so far.
-    spaces: Vec<(SpaceId, Vec<Slot>)>,
+    spaces: Vec<(NamespaceId, Vec<Slot>)>,
     next_slot: Slot,
     leases: u64,
     ends: u64,
@@ -97,7 +97,7 @@ impl Thaw {
             if settings.namespaces.len() > NAMESPACES_MAX {
                 return reader.damaged();
             }
-            self.table.spaces.enter(&namespace, limits);
+            self.table.spaces.get_or_create(&namespace, limits);
         }
         Ok(())
     }
@@ -127,7 +127,7 @@ impl Thaw {
                 return reader.damaged();
             }
             let limits = self.table.settings.of(&namespace);
-            self.spaces.push((self.table.spaces.enter(&namespace, limits), Vec::new()));
+            self.spaces.push((self.table.spaces.get_or_create(&namespace, limits), Vec::new()));
             if self.table.spaces.len() > NAMESPACES_MAX {
                 return reader.damaged();
             }

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use crate::error::broken;
 use crate::history::History;
 use crate::names::Names;
-use crate::record::{Lease, SpaceId};
+use crate::record::{Lease, NamespaceId};
 use crate::{Key, NAMESPACES_MAX, Name, Namespace, NamespaceSettings};
 
 #[derive(Debug)]
-pub(crate) struct Space {
+pub(crate) struct NamespaceState {
     pub(crate) namespace: Namespace,
     pub(crate) settings: NamespaceSettings,
     pub(crate) names: Names,
@@ -23,7 +23,7 @@ pub(crate) struct Space {
     pub(crate) leases: u64,
 }
 
-impl Space {
+impl NamespaceState {
     /// The key of `lease`, which is in this namespace.
     pub(crate) fn key(&self, lease: &Lease) -> Key {
         Key { namespace: self.namespace.clone(), name: Name::kept(lease.name()) }
@@ -31,46 +31,50 @@ impl Space {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Spaces {
-    by_name: BTreeMap<Namespace, SpaceId>,
-    spaces: Vec<Option<Space>>,
+pub(crate) struct Namespaces {
+    by_name: BTreeMap<Namespace, NamespaceId>,
+    spaces: Vec<Option<NamespaceState>>,
 }
 
-const _: () = assert!(NAMESPACES_MAX <= SpaceId::MAX as usize);
+const _: () = assert!(NAMESPACES_MAX <= NamespaceId::MAX as usize);
 
-impl Spaces {
+impl Namespaces {
     pub(crate) fn len(&self) -> usize {
         self.by_name.len()
     }
 
-    pub(crate) fn id(&self, namespace: &Namespace) -> Option<SpaceId> {
+    pub(crate) fn id(&self, namespace: &Namespace) -> Option<NamespaceId> {
         self.by_name.get(namespace).copied()
     }
 
-    pub(crate) fn find(&self, namespace: &Namespace) -> Option<&Space> {
+    pub(crate) fn find(&self, namespace: &Namespace) -> Option<&NamespaceState> {
         self.spaces.get(self.id(namespace)? as usize)?.as_ref()
     }
 
-    pub(crate) fn get(&self, id: SpaceId) -> &Space {
+    pub(crate) fn get(&self, id: NamespaceId) -> &NamespaceState {
         match self.spaces.get(id as usize) {
             Some(Some(space)) => space,
             _ => broken("a lease's namespace does not exist"),
         }
     }
 
-    pub(crate) fn get_mut(&mut self, id: SpaceId) -> &mut Space {
+    pub(crate) fn get_mut(&mut self, id: NamespaceId) -> &mut NamespaceState {
         match self.spaces.get_mut(id as usize) {
             Some(Some(space)) => space,
             _ => broken("a lease's namespace does not exist"),
         }
     }
 
-    pub(crate) fn is_there(&self, id: SpaceId) -> bool {
+    pub(crate) fn contains(&self, id: NamespaceId) -> bool {
         self.spaces.get(id as usize).is_some_and(Option::is_some)
     }
 
     /// Returns the namespace's id, and creates the namespace if necessary.
-    pub(crate) fn enter(&mut self, namespace: &Namespace, settings: NamespaceSettings) -> SpaceId {
+    pub(crate) fn get_or_create(
+        &mut self,
+        namespace: &Namespace,
+        settings: NamespaceSettings,
+    ) -> NamespaceId {
         if let Some(id) = self.id(namespace) {
             return id;
         }
@@ -78,7 +82,7 @@ impl Spaces {
         if at == self.spaces.len() {
             self.spaces.push(None);
         }
-        self.spaces[at] = Some(Space {
+        self.spaces[at] = Some(NamespaceState {
             namespace: namespace.clone(),
             settings,
             names: Names::default(),
@@ -86,12 +90,12 @@ impl Spaces {
             held: 0,
             leases: 0,
         });
-        self.by_name.insert(namespace.clone(), at as SpaceId);
-        at as SpaceId
+        self.by_name.insert(namespace.clone(), at as NamespaceId);
+        at as NamespaceId
     }
 
     /// Removes the namespace if it has no records and default settings.
-    pub(crate) fn leave(&mut self, id: SpaceId) {
+    pub(crate) fn remove_if_unused(&mut self, id: NamespaceId) {
         let space = self.get(id);
         if space.names.is_empty() && space.settings == NamespaceSettings::default() {
             self.by_name.remove(&space.namespace.clone());
@@ -100,12 +104,12 @@ impl Spaces {
     }
 
     /// The namespaces in order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (SpaceId, &Space)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (NamespaceId, &NamespaceState)> {
         self.by_name.values().map(|id| (*id, self.get(*id)))
     }
 
     /// The namespaces from `first` on, in order.
-    pub(crate) fn range(&self, first: Option<&Namespace>) -> impl Iterator<Item = &Space> {
+    pub(crate) fn range(&self, first: Option<&Namespace>) -> impl Iterator<Item = &NamespaceState> {
         use std::ops::Bound::{Included, Unbounded};
         let start = first.map_or(Unbounded, Included);
         self.by_name.range::<Namespace, _>((start, Unbounded)).map(|(_, id)| self.get(*id))
