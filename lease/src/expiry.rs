@@ -25,7 +25,7 @@ impl Table {
         for _ in 0..limit {
             let Some((_, slot)) = self.first_due().filter(|(due, _)| due.at < self.now) else { return };
             self.settle(slot, step);
-            step.untidy.take().into_iter().for_each(|slot| self.tidy(slot));
+            step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
         }
     }
 
@@ -72,7 +72,7 @@ impl Table {
         }
         step.applied.freed.push(self.key(slot));
         self.edit(slot, |lease| lease.end_cooldown());
-        step.untidy = Some(slot);
+        step.maybe_unused = Some(slot);
     }
 
     /// Ends the live grant of `slot`. In the same step, grants the key to `heir`, or else to the
@@ -89,7 +89,7 @@ impl Table {
         }
         self.tokens.set(end.token, slot, Trace::InHistory);
         self.spaces.get_mut(space).history.push(slot, end.clone());
-        step.untidy = Some(slot);
+        step.maybe_unused = Some(slot);
         // If this batch made the grant, its key was free before the batch or is already in `freed`.
         if end.token < step.first {
             step.applied.freed.push(key.clone());

@@ -70,13 +70,13 @@ impl Table {
             let cooldown = Cooldown { until, admitted: None, why: Why::Restored, token };
             self.edit(slot, |lease| lease.extras_mut().cooldown = Some(Box::new(cooldown)));
         }
-        step.untidy.take().into_iter().for_each(|slot| self.tidy(slot));
+        step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
     }
 
     fn free_unclaimable(&mut self, slot: Slot, step: &mut Step) {
         step.applied.freed.push(self.key(slot));
         self.edit(slot, |lease| lease.end_cooldown());
-        self.tidy(slot);
+        self.collect_garbage(slot);
     }
 
     fn hold_on(&mut self, slot: Slot) {

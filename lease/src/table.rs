@@ -65,7 +65,7 @@ pub(crate) struct Step {
     /// The first token that this batch can issue. Grants with lower tokens predate the batch.
     pub(crate) first: Token,
     /// A record that the current command may have left unused.
-    pub(crate) untidy: Option<Slot>,
+    pub(crate) maybe_unused: Option<Slot>,
 }
 
 impl Table {
@@ -98,7 +98,7 @@ impl Table {
 
     pub(crate) fn step(&self, requests: usize) -> Step {
         let applied = Applied { outcomes: Vec::with_capacity(requests), ..Applied::default() };
-        Step { applied, first: self.next_token, untidy: None }
+        Step { applied, first: self.next_token, maybe_unused: None }
     }
 
     /// Completes the batch. Drops keys from `freed` that are not free at its end.
@@ -139,7 +139,7 @@ impl Table {
             Ok(()) => self.carry_out(slot, &request.command, step),
             Err(refusal) => Outcome::Refused(refusal),
         };
-        step.untidy.take().into_iter().for_each(|slot| self.tidy(slot));
+        step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
         outcome
     }
 
@@ -162,7 +162,7 @@ impl Table {
     }
 
     fn claim(&mut self, slot: Option<Slot>, claim: &Claim, step: &mut Step) -> Outcome {
-        let slot = slot.unwrap_or_else(|| self.admit(&claim.key, Some(claim.holder.as_str())));
+        let slot = slot.unwrap_or_else(|| self.create_record(&claim.key, Some(claim.holder.as_str())));
         if self.lease(slot).grant.is_some() {
             return self.claim_again(slot, claim, step);
         }
@@ -195,7 +195,7 @@ impl Table {
     }
 
     fn succeed(&mut self, slot: Option<Slot>, succeed: &GrantNext, step: &mut Step) -> Outcome {
-        let slot = slot.unwrap_or_else(|| self.admit(&succeed.key, Some(succeed.to.holder.as_str())));
+        let slot = slot.unwrap_or_else(|| self.create_record(&succeed.key, Some(succeed.to.holder.as_str())));
         let (now, token) = (self.now, self.mint(slot));
         self.edit(slot, |lease| lease.grant_heir(now, token, &succeed.to));
         self.tell_granted(slot, succeed.key.clone(), succeed.to.holder.clone(), step)
@@ -260,7 +260,7 @@ impl Table {
         why: &Reason,
         step: &mut Step,
     ) -> Outcome {
-        let slot = slot.unwrap_or_else(|| self.admit(key, None));
+        let slot = slot.unwrap_or_else(|| self.create_record(key, None));
         let is_new = self.edit(slot, |lease| {
             let pins = &mut lease.extras_mut().pins;
             let place = pins.binary_search_by(|(present, _)| present.cmp(entity));
@@ -281,7 +281,7 @@ impl Table {
         if self.lease(slot).pins().iter().any(|(present, _)| present == entity) {
             self.edit(slot, |lease| lease.extras_mut().pins.retain(|(present, _)| present != entity));
             self.tell(What::Unpinned { key: key.clone(), entity: entity.clone() }, step);
-            step.untidy = Some(slot);
+            step.maybe_unused = Some(slot);
         }
         Outcome::Done
     }

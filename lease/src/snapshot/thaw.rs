@@ -170,7 +170,7 @@ impl Thaw {
             }
             table.tokens.set(grant.token, slot, Trace::Lives);
         }
-        table.weigh_new(lease);
+        table.count_record(lease);
         lease.due().into_iter().for_each(|due| table.deadlines.place(slot, due));
         true
     }

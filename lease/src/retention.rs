@@ -7,15 +7,15 @@ use crate::tokens::Trace;
 use crate::{Key, Namespace, NamespaceSettings, Table};
 
 /// A record's contribution to the counters.
-struct Weight {
+struct Usage {
     held: bool,
     cooling: bool,
     counts: bool,
 }
 
-impl Weight {
-    fn of(lease: &Lease) -> Weight {
-        Weight { held: lease.grant.is_some(), cooling: lease.cooldown().is_some(), counts: lease.counts() }
+impl Usage {
+    fn of(lease: &Lease) -> Usage {
+        Usage { held: lease.grant.is_some(), cooling: lease.cooldown().is_some(), counts: lease.counts() }
     }
 }
 
@@ -47,21 +47,21 @@ impl Table {
     /// Changes a record, and updates the counters and the deadline index.
     pub(crate) fn edit<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Lease) -> R) -> R {
         let lease = self.lease_mut(slot);
-        let before = Weight::of(lease);
+        let before = Usage::of(lease);
         let result = change(lease);
-        let (after, due, space) = (Weight::of(lease), lease.due(), lease.space);
-        self.weigh(space, &before, &after);
+        let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
+        self.update_counters(space, &before, &after);
         due.into_iter().for_each(|due| self.deadlines.place(slot, due));
         result
     }
 
     /// Adds a record from a snapshot to the counters.
-    pub(crate) fn weigh_new(&mut self, lease: &Lease) {
-        let nothing = Weight { held: false, cooling: false, counts: false };
-        self.weigh(lease.space, &nothing, &Weight::of(lease));
+    pub(crate) fn count_record(&mut self, lease: &Lease) {
+        let nothing = Usage { held: false, cooling: false, counts: false };
+        self.update_counters(lease.space, &nothing, &Usage::of(lease));
     }
 
-    fn weigh(&mut self, space: NamespaceId, before: &Weight, after: &Weight) {
+    fn update_counters(&mut self, space: NamespaceId, before: &Usage, after: &Usage) {
         let space = self.spaces.get_mut(space);
         let shift = |count: &mut u64, before: bool, after: bool| {
             *count = *count + u64::from(after) - u64::from(before)
@@ -73,7 +73,7 @@ impl Table {
     }
 
     /// Creates a record without a grant. `holder` is the holder that is about to get one, if any.
-    pub(crate) fn admit(&mut self, key: &Key, holder: Option<&str>) -> Slot {
+    pub(crate) fn create_record(&mut self, key: &Key, holder: Option<&str>) -> Slot {
         let settings = self.settings.of(&key.namespace);
         let space = self.spaces.get_or_create(&key.namespace, settings);
         let slot = self.slab.insert(Lease::new(space, key.name.as_str(), holder));
@@ -82,7 +82,7 @@ impl Table {
     }
 
     /// Removes the record if it is unused, and trims its namespace's history.
-    pub(crate) fn tidy(&mut self, slot: Slot) {
+    pub(crate) fn collect_garbage(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         let Some(lease) = self.slab.get(slot) else { return };
         let end = lease.last_end().map(|end| end.token);
