@@ -48,8 +48,8 @@
 //! * a slot, name or token occurs twice
 //! * the contents violate an invariant of the table
 
+mod decode;
 mod record;
-mod thaw;
 
 use std::sync::Arc;
 

@@ -18,7 +18,7 @@ const CREDENTIAL_BYTES_MIN: usize = 8 + 32 + 2 + 1 + 1 + 1 + 16 + 1 + 1 + 1;
 
 /// A partly decoded table.
 #[derive(Default)]
-struct Thaw {
+struct Decoder {
     table: Table,
     /// The tag of the section read last.
     tag: u8,
@@ -35,20 +35,20 @@ impl Table {
     /// # Errors
     /// [`DecodeError`] names the section and the offset.
     pub fn thaw(sections: impl Iterator<Item = Result<Vec<u8>, DecodeError>>) -> Result<Table, DecodeError> {
-        let mut thaw = Thaw::default();
+        let mut decoder = Decoder::default();
         for section in sections {
-            thaw.section(&section?)?;
+            decoder.section(&section?)?;
         }
-        crate::planted!(TokensNotRestored => thaw.table.next_token = Token::from_u64(1));
-        crate::planted!(ClockNotRestored => thaw.table.now = Time::ZERO);
-        match thaw.tag {
-            TAIL => Ok(thaw.table),
+        crate::planted!(TokensNotRestored => decoder.table.next_token = Token::from_u64(1));
+        crate::planted!(ClockNotRestored => decoder.table.now = Time::ZERO);
+        match decoder.tag {
+            TAIL => Ok(decoder.table),
             _ => Err(DecodeError::damaged("a snapshot that has no tail section", 0)),
         }
     }
 }
 
-impl Thaw {
+impl Decoder {
     fn section(&mut self, bytes: &[u8]) -> Result<(), DecodeError> {
         let tag = bytes.first().copied().unwrap_or(0);
         let mut reader = Reader::new(bytes, name_of(tag));
