@@ -35,7 +35,7 @@ pub enum InvalidPem {
     /// The file is binary, such as DER or PKCS #12.
     Binary,
     /// The whole PEM file is encoded in Base64.
-    Twice,
+    DoubleEncoded,
     /// The file contains no certificate.
     NoCertificate,
     /// The file contains no private key.
@@ -43,7 +43,7 @@ pub enum InvalidPem {
     /// The private key is encrypted with a password.
     Locked,
     /// A section has no END line.
-    CutOff,
+    Truncated,
     /// A section is not Base64.
     Damaged,
 }
@@ -57,7 +57,7 @@ impl fmt::Display for InvalidPem {
                 "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), but must be PEM: \
                  convert it with openssl"
             }
-            InvalidPem::Twice => {
+            InvalidPem::DoubleEncoded => {
                 "it is PEM in Base64, as Kubernetes shows a secret: decode it once, with `base64 -d`"
             }
             InvalidPem::NoCertificate => {
@@ -67,7 +67,7 @@ impl fmt::Display for InvalidPem {
             InvalidPem::Locked => {
                 "the private key is locked with a password: store it without one, with mode 0600"
             }
-            InvalidPem::CutOff => {
+            InvalidPem::Truncated => {
                 "it was cut off: a section begins with -----BEGIN and has no -----END; copy the whole file"
             }
             InvalidPem::Damaged => {
@@ -137,7 +137,7 @@ fn text(bytes: &[u8], none: InvalidPem) -> Result<String, InvalidPem> {
         // A DER sequence of more than 127 bytes.
         [0x30, 0x81..=0x84, ..] => Err(InvalidPem::Binary),
         // `-----BEGIN ` in Base64.
-        _ if start.starts_with("LS0tLS1CRUdJTi") => Err(InvalidPem::Twice),
+        _ if start.starts_with("LS0tLS1CRUdJTi") => Err(InvalidPem::DoubleEncoded),
         _ => Err(none),
     }
 }
@@ -179,10 +179,10 @@ fn sections(text: &str) -> Result<Vec<Section<'_>>, InvalidPem> {
     let mut sections = Vec::new();
     let mut rest = text;
     while let Some((_, behind)) = rest.split_once(BEGIN) {
-        let (label, behind) = behind.split_once(DASHES).ok_or(InvalidPem::CutOff)?;
-        let (body, behind) = behind.split_once(END).ok_or(InvalidPem::CutOff)?;
+        let (label, behind) = behind.split_once(DASHES).ok_or(InvalidPem::Truncated)?;
+        let (body, behind) = behind.split_once(END).ok_or(InvalidPem::Truncated)?;
         let behind = behind.strip_prefix(label).and_then(|behind| behind.strip_prefix(DASHES));
-        rest = behind.filter(|_| !body.contains(BEGIN)).ok_or(InvalidPem::CutOff)?;
+        rest = behind.filter(|_| !body.contains(BEGIN)).ok_or(InvalidPem::Truncated)?;
         sections.push(Section { label, body });
     }
     Ok(sections)

@@ -3,9 +3,9 @@
 use std::fmt;
 
 /// The byte-order mark, which Windows editors write at the start of UTF-8 files.
-const MARK: &str = "\u{feff}";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// How many bytes are examined to detect UTF-16 without a byte-order mark.
-const LOOKED_AT: usize = 256;
+const SAMPLE_BYTES: usize = 256;
 
 /// Why a file is not UTF-8 text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub fn read(bytes: &[u8]) -> Result<&str, NotText> {
         let line = bytes[..at].iter().filter(|byte| **byte == b'\n').count() + 1;
         NotText::NotUtf8 { at, line }
     })?;
-    Ok(text.strip_prefix(MARK).unwrap_or(text))
+    Ok(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text))
 }
 
 /// Detects UTF-16 by its byte-order mark, or by the zero in every other byte of ASCII text.
@@ -58,7 +58,7 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
     if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
         return true;
     }
-    let pairs = &bytes[..bytes.len().min(LOOKED_AT)];
+    let pairs = &bytes[..bytes.len().min(SAMPLE_BYTES)];
     let pairs = pairs.as_chunks::<2>().0;
     let zeros = |at: usize| pairs.iter().filter(|pair| pair[at] == 0 && pair[1 - at] != 0).count();
     pairs.len() > 1 && zeros(0).max(zeros(1)) * 4 > pairs.len() * 3

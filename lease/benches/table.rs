@@ -15,9 +15,9 @@ const BATCH: u64 = 256;
 const TERM: u64 = 1;
 
 /// A small generator, so that the same leases are hit in the same order every time.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn roll(&mut self, sides: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % sides
@@ -60,9 +60,9 @@ fn full(ttl_s: u64) -> Table {
     table
 }
 
-fn extends(table: &Table, dice: &mut Dice) -> Batch {
+fn extends(table: &Table, rng: &mut Rng) -> Batch {
     let ttl = Ttl::from_millis(3_600_000);
-    let commands = (0..BATCH).map(|_| Command::Extend { token: Token::from_u64(1 + dice.roll(LEASES)), ttl });
+    let commands = (0..BATCH).map(|_| Command::Extend { token: Token::from_u64(1 + rng.roll(LEASES)), ttl });
     batch(table.now().as_nanos() / 1_000_000 + 1, commands)
 }
 
@@ -113,13 +113,13 @@ fn timed(
 fn commands(c: &mut Criterion) {
     let mut table = full(3_600);
     let mut group = c.benchmark_group("one of 1,000,000 leases");
-    let mut dice = Dice(7);
+    let mut rng = Rng(7);
     group.bench_function("extend", |b| {
         b.iter_custom(|count| {
             timed(
                 &mut table,
                 count,
-                |table| extends(table, &mut dice),
+                |table| extends(table, &mut rng),
                 |it| matches!(it, Outcome::Extended(_)),
             )
         });
@@ -128,7 +128,7 @@ fn commands(c: &mut Criterion) {
         b.iter_custom(|count| {
             let mut spent = Duration::ZERO;
             for _ in 0..count.div_ceil(BATCH) {
-                let batch = extends(&table, &mut dice);
+                let batch = extends(&table, &mut rng);
                 let start = Instant::now();
                 black_box(table.apply(TERM, &batch));
                 black_box(table.next_deadline());
@@ -143,7 +143,7 @@ fn commands(c: &mut Criterion) {
             let spent = timed(
                 &mut table,
                 count,
-                |table| extends(table, &mut dice),
+                |table| extends(table, &mut rng),
                 |it| matches!(it, Outcome::Extended(_)),
             );
             drop(frozen);

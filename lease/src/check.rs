@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use crate::record::{Lease, Slot};
-use crate::tokens::Trace;
+use crate::tokens::TokenState;
 use crate::{PINS_MAX, Table};
 
 /// Returns `Err` with the message unless the condition holds.
@@ -62,7 +62,11 @@ impl Table {
         if let Some(grant) = &lease.grant {
             holds!(grant.token < self.next_token, "{key}: token {} was never minted", grant.token);
             let found = self.tokens.get(grant.token);
-            holds!(found == Some((slot, Trace::Lives)), "{key}: token {} is indexed wrongly", grant.token);
+            holds!(
+                found == Some((slot, TokenState::Live)),
+                "{key}: token {} is indexed wrongly",
+                grant.token
+            );
         }
         if let Some(due) = lease.due() {
             holds!(
@@ -74,7 +78,7 @@ impl Table {
         if let Some(end) = lease.last_end() {
             holds!(end.at <= self.now, "{key} ended at {}, after now", end.at);
             let found =
-                self.tokens.get(end.token).filter(|(at, trace)| *at == slot && *trace != Trace::Lives);
+                self.tokens.get(end.token).filter(|(at, trace)| *at == slot && *trace != TokenState::Live);
             holds!(found.is_some(), "{key}: its last end (token {}) is not indexed", end.token);
             holds!(
                 lease.grant.as_ref().is_none_or(|grant| grant.token > end.token),
@@ -82,7 +86,7 @@ impl Table {
             );
         }
         let remembered = lease.last_end().and_then(|end| self.tokens.get(end.token));
-        let in_history = matches!(remembered, Some((_, Trace::InHistory)));
+        let in_history = matches!(remembered, Some((_, TokenState::InHistory)));
         holds!(lease.counts() || in_history, "{key} is unused and should have been removed");
         Ok(())
     }
@@ -96,9 +100,9 @@ impl Table {
             let is_last = lease.last_end().is_some_and(|end| end.token == token);
             let in_history = self.spaces.get(lease.space).history.find(token).is_some();
             let right = match trace {
-                Trace::Lives => lives,
-                Trace::InHistory => in_history && !lives,
-                Trace::LastEnd => is_last && !in_history && !lives,
+                TokenState::Live => lives,
+                TokenState::InHistory => in_history && !lives,
+                TokenState::LastEnd => is_last && !in_history && !lives,
             };
             holds!(right, "token {token} has the wrong state: {trace:?}");
         }

@@ -19,7 +19,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Time;
-use crate::record::{Due, Slot};
+use crate::record::{Expiry, Slot};
 
 /// A bucket is 2^22 ns (about 4 ms) wide. With a million leases of 15 s, it has a few hundred
 /// entries.
@@ -50,7 +50,7 @@ struct Bucket {
 #[derive(Debug)]
 enum Entries {
     Closed(Vec<Slot>),
-    Opened(BTreeSet<(Due, Slot)>),
+    Opened(BTreeSet<(Expiry, Slot)>),
 }
 
 fn bucket_of(at: Time) -> u64 {
@@ -59,7 +59,7 @@ fn bucket_of(at: Time) -> u64 {
 
 impl Deadlines {
     /// Ensures that `slot` has an entry at or before `due`.
-    pub(crate) fn place(&mut self, slot: Slot, due: Due) {
+    pub(crate) fn place(&mut self, slot: Slot, due: Expiry) {
         let bucket = bucket_of(due.at);
         let mark = self.marks.of(slot);
         if mark < bucket {
@@ -89,7 +89,7 @@ impl Deadlines {
     }
 
     /// The earliest entry by (deadline, token). `due_of` returns a slot's current deadline.
-    pub(crate) fn first(&mut self, due_of: impl Fn(Slot) -> Option<Due>) -> Option<(Due, Slot)> {
+    pub(crate) fn first(&mut self, due_of: impl Fn(Slot) -> Option<Expiry>) -> Option<(Expiry, Slot)> {
         loop {
             let (&at, bucket) = self.buckets.iter_mut().next()?;
             let Entries::Opened(set) = &mut bucket.entries else {
@@ -121,9 +121,9 @@ impl Deadlines {
         &self,
         at: Time,
         limit: usize,
-        due_of: impl Fn(Slot) -> Option<Due>,
-    ) -> Vec<(Due, Slot)> {
-        let mut due: Vec<(Due, Slot)> = Vec::new();
+        due_of: impl Fn(Slot) -> Option<Expiry>,
+    ) -> Vec<(Expiry, Slot)> {
+        let mut due: Vec<(Expiry, Slot)> = Vec::new();
         for (&bucket, Bucket { entries, .. }) in self.buckets.range(..=bucket_of(at)) {
             let mut look = |slot: Slot| {
                 let good = self.marks.of(slot) == bucket;
@@ -146,10 +146,10 @@ impl Deadlines {
     /// Turns the first bucket into an ordered set, and moves entries with later deadlines to their
     /// buckets. All lookups come first, so that their cache misses overlap and the set is built in
     /// bulk.
-    fn open(&mut self, at: u64, due_of: &impl Fn(Slot) -> Option<Due>) {
-        let slots = self.good_slots(at).into_iter();
-        let due: Vec<(Option<Due>, Slot)> = slots.map(|slot| (due_of(slot), slot)).collect();
-        let stays = |due: Option<Due>| due.filter(|due| bucket_of(due.at) == at);
+    fn open(&mut self, at: u64, due_of: &impl Fn(Slot) -> Option<Expiry>) {
+        let slots = self.take_valid_slots(at).into_iter();
+        let due: Vec<(Option<Expiry>, Slot)> = slots.map(|slot| (due_of(slot), slot)).collect();
+        let stays = |due: Option<Expiry>| due.filter(|due| bucket_of(due.at) == at);
         let set = due.iter().filter_map(|(due, slot)| Some((stays(*due)?, *slot))).collect();
         self.buckets.insert(at, Bucket { entries: Entries::Opened(set), stale: 0 });
         for (due, slot) in due.into_iter().filter(|(due, _)| stays(*due).is_none()) {
@@ -165,7 +165,7 @@ impl Deadlines {
         if bucket.stale == 0 || !dirty {
             return;
         }
-        let slots = self.good_slots(at);
+        let slots = self.take_valid_slots(at);
         match slots.is_empty() {
             true => self.buckets.remove(&at),
             false => self.buckets.insert(at, Bucket { entries: Entries::Closed(slots), stale: 0 }),
@@ -173,7 +173,7 @@ impl Deadlines {
     }
 
     /// Removes the bucket, and returns the slots of its valid entries without duplicates.
-    fn good_slots(&mut self, at: u64) -> Vec<Slot> {
+    fn take_valid_slots(&mut self, at: u64) -> Vec<Slot> {
         let mut slots = match self.buckets.remove(&at).map(|bucket| bucket.entries) {
             Some(Entries::Closed(slots)) => slots,
             Some(Entries::Opened(set)) => set.into_iter().map(|(_, slot)| slot).collect(),
@@ -186,7 +186,7 @@ impl Deadlines {
     }
 
     /// Whether `slot` has an entry at or before `due`.
-    pub(crate) fn meets(&self, slot: Slot, due: Due) -> bool {
+    pub(crate) fn meets(&self, slot: Slot, due: Expiry) -> bool {
         let mark = self.marks.of(slot);
         let Some(bucket) = self.buckets.get(&mark) else { return false };
         mark <= bucket_of(due.at)

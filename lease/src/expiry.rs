@@ -14,14 +14,14 @@
 //! * Ending a cooldown, including that of a restore, counts towards N. It produces no event, but
 //!   adds the key to [`Applied::freed`](crate::Applied::freed).
 
-use crate::record::{Due, Slot};
-use crate::table::Step;
-use crate::tokens::Trace;
+use crate::record::{Expiry, Slot};
+use crate::table::BatchState;
+use crate::tokens::TokenState;
 use crate::{Holder, Key, Successor, Table, Time, Ttl, What, Why};
 
 impl Table {
     /// Ends at most `limit` grants and cooldowns that are over.
-    pub(crate) fn sweep(&mut self, limit: u32, step: &mut Step) {
+    pub(crate) fn sweep(&mut self, limit: u32, step: &mut BatchState) {
         for _ in 0..limit {
             let Some((_, slot)) = self.first_due().filter(|(due, _)| due.at < self.now) else { return };
             self.settle(slot, step);
@@ -55,13 +55,13 @@ impl Table {
         due.into_iter().map(|(_, slot)| freed(slot)).collect()
     }
 
-    fn first_due(&mut self) -> Option<(Due, Slot)> {
+    fn first_due(&mut self) -> Option<(Expiry, Slot)> {
         let slab = &self.slab;
         self.deadlines.first(|slot| slab.get(slot)?.due())
     }
 
     /// Ends the lease's grant or cooldown if it is over.
-    pub(crate) fn settle(&mut self, slot: Slot, step: &mut Step) {
+    pub(crate) fn settle(&mut self, slot: Slot, step: &mut BatchState) {
         let lease = self.lease(slot);
         if !lease.is_over(self.now) {
             return;
@@ -77,28 +77,30 @@ impl Table {
 
     /// Ends the live grant of `slot`. In the same step, grants the key to `heir`, or else to the
     /// successor that a revoke named.
-    pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Successor>, step: &mut Step) {
+    pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Successor>, step: &mut BatchState) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
         let lease = self.lease(slot);
         let before = lease.last_end().map(|end| end.token);
         let cooldown = self.spaces.get(lease.space).settings.cooldown;
         let space = lease.space;
         let Some(end) = self.edit(slot, |lease| lease.finish(now, why, heir, cooldown, next)) else { return };
-        if let Some(before) = before.filter(|token| self.tokens.get(*token) == Some((slot, Trace::LastEnd))) {
+        if let Some(before) =
+            before.filter(|token| self.tokens.get(*token) == Some((slot, TokenState::LastEnd)))
+        {
             self.tokens.remove(before);
         }
-        self.tokens.set(end.token, slot, Trace::InHistory);
+        self.tokens.set(end.token, slot, TokenState::InHistory);
         self.spaces.get_mut(space).history.push(slot, end.clone());
         step.maybe_unused = Some(slot);
         // If this batch made the grant, its key was free before the batch or is already in `freed`.
         if end.token < step.first {
             step.applied.freed.push(key.clone());
         }
-        self.tell(What::Ended { key: key.clone(), end: (*end).clone() }, step);
+        self.emit(What::Ended { key: key.clone(), end: (*end).clone() }, step);
         if self.lease(slot).grant.is_some() {
             self.mint(slot);
-            let holder = Holder::kept(self.lease(slot).holder());
-            self.tell_granted(slot, key, holder, step);
+            let holder = Holder::unchecked(self.lease(slot).holder());
+            self.emit_granted(slot, key, holder, step);
         }
     }
 }

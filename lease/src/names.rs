@@ -158,13 +158,13 @@ mod tests {
 
     /// The index, its records, and a `BTreeMap` as the reference model.
     #[derive(Default)]
-    struct Both {
+    struct Fixture {
         names: Names,
         slab: Slab,
         twin: BTreeMap<String, Slot>,
     }
 
-    impl Both {
+    impl Fixture {
         fn insert(&mut self, name: &str) {
             let slot = self.slab.insert(Lease::new(0, name, None));
             self.names.insert(slot, &self.slab);
@@ -203,7 +203,7 @@ mod tests {
     fn names_stay_sorted_in_any_insertion_order() {
         // In order, backwards, and scattered by a stride that hits each number once.
         for order in [|n: usize| n, |n: usize| 999 - n, |n: usize| n * 377 % 1_000] {
-            let mut both = Both::default();
+            let mut both = Fixture::default();
             (0..1_000).for_each(|n| both.insert(&numbered(order(n))));
             both.check();
             (0..1_000).filter(|n| n % 3 > 0).for_each(|n| both.remove(&numbered(order(n))));
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn full_inner_chunk_is_split() {
-        let mut both = Both::default();
+        let mut both = Fixture::default();
         (0..CHUNK).for_each(|n| both.insert(&format!("a{n:03}")));
         (0..500).for_each(|n| both.insert(&format!("z{:03}", 999 - n)));
         both.check();
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn bulk_index_matches_inserts_and_rejects_duplicates() {
-        let mut both = Both::default();
+        let mut both = Fixture::default();
         (0..1_000).for_each(|n| both.insert(&numbered(n * 377 % 1_000)));
         let slots: Vec<Slot> = (0..1_000).collect();
         both.names = Names::index(&slots, &both.slab).unwrap_or_else(|| panic!("the names are unique"));
@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn chunks_stay_well_filled() {
         for order in [|n: usize| n, |n: usize| n * 377 % 1_000] {
-            let mut both = Both::default();
+            let mut both = Fixture::default();
             (0..1_000).for_each(|n| both.insert(&numbered(order(n))));
             let room: usize = both.names.chunks.values().map(Vec::capacity).sum();
             assert!(room <= 2_000, "capacity {room} for 1000 names");

@@ -26,7 +26,7 @@ pub(crate) struct NamespaceState {
 impl NamespaceState {
     /// The key of `lease`, which is in this namespace.
     pub(crate) fn key(&self, lease: &Lease) -> Key {
-        Key { namespace: self.namespace.clone(), name: Name::kept(lease.name()) }
+        Key { namespace: self.namespace.clone(), name: Name::unchecked(lease.name()) }
     }
 }
 

@@ -61,26 +61,26 @@ pub(crate) struct Extras {
     /// Sorted by entity.
     pub(crate) pins: Vec<(Entity, Reason)>,
     /// Set while the grant is ending.
-    pub(crate) revoked: Option<Box<Revoked>>,
+    pub(crate) revoked: Option<Box<Revocation>>,
     pub(crate) cooldown: Option<Box<Cooldown>>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Revoked {
+pub(crate) struct Revocation {
     pub(crate) why: Reason,
     pub(crate) heir: Option<Successor>,
 }
 
-impl Revoked {
+impl Revocation {
     /// Merges with an earlier revoke of the same grant. Omitted fields keep their earlier values.
-    pub(crate) fn after(self, before: Option<&Revoked>) -> Revoked {
+    pub(crate) fn after(self, before: Option<&Revocation>) -> Revocation {
         let Some(before) = before else { return self };
         let why = if self.why.as_str().is_empty() { before.why.clone() } else { self.why };
-        Revoked { why, heir: self.heir.or_else(|| before.heir.clone()) }
+        Revocation { why, heir: self.heir.or_else(|| before.heir.clone()) }
     }
 
     /// The successor's name.
-    pub(crate) fn heirs_holder(&self) -> Option<&Holder> {
+    pub(crate) fn successor_name(&self) -> Option<&Holder> {
         self.heir.as_ref().map(|heir| &heir.holder)
     }
 }
@@ -99,7 +99,7 @@ pub(crate) struct Cooldown {
 
 /// When a grant or cooldown expires. This is the sweep's sort key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Due {
+pub(crate) struct Expiry {
     pub(crate) at: Time,
     pub(crate) token: Token,
 }
@@ -159,12 +159,12 @@ impl Lease {
 
     /// When the grant or cooldown expires. A confirmed, pinned grant never does, unless it is
     /// ending.
-    pub(crate) fn due(&self) -> Option<Due> {
+    pub(crate) fn due(&self) -> Option<Expiry> {
         let confirmed = self.confirmed || crate::planted!(PinKeepsUnconfirmed);
         match (&self.grant, self.cooldown()) {
             (Some(_), _) if confirmed && !self.pins().is_empty() && self.revoked().is_none() => None,
-            (Some(grant), _) => Some(Due { at: grant.deadline, token: grant.token }),
-            (None, Some(cooldown)) => Some(Due { at: cooldown.until, token: cooldown.token }),
+            (Some(grant), _) => Some(Expiry { at: grant.deadline, token: grant.token }),
+            (None, Some(cooldown)) => Some(Expiry { at: cooldown.until, token: cooldown.token }),
             (None, None) => None,
         }
     }
@@ -187,7 +187,7 @@ impl Lease {
     fn end(&mut self, now: Time, why: Why) -> Option<(Arc<End>, Option<Successor>)> {
         let grant = self.grant.take()?;
         self.confirmed = false;
-        let holder = Holder::kept(self.holder());
+        let holder = Holder::unchecked(self.holder());
         self.set_holder("");
         let end = Arc::new(End {
             token: grant.token,
@@ -217,7 +217,7 @@ impl Lease {
     ) -> Option<Arc<End>> {
         let (end, kept) = self.end(now, why)?;
         match heir.or(kept) {
-            Some(heir) => self.grant_heir(now, next, &heir),
+            Some(heir) => self.grant_successor(now, next, &heir),
             None if end.why == Why::Expired && cooldown > Ttl::ZERO => {
                 self.cool_down(now.after(cooldown), &end)
             }
@@ -260,12 +260,12 @@ impl Lease {
     }
 
     /// Gives `heir` an unconfirmed grant.
-    pub(crate) fn grant_heir(&mut self, now: Time, token: Token, heir: &Successor) {
+    pub(crate) fn grant_successor(&mut self, now: Time, token: Token, heir: &Successor) {
         self.end_cooldown();
         self.confirmed = false;
         let grant = Grant {
             instance: heir.instance,
-            seq: self.seq_of_heir(heir),
+            seq: self.successor_seq(heir),
             token,
             ttl: heir.ttl,
             deadline: now.after(heir.confirm),
@@ -277,7 +277,7 @@ impl Lease {
     /// A successor's grant has no claim, so it inherits the last seq of the same holder and
     /// instance. Otherwise an old claim that is still in flight would look new after this grant
     /// ends.
-    fn seq_of_heir(&self, heir: &Successor) -> Seq {
+    fn successor_seq(&self, heir: &Successor) -> Seq {
         match self.last_end() {
             Some(end) if end.holder == heir.holder && end.instance == heir.instance => end.seq,
             _ => Seq::default(),
@@ -324,7 +324,7 @@ impl Lease {
         self.extras.as_ref().map_or(&[], |extras| &extras.pins)
     }
 
-    pub(crate) fn revoked(&self) -> Option<&Revoked> {
+    pub(crate) fn revoked(&self) -> Option<&Revocation> {
         self.extras.as_ref()?.revoked.as_deref()
     }
 

@@ -10,7 +10,7 @@
 //! Keys that are missing from the table are not protected.
 
 use crate::record::{Cooldown, Lease, Slot};
-use crate::table::Step;
+use crate::table::BatchState;
 use crate::{Applied, Table, Time, Token, Why};
 
 /// The kind of recovery.
@@ -38,7 +38,7 @@ impl Table {
         for slot in self.slots_where(|lease| lease.grant.is_some()) {
             match how {
                 Recovery::Restore => self.end_restored(slot, Kept::UntilBeliefEnds, &mut step),
-                Recovery::SoleSurvivor => self.hold_on(slot),
+                Recovery::SoleSurvivor => self.renew_grant(slot),
                 Recovery::DiscardGrants => self.end_restored(slot, Kept::Free, &mut step),
             }
         }
@@ -59,7 +59,7 @@ impl Table {
     }
 
     /// Ends the grant and drops its successor, because the old holder may still believe in it.
-    fn end_restored(&mut self, slot: Slot, kept: Kept, step: &mut Step) {
+    fn end_restored(&mut self, slot: Slot, kept: Kept, step: &mut BatchState) {
         let Some((ttl, token)) = self.lease(slot).grant.as_ref().map(|grant| (grant.ttl, grant.token)) else {
             return;
         };
@@ -73,13 +73,13 @@ impl Table {
         step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
     }
 
-    fn free_unclaimable(&mut self, slot: Slot, step: &mut Step) {
+    fn free_unclaimable(&mut self, slot: Slot, step: &mut BatchState) {
         step.applied.freed.push(self.key(slot));
         self.edit(slot, |lease| lease.end_cooldown());
         self.collect_garbage(slot);
     }
 
-    fn hold_on(&mut self, slot: Slot) {
+    fn renew_grant(&mut self, slot: Slot) {
         let now: Time = self.now;
         self.edit(slot, |lease| {
             if let Some(grant) = &mut lease.grant {

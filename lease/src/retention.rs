@@ -3,7 +3,7 @@
 
 use crate::error::broken;
 use crate::record::{Lease, NamespaceId, Slot};
-use crate::tokens::Trace;
+use crate::tokens::TokenState;
 use crate::{Key, Namespace, NamespaceSettings, Table};
 
 /// A record's contribution to the counters.
@@ -87,7 +87,7 @@ impl Table {
         let Some(lease) = self.slab.get(slot) else { return };
         let end = lease.last_end().map(|end| end.token);
         let in_history =
-            end.and_then(|token| self.tokens.get(token)).is_some_and(|(_, it)| it == Trace::InHistory);
+            end.and_then(|token| self.tokens.get(token)).is_some_and(|(_, it)| it == TokenState::InHistory);
         if !lease.counts() && !in_history {
             self.forget(slot);
         }
@@ -108,7 +108,7 @@ impl Table {
             let lease = self.lease(item.slot);
             let is_last = lease.last_end().is_some_and(|end| end.token == item.token);
             match (is_last, lease.counts()) {
-                (true, true) => self.tokens.set(item.token, item.slot, Trace::LastEnd),
+                (true, true) => self.tokens.set(item.token, item.slot, TokenState::LastEnd),
                 (true, false) => self.forget_record(item.slot),
                 (false, _) => self.tokens.remove(item.token),
             }

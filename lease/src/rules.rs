@@ -35,7 +35,7 @@ impl Table {
     pub fn refusal(&self, now: Time, command: &Command) -> Option<Refusal> {
         let now = now.max(self.now);
         let lease = self.locate(command).and_then(|slot| self.settled(slot, now));
-        self.judge(now, lease.as_deref(), command).err()
+        self.validate(now, lease.as_deref(), command).err()
     }
 
     /// Whether `key` would be neither held nor in a cooldown at `now`, so that any holder could
@@ -60,7 +60,7 @@ impl Table {
     pub(crate) fn locate(&self, command: &Command) -> Option<Slot> {
         match command {
             Command::Claim(claim) => self.slot(&claim.key),
-            Command::GrantNext(succeed) => self.slot(&succeed.key),
+            Command::GrantNext(grant_next) => self.slot(&grant_next.key),
             Command::Pin { key, .. } | Command::Unpin { key, .. } => self.slot(key),
             Command::Extend { token, .. }
             | Command::Release { token }
@@ -71,76 +71,83 @@ impl Table {
     }
 
     /// Validates `command` against `lease`, which must already be settled.
-    pub(crate) fn judge(&self, now: Time, lease: Option<&Lease>, command: &Command) -> Result<(), Refusal> {
+    pub(crate) fn validate(
+        &self,
+        now: Time,
+        lease: Option<&Lease>,
+        command: &Command,
+    ) -> Result<(), Refusal> {
         match command {
-            Command::Claim(claim) => self.judge_claim(now, lease, claim),
-            Command::GrantNext(succeed) => self.judge_succeed(now, lease, &succeed.key, &succeed.to),
-            Command::Extend { token, ttl } => self.judge_extend(lease, *token, *ttl),
-            Command::Release { token } => self.living(lease, *token).map(|_| ()),
-            Command::Transfer { token, to } => self.judge_transfer(lease, *token, to),
-            Command::Revoke { token, heir, .. } => self.judge_revoke(lease, *token, heir.as_ref()),
-            Command::Pin { key, entity, .. } => self.judge_pin(lease, key, entity),
+            Command::Claim(claim) => self.validate_claim(now, lease, claim),
+            Command::GrantNext(grant_next) => {
+                self.validate_grant_next(now, lease, &grant_next.key, &grant_next.to)
+            }
+            Command::Extend { token, ttl } => self.validate_extend(lease, *token, *ttl),
+            Command::Release { token } => self.live_grant(lease, *token).map(|_| ()),
+            Command::Transfer { token, to } => self.validate_transfer(lease, *token, to),
+            Command::Revoke { token, heir, .. } => self.validate_revoke(lease, *token, heir.as_ref()),
+            Command::Pin { key, entity, .. } => self.validate_pin(lease, key, entity),
             Command::Unpin { .. } => Ok(()),
-            Command::Set { version, changes } => self.judge_set(*version, changes).map(|_| ()),
+            Command::Set { version, changes } => self.validate_set(*version, changes).map(|_| ()),
         }
     }
 
-    fn judge_claim(&self, now: Time, lease: Option<&Lease>, claim: &Claim) -> Result<(), Refusal> {
+    fn validate_claim(&self, now: Time, lease: Option<&Lease>, claim: &Claim) -> Result<(), Refusal> {
         if lease.is_some_and(|lease| is_overtaken(lease, claim)) {
             return Err(Refusal::Late);
         }
         self.settings_of(&claim.key.namespace).check_ttl(claim.ttl)?;
-        let Some(lease) = lease else { return self.judge_room(&claim.key, None) };
+        let Some(lease) = lease else { return self.validate_capacity(&claim.key, None) };
         match (&lease.grant, lease.cooldown()) {
             (Some(grant), _) if !belongs(lease, grant, claim) => Err(held(now, lease, grant, &claim.holder)),
             (Some(_), _) => not_ending(lease),
             (None, Some(cooldown)) if cooldown.admitted.as_ref() != Some(&claim.holder) => {
                 Err(cooling(now, lease))
             }
-            (None, _) => self.judge_room(&claim.key, Some(lease)),
+            (None, _) => self.validate_capacity(&claim.key, Some(lease)),
         }
     }
 
-    fn judge_succeed(
+    fn validate_grant_next(
         &self,
         now: Time,
         lease: Option<&Lease>,
         key: &Key,
         to: &Successor,
     ) -> Result<(), Refusal> {
-        self.judge_heir(&key.namespace, to)?;
+        self.validate_successor(&key.namespace, to)?;
         match lease {
             Some(lease @ Lease { grant: Some(grant), .. }) => Err(held(now, lease, grant, &to.holder)),
             Some(lease) if lease.cooldown().is_some() => Err(cooling(now, lease)),
-            lease => self.judge_room(key, lease),
+            lease => self.validate_capacity(key, lease),
         }
     }
 
-    fn judge_extend(&self, lease: Option<&Lease>, token: Token, ttl: Ttl) -> Result<(), Refusal> {
-        let lease = self.living(lease, token).map_err(|lost| newer_of(lease, lost))?;
+    fn validate_extend(&self, lease: Option<&Lease>, token: Token, ttl: Ttl) -> Result<(), Refusal> {
+        let lease = self.live_grant(lease, token).map_err(|lost| newer_of(lease, lost))?;
         not_ending(lease)?;
         self.spaces.get(lease.space).settings.check_ttl(ttl)
     }
 
-    fn judge_transfer(&self, lease: Option<&Lease>, token: Token, to: &Successor) -> Result<(), Refusal> {
-        let lease = self.living(lease, token)?;
+    fn validate_transfer(&self, lease: Option<&Lease>, token: Token, to: &Successor) -> Result<(), Refusal> {
+        let lease = self.live_grant(lease, token)?;
         not_ending(lease)?;
-        self.judge_heir(&self.spaces.get(lease.space).namespace, to)
+        self.validate_successor(&self.spaces.get(lease.space).namespace, to)
     }
 
-    fn judge_revoke(
+    fn validate_revoke(
         &self,
         lease: Option<&Lease>,
         mut token: Token,
         heir: Option<&Successor>,
     ) -> Result<(), Refusal> {
         planted!(RevokeWithoutToken => token = lease.and_then(Lease::grant_view).map_or(token, |it| it.token));
-        let lease = self.living(lease, token)?;
+        let lease = self.live_grant(lease, token)?;
         let namespace = &self.spaces.get(lease.space).namespace;
-        heir.map_or(Ok(()), |heir| self.judge_heir(namespace, heir))
+        heir.map_or(Ok(()), |heir| self.validate_successor(namespace, heir))
     }
 
-    fn judge_pin(&self, lease: Option<&Lease>, key: &Key, entity: &Entity) -> Result<(), Refusal> {
+    fn validate_pin(&self, lease: Option<&Lease>, key: &Key, entity: &Entity) -> Result<(), Refusal> {
         let pins = lease.map_or(&[][..], Lease::pins);
         if pins.iter().any(|(present, _)| present == entity) {
             return Ok(());
@@ -148,11 +155,11 @@ impl Table {
         if pins.len() >= PINS_MAX {
             return Err(Refusal::Full { what: Full::Pins, limit: PINS_MAX as u64 });
         }
-        self.judge_room(key, lease)
+        self.validate_capacity(key, lease)
     }
 
     /// Validates `changes`, and returns the resulting settings.
-    pub(crate) fn judge_set(&self, version: u64, changes: &[Change]) -> Result<Settings, Refusal> {
+    pub(crate) fn validate_set(&self, version: u64, changes: &[Change]) -> Result<Settings, Refusal> {
         let next = self.settings.changed(version, changes)?;
         let unset = |namespace: &Namespace| !next.namespaces.contains_key(namespace);
         let in_use =
@@ -163,7 +170,7 @@ impl Table {
         }
     }
 
-    fn judge_heir(&self, namespace: &Namespace, heir: &Successor) -> Result<(), Refusal> {
+    fn validate_successor(&self, namespace: &Namespace, heir: &Successor) -> Result<(), Refusal> {
         self.settings_of(namespace).check_ttl(heir.ttl)?;
         match heir.confirm > TTL_MAX {
             true => Err(Refusal::Ttl { ttl: heir.confirm, min: Ttl::ZERO, max: TTL_MAX }),
@@ -172,7 +179,7 @@ impl Table {
     }
 
     /// Checks the lease and namespace limits, unless `key` already counts towards them.
-    fn judge_room(&self, key: &Key, lease: Option<&Lease>) -> Result<(), Refusal> {
+    fn validate_capacity(&self, key: &Key, lease: Option<&Lease>) -> Result<(), Refusal> {
         if lease.is_some_and(Lease::counts) {
             return Ok(());
         }
@@ -195,8 +202,8 @@ impl Table {
 
     /// Returns the lease if `token` is its live grant. Otherwise the refusal says how that grant
     /// ended.
-    fn living<'a>(&self, lease: Option<&'a Lease>, token: Token) -> Result<&'a Lease, Refusal> {
-        let Some(lease) = lease else { return Err(self.unheard_of(token)) };
+    fn live_grant<'a>(&self, lease: Option<&'a Lease>, token: Token) -> Result<&'a Lease, Refusal> {
+        let Some(lease) = lease else { return Err(self.unknown_token(token)) };
         match &lease.grant {
             Some(grant) if grant.token == token => Ok(lease),
             _ => Err(Refusal::Lost { end: self.end_of(lease, token).map(|end| End::clone(end)) }),
@@ -204,7 +211,7 @@ impl Table {
     }
 
     /// The refusal for an unknown token: it is either older than the history or was never issued.
-    fn unheard_of(&self, token: Token) -> Refusal {
+    fn unknown_token(&self, token: Token) -> Refusal {
         match token < self.next_token {
             true => Refusal::Lost { end: None },
             false => Refusal::NeverGiven { newest: self.newest_token() },
@@ -243,12 +250,12 @@ fn not_ending(lease: &Lease) -> Result<(), Refusal> {
     }
 }
 
-fn held(now: Time, lease: &Lease, grant: &Grant, asker: &Holder) -> Refusal {
+fn held(now: Time, lease: &Lease, grant: &Grant, claimant: &Holder) -> Refusal {
     Refusal::Held {
-        holder: Holder::kept(lease.holder()),
+        holder: Holder::unchecked(lease.holder()),
         token: grant.token,
         remaining: now.until(grant.deadline),
-        by_you: lease.holder() == asker.as_str(),
+        by_you: lease.holder() == claimant.as_str(),
     }
 }
 

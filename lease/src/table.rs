@@ -32,9 +32,9 @@
 use crate::deadline::Deadlines;
 use crate::error::broken;
 use crate::namespace::Namespaces;
-use crate::record::{Lease, Revoked, Slot};
+use crate::record::{Lease, Revocation, Slot};
 use crate::slab::Slab;
-use crate::tokens::{Tokens, Trace};
+use crate::tokens::{TokenState, Tokens};
 use crate::{
     Applied, Batch, Change, Claim, Command, Entity, Event, GrantNext, Granted, Holder, Key, Outcome, Reason,
     Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl, What, Why, planted,
@@ -60,7 +60,7 @@ pub struct Table {
 
 /// The state of a batch while it is applied.
 #[derive(Debug)]
-pub(crate) struct Step {
+pub(crate) struct BatchState {
     pub(crate) applied: Applied,
     /// The first token that this batch can issue. Grants with lower tokens predate the batch.
     pub(crate) first: Token,
@@ -89,20 +89,20 @@ impl Table {
         for group in batch.requests.chunks(WARM) {
             self.warm(group.iter().map(|request| &request.command));
             for request in group {
-                let outcome = self.perform(request, &mut step);
+                let outcome = self.apply_request(request, &mut step);
                 step.applied.outcomes.push(outcome);
             }
         }
         self.finish(step)
     }
 
-    pub(crate) fn step(&self, requests: usize) -> Step {
+    pub(crate) fn step(&self, requests: usize) -> BatchState {
         let applied = Applied { outcomes: Vec::with_capacity(requests), ..Applied::default() };
-        Step { applied, first: self.next_token, maybe_unused: None }
+        BatchState { applied, first: self.next_token, maybe_unused: None }
     }
 
     /// Completes the batch. Drops keys from `freed` that are not free at its end.
-    pub(crate) fn finish(&self, mut step: Step) -> Applied {
+    pub(crate) fn finish(&self, mut step: BatchState) -> Applied {
         step.applied.freed.retain(|key| self.is_free(key));
         step.applied
     }
@@ -126,7 +126,7 @@ impl Table {
         }
     }
 
-    fn perform(&mut self, request: &Request, step: &mut Step) -> Outcome {
+    fn apply_request(&mut self, request: &Request, step: &mut BatchState) -> Outcome {
         let mut late = request.not_after.is_some_and(|not_after| not_after < self.now);
         planted!(LateRelease if matches!(request.command, Command::Release { .. }) => late = false);
         if late {
@@ -135,8 +135,8 @@ impl Table {
         let slot = self.locate(&request.command);
         slot.into_iter().for_each(|slot| self.settle(slot, step));
         let lease = slot.and_then(|slot| self.slab.get(slot));
-        let outcome = match self.judge(self.now, lease, &request.command) {
-            Ok(()) => self.carry_out(slot, &request.command, step),
+        let outcome = match self.validate(self.now, lease, &request.command) {
+            Ok(()) => self.execute(slot, &request.command, step),
             Err(refusal) => Outcome::Refused(refusal),
         };
         step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
@@ -144,16 +144,16 @@ impl Table {
     }
 
     /// Executes a validated command.
-    fn carry_out(&mut self, slot: Option<Slot>, command: &Command, step: &mut Step) -> Outcome {
+    fn execute(&mut self, slot: Option<Slot>, command: &Command, step: &mut BatchState) -> Outcome {
         match command {
             Command::Claim(claim) => self.claim(slot, claim, step),
-            Command::GrantNext(succeed) => self.succeed(slot, succeed, step),
-            Command::Extend { ttl, .. } => self.extend(there(slot), *ttl, step),
-            Command::Release { token } => self.release(there(slot), *token, step),
-            Command::Transfer { to, .. } => self.transfer(there(slot), to, step),
+            Command::GrantNext(grant_next) => self.grant_next(slot, grant_next, step),
+            Command::Extend { ttl, .. } => self.extend(existing(slot), *ttl, step),
+            Command::Release { token } => self.release(existing(slot), *token, step),
+            Command::Transfer { to, .. } => self.transfer(existing(slot), to, step),
             Command::Revoke { token, why, when, heir } => {
-                let revoked = Revoked { why: why.clone(), heir: heir.clone() };
-                self.revoke(there(slot), *token, revoked, *when, step)
+                let revoked = Revocation { why: why.clone(), heir: heir.clone() };
+                self.revoke(existing(slot), *token, revoked, *when, step)
             }
             Command::Pin { key, entity, why } => self.pin(slot, key, entity, why, step),
             Command::Unpin { key, entity } => self.unpin(slot, key, entity, step),
@@ -161,7 +161,7 @@ impl Table {
         }
     }
 
-    fn claim(&mut self, slot: Option<Slot>, claim: &Claim, step: &mut Step) -> Outcome {
+    fn claim(&mut self, slot: Option<Slot>, claim: &Claim, step: &mut BatchState) -> Outcome {
         let slot = slot.unwrap_or_else(|| self.create_record(&claim.key, Some(claim.holder.as_str())));
         if self.lease(slot).grant.is_some() {
             return self.claim_again(slot, claim, step);
@@ -173,11 +173,11 @@ impl Table {
         }
         let (now, token) = (self.now, self.mint(slot));
         self.edit(slot, |lease| lease.grant_claim(now, token, claim));
-        self.tell_granted(slot, claim.key.clone(), claim.holder.clone(), step)
+        self.emit_granted(slot, claim.key.clone(), claim.holder.clone(), step)
     }
 
     /// A claim by the current holder acts as an extend, and keeps the token.
-    fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut Step) -> Outcome {
+    fn claim_again(&mut self, slot: Slot, claim: &Claim, step: &mut BatchState) -> Outcome {
         let Outcome::Extended(granted) = self.extend(slot, claim.ttl, step) else {
             broken("an extend did not extend")
         };
@@ -189,37 +189,38 @@ impl Table {
         if let Some(value) = claim.value.as_ref().filter(|value| lease.value() != Some(value)) {
             lease.extras_mut().value = Some(value.clone());
             let what = What::Valued { key: self.key(slot), token: granted.token, value: value.clone() };
-            self.tell(what, step);
+            self.emit(what, step);
         }
         Outcome::Granted(granted)
     }
 
-    fn succeed(&mut self, slot: Option<Slot>, succeed: &GrantNext, step: &mut Step) -> Outcome {
-        let slot = slot.unwrap_or_else(|| self.create_record(&succeed.key, Some(succeed.to.holder.as_str())));
+    fn grant_next(&mut self, slot: Option<Slot>, grant_next: &GrantNext, step: &mut BatchState) -> Outcome {
+        let slot =
+            slot.unwrap_or_else(|| self.create_record(&grant_next.key, Some(grant_next.to.holder.as_str())));
         let (now, token) = (self.now, self.mint(slot));
-        self.edit(slot, |lease| lease.grant_heir(now, token, &succeed.to));
-        self.tell_granted(slot, succeed.key.clone(), succeed.to.holder.clone(), step)
+        self.edit(slot, |lease| lease.grant_successor(now, token, &grant_next.to));
+        self.emit_granted(slot, grant_next.key.clone(), grant_next.to.holder.clone(), step)
     }
 
     /// The hot path: it writes the record, and nothing else.
-    fn extend(&mut self, slot: Slot, ttl: Ttl, step: &mut Step) -> Outcome {
+    fn extend(&mut self, slot: Slot, ttl: Ttl, step: &mut BatchState) -> Outcome {
         let now = self.now;
         let lease = self.lease_mut(slot);
         let confirms = lease.extend(now, ttl);
         let granted = granted(lease, ttl);
         if confirms {
             let what = What::Confirmed { key: self.key(slot), token: granted.token };
-            self.tell(what, step);
+            self.emit(what, step);
         }
         Outcome::Extended(granted)
     }
 
-    fn release(&mut self, slot: Slot, token: Token, step: &mut Step) -> Outcome {
+    fn release(&mut self, slot: Slot, token: Token, step: &mut BatchState) -> Outcome {
         self.end(slot, Why::Released, None, step);
         Outcome::Released { token }
     }
 
-    fn transfer(&mut self, slot: Slot, to: &Successor, step: &mut Step) -> Outcome {
+    fn transfer(&mut self, slot: Slot, to: &Successor, step: &mut BatchState) -> Outcome {
         self.end(slot, Why::Transferred, Some(to.clone()), step);
         Outcome::Granted(granted(self.lease(slot), to.ttl))
     }
@@ -228,20 +229,21 @@ impl Table {
         &mut self,
         slot: Slot,
         token: Token,
-        by: Revoked,
+        by: Revocation,
         when: RevokeWhen,
-        step: &mut Step,
+        step: &mut BatchState,
     ) -> Outcome {
         let before = self.lease(slot).revoked();
         let by = by.after(before);
-        let is_news = before.is_none_or(|it| (&it.why, it.heirs_holder()) != (&by.why, by.heirs_holder()));
-        let (why, heir) = (by.why.clone(), by.heirs_holder().cloned());
+        let is_news =
+            before.is_none_or(|it| (&it.why, it.successor_name()) != (&by.why, by.successor_name()));
+        let (why, heir) = (by.why.clone(), by.successor_name().cloned());
         self.edit(slot, |lease| lease.extras_mut().revoked = Some(Box::new(by)));
         match (when, &self.lease(slot).grant) {
             (RevokeWhen::AtDeadline, Some(grant)) => {
                 let deadline = grant.deadline;
                 if is_news {
-                    self.tell(What::Ending { key: self.key(slot), token, why, heir }, step);
+                    self.emit(What::Ending { key: self.key(slot), token, why, heir }, step);
                 }
                 Outcome::Ending { token, deadline }
             }
@@ -258,7 +260,7 @@ impl Table {
         key: &Key,
         entity: &Entity,
         why: &Reason,
-        step: &mut Step,
+        step: &mut BatchState,
     ) -> Outcome {
         let slot = slot.unwrap_or_else(|| self.create_record(key, None));
         let is_new = self.edit(slot, |lease| {
@@ -271,23 +273,25 @@ impl Table {
             place.is_err()
         });
         if is_new {
-            self.tell(What::Pinned { key: key.clone(), entity: entity.clone() }, step);
+            self.emit(What::Pinned { key: key.clone(), entity: entity.clone() }, step);
         }
         Outcome::Done
     }
 
-    fn unpin(&mut self, slot: Option<Slot>, key: &Key, entity: &Entity, step: &mut Step) -> Outcome {
+    fn unpin(&mut self, slot: Option<Slot>, key: &Key, entity: &Entity, step: &mut BatchState) -> Outcome {
         let Some(slot) = slot else { return Outcome::Done };
         if self.lease(slot).pins().iter().any(|(present, _)| present == entity) {
             self.edit(slot, |lease| lease.extras_mut().pins.retain(|(present, _)| present != entity));
-            self.tell(What::Unpinned { key: key.clone(), entity: entity.clone() }, step);
+            self.emit(What::Unpinned { key: key.clone(), entity: entity.clone() }, step);
             step.maybe_unused = Some(slot);
         }
         Outcome::Done
     }
 
-    fn set(&mut self, version: u64, changes: &[Change], step: &mut Step) -> Outcome {
-        let Ok(next) = self.judge_set(version, changes) else { broken("a validated settings change failed") };
+    fn set(&mut self, version: u64, changes: &[Change], step: &mut BatchState) -> Outcome {
+        let Ok(next) = self.validate_set(version, changes) else {
+            broken("a validated settings change failed")
+        };
         self.settings = next;
         for namespace in changes.iter().filter_map(Change::namespace) {
             let settings = self.settings.of(namespace);
@@ -296,7 +300,7 @@ impl Table {
             self.trim(id);
         }
         let version = self.settings.version;
-        self.tell(What::Settings { version }, step);
+        self.emit(What::Settings { version }, step);
         Outcome::Set { version }
     }
 
@@ -305,18 +309,24 @@ impl Table {
         planted!(TokensCountedAnew if self.held == 0 => self.next_token = Token::from_u64(1));
         let token = self.next_token;
         self.next_token = Token::from_u64(token.as_u64() + 1);
-        self.tokens.set(token, slot, Trace::Lives);
+        self.tokens.set(token, slot, TokenState::Live);
         token
     }
 
-    pub(crate) fn tell(&mut self, what: What, step: &mut Step) {
+    pub(crate) fn emit(&mut self, what: What, step: &mut BatchState) {
         self.revision.0 += 1;
         step.applied.events.push(Event { revision: self.revision, what });
     }
 
     /// Emits the event for the new grant of `slot`. The caller passes `key` and `holder` to avoid
     /// allocating them again.
-    pub(crate) fn tell_granted(&mut self, slot: Slot, key: Key, holder: Holder, step: &mut Step) -> Outcome {
+    pub(crate) fn emit_granted(
+        &mut self,
+        slot: Slot,
+        key: Key,
+        holder: Holder,
+        step: &mut BatchState,
+    ) -> Outcome {
         let lease = self.lease(slot);
         let Some(grant) = &lease.grant else { broken("a new grant is missing") };
         let outcome = granted(lease, grant.ttl);
@@ -327,7 +337,7 @@ impl Table {
             confirmed: lease.confirmed,
             value: lease.value().cloned(),
         };
-        self.tell(what, step);
+        self.emit(what, step);
         Outcome::Granted(outcome)
     }
 }
@@ -339,6 +349,6 @@ fn granted(lease: &Lease, ttl: Ttl) -> Granted {
 }
 
 /// Unwraps the slot of a validated command.
-fn there(slot: Option<Slot>) -> Slot {
+fn existing(slot: Option<Slot>) -> Slot {
     slot.unwrap_or_else(|| broken("a validated command has no lease"))
 }

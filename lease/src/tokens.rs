@@ -14,9 +14,9 @@ const CHUNK: usize = 256;
 
 /// The state of an indexed token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trace {
+pub(crate) enum TokenState {
     /// Its grant is live.
-    Lives,
+    Live,
     /// Its end is in the namespace's history.
     InHistory,
     /// Its end has left the history, but is retained as the last end of a key in use.
@@ -26,7 +26,7 @@ pub(crate) enum Trace {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     low: u8,
-    trace: Trace,
+    trace: TokenState,
     slot: Slot,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Tokens {
 }
 
 impl Tokens {
-    pub(crate) fn get(&self, token: Token) -> Option<(Slot, Trace)> {
+    pub(crate) fn get(&self, token: Token) -> Option<(Slot, TokenState)> {
         let (high, low) = split(token);
         let chunk = self.chunks.get(&high)?;
         let entry = chunk[find(chunk, low).ok()?];
@@ -46,7 +46,7 @@ impl Tokens {
     }
 
     /// Inserts or updates the entry of `token`.
-    pub(crate) fn set(&mut self, token: Token, slot: Slot, trace: Trace) {
+    pub(crate) fn set(&mut self, token: Token, slot: Slot, trace: TokenState) {
         let (high, low) = split(token);
         let chunk = self.chunks.entry(high).or_default();
         let entry = Entry { low, trace, slot };
@@ -68,7 +68,7 @@ impl Tokens {
         }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Token, Slot, Trace)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Token, Slot, TokenState)> {
         self.chunks.iter().flat_map(|(high, chunk)| {
             chunk.iter().map(move |entry| {
                 (Token::from_u64(high << 8 | u64::from(entry.low)), entry.slot, entry.trace)

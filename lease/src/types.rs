@@ -210,14 +210,14 @@ text_type!(
 
 impl Name {
     /// Wraps an already validated name from a record.
-    pub(crate) fn kept(text: &str) -> Name {
+    pub(crate) fn unchecked(text: &str) -> Name {
         Name(text.into())
     }
 }
 
 impl Holder {
     /// Wraps an already validated holder from a record.
-    pub(crate) fn kept(text: &str) -> Holder {
+    pub(crate) fn unchecked(text: &str) -> Holder {
         Holder(text.into())
     }
 }

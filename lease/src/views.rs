@@ -6,7 +6,7 @@
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use crate::namespace::NamespaceState;
-use crate::record::{Lease, Revoked};
+use crate::record::{Lease, Revocation};
 use crate::{
     End, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table, Time, Token,
     Ttl, Value, Why,
@@ -245,7 +245,7 @@ impl Lease {
     /// The record as readers see it.
     pub(crate) fn view(&self, namespace: &Namespace) -> LeaseView {
         LeaseView {
-            key: Key { namespace: namespace.clone(), name: Name::kept(self.name()) },
+            key: Key { namespace: namespace.clone(), name: Name::unchecked(self.name()) },
             grant: self.grant_view(),
             cooldown: self.cooldown().map(|cooldown| CooldownView {
                 until: cooldown.until,
@@ -261,7 +261,7 @@ impl Lease {
     pub(crate) fn grant_view(&self) -> Option<GrantView> {
         let grant = self.grant.as_ref()?;
         Some(GrantView {
-            holder: Holder::kept(self.holder()),
+            holder: Holder::unchecked(self.holder()),
             instance: grant.instance,
             seq: grant.seq,
             token: grant.token,
@@ -269,7 +269,7 @@ impl Lease {
             deadline: grant.deadline,
             confirmed: self.confirmed,
             ending: self.revoked().map(|revoked| revoked.why.clone()),
-            heir: self.revoked().and_then(Revoked::heirs_holder).cloned(),
+            heir: self.revoked().and_then(Revocation::successor_name).cloned(),
             value: self.value().cloned(),
         })
     }

@@ -53,10 +53,10 @@ fn limits() -> BoxedStrategy<NamespaceSettings> {
 }
 
 fn credential() -> BoxedStrategy<Credential> {
-    let whose = (text(Holder::parse), proptest::sample::select(&Role::ALL[..]));
+    let identity = (text(Holder::parse), proptest::sample::select(&Role::ALL[..]));
     let scope = (option::of(text(Namespace::parse)), option::of(text(Name::parse)));
     let good = (any::<u128>(), option::of(any::<u64>()), any::<bool>(), option::of(any::<u32>()));
-    (any::<[u8; 32]>(), whose, scope, good)
+    (any::<[u8; 32]>(), identity, scope, good)
         .prop_map(|(hash, (principal, role), (namespace, lease), good)| Credential {
             hash: SecretHash(hash),
             principal,

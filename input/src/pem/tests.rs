@@ -57,11 +57,11 @@ fn each_fault_is_named() {
         (b"\xef\xbb\xbf\r\n", InvalidPem::Empty),
         (&utf16, InvalidPem::Utf16),
         (b"\x30\x82\x01\x02\x02\x01", InvalidPem::Binary),
-        (b"LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0t", InvalidPem::Twice),
+        (b"LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0t", InvalidPem::DoubleEncoded),
         (BASE64.as_bytes(), InvalidPem::NoKey),
         (locked.as_bytes(), InvalidPem::Locked),
         (old.as_bytes(), InvalidPem::Locked),
-        (cut.as_bytes(), InvalidPem::CutOff),
+        (cut.as_bytes(), InvalidPem::Truncated),
         (damaged.as_bytes(), InvalidPem::Damaged),
         (b"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----", InvalidPem::NoKey),
     ];
@@ -71,7 +71,7 @@ fn each_fault_is_named() {
     assert_eq!(certificates(key("\n").as_bytes()), Err(InvalidPem::NoCertificate));
     assert_eq!(certificates(certificate("AA*A").as_bytes()), Err(InvalidPem::Damaged));
     let two_begins = certificate("AAAA").replace("AAAA", "-----BEGIN CERTIFICATE-----");
-    assert_eq!(certificates(two_begins.as_bytes()), Err(InvalidPem::CutOff));
+    assert_eq!(certificates(two_begins.as_bytes()), Err(InvalidPem::Truncated));
 }
 
 proptest! {

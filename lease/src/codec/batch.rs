@@ -13,7 +13,7 @@ const REQUEST_BYTES_MIN: usize = 1 + 1 + 8;
 const CHANGE_BYTES_MIN: usize = 1 + 3;
 
 const CLAIM: u8 = 1;
-const SUCCEED: u8 = 2;
+const GRANT_NEXT: u8 = 2;
 const EXTEND: u8 = 3;
 const RELEASE: u8 = 4;
 const TRANSFER: u8 = 5;
@@ -81,9 +81,9 @@ impl Writer<'_> {
     fn command(&mut self, command: &Command) {
         match command {
             Command::Claim(claim) => self.claim(claim),
-            Command::GrantNext(succeed) => {
-                self.key(&succeed.key);
-                self.heir(&succeed.to);
+            Command::GrantNext(grant_next) => {
+                self.key(&grant_next.key);
+                self.successor(&grant_next.to);
             }
             Command::Extend { token, ttl } => {
                 self.u64(token.as_u64());
@@ -92,13 +92,13 @@ impl Writer<'_> {
             Command::Release { token } => self.u64(token.as_u64()),
             Command::Transfer { token, to } => {
                 self.u64(token.as_u64());
-                self.heir(to);
+                self.successor(to);
             }
             Command::Revoke { token, why, when, heir } => {
                 self.u64(token.as_u64());
                 self.text(why.as_str());
                 self.u8(u8::from(*when == RevokeWhen::Now));
-                self.option(heir.as_ref(), Writer::heir);
+                self.option(heir.as_ref(), Writer::successor);
             }
             Command::Pin { key, entity, why } => {
                 self.key(key);
@@ -149,7 +149,7 @@ impl Writer<'_> {
 fn kind_of(command: &Command) -> u8 {
     match command {
         Command::Claim(_) => CLAIM,
-        Command::GrantNext(_) => SUCCEED,
+        Command::GrantNext(_) => GRANT_NEXT,
         Command::Extend { .. } => EXTEND,
         Command::Release { .. } => RELEASE,
         Command::Transfer { .. } => TRANSFER,
@@ -174,15 +174,15 @@ impl Reader<'_> {
     fn command(&mut self, kind: u8) -> Result<Command, DecodeError> {
         Ok(match kind {
             CLAIM => Command::Claim(self.claim()?),
-            SUCCEED => Command::GrantNext(GrantNext { key: self.key()?, to: self.heir()? }),
+            GRANT_NEXT => Command::GrantNext(GrantNext { key: self.key()?, to: self.successor()? }),
             EXTEND => Command::Extend { token: self.token()?, ttl: self.ttl()? },
             RELEASE => Command::Release { token: self.token()? },
-            TRANSFER => Command::Transfer { token: self.token()?, to: self.heir()? },
+            TRANSFER => Command::Transfer { token: self.token()?, to: self.successor()? },
             REVOKE => Command::Revoke {
                 token: self.token()?,
                 why: self.text(Reason::stored)?,
                 when: if self.flag()? { RevokeWhen::Now } else { RevokeWhen::AtDeadline },
-                heir: self.option(Reader::heir)?,
+                heir: self.option(Reader::successor)?,
             },
             PIN => Command::Pin {
                 key: self.key()?,

@@ -20,11 +20,11 @@ impl Writer<'_> {
         self.text(key.name.as_str());
     }
 
-    pub(crate) fn heir(&mut self, heir: &Successor) {
-        self.text(heir.holder.as_str());
-        self.u64(heir.instance.0);
-        self.ttl(heir.ttl);
-        self.ttl(heir.confirm);
+    pub(crate) fn successor(&mut self, successor: &Successor) {
+        self.text(successor.holder.as_str());
+        self.u64(successor.instance.0);
+        self.ttl(successor.ttl);
+        self.ttl(successor.confirm);
     }
 
     pub(crate) fn limits(&mut self, limits: &NamespaceSettings) {
@@ -71,7 +71,7 @@ impl Reader<'_> {
         Ok(namespace)
     }
 
-    pub(crate) fn heir(&mut self) -> Result<Successor, DecodeError> {
+    pub(crate) fn successor(&mut self) -> Result<Successor, DecodeError> {
         Ok(Successor {
             holder: self.text(Holder::stored)?,
             instance: Instance(self.u64()?),

@@ -7,7 +7,7 @@ use crate::names::Names;
 use crate::record::{Lease, NamespaceId, Slot};
 use crate::snapshot::record::{ITEM_BYTES_MIN, LEASE_BYTES_MIN};
 use crate::snapshot::{CREDENTIALS, ENDS, HEAD, LEASES, NAMESPACES, SETTINGS, TAIL, VERSION};
-use crate::tokens::Trace;
+use crate::tokens::TokenState;
 use crate::{
     CREDENTIALS_MAX, CREDENTIALS_SINCE, CredentialId, DecodeError, NAMESPACES_MAX, Namespace, Revision,
     SLOTS_MAX, Table, Time, Token,
@@ -161,14 +161,14 @@ impl Decoder {
             if end.token >= table.next_token || end.at > table.now || table.tokens.get(end.token).is_some() {
                 return false;
             }
-            table.tokens.set(end.token, slot, Trace::LastEnd);
+            table.tokens.set(end.token, slot, TokenState::LastEnd);
         }
         if let Some(grant) = &lease.grant {
             let follows = lease.last_end().is_none_or(|end| end.token < grant.token);
             if grant.token >= table.next_token || !follows || table.tokens.get(grant.token).is_some() {
                 return false;
             }
-            table.tokens.set(grant.token, slot, Trace::Lives);
+            table.tokens.set(grant.token, slot, TokenState::Live);
         }
         table.count_record(lease);
         lease.due().into_iter().for_each(|due| table.deadlines.place(slot, due));
@@ -193,7 +193,7 @@ impl Decoder {
             let last = table.slab.get(slot).filter(|lease| lease.space == *space).and_then(Lease::last_end);
             let Some(last) = last.cloned() else { return reader.damaged_before(5) };
             // The history is chronological, so a lease has no items after its last end.
-            if table.tokens.get(last.token) != Some((slot, Trace::LastEnd)) {
+            if table.tokens.get(last.token) != Some((slot, TokenState::LastEnd)) {
                 return reader.damaged_before(1);
             }
             let end = if is_last { last } else { Arc::new(reader.ended()?) };
@@ -201,7 +201,7 @@ impl Decoder {
             if !is_new || (!is_last && table.tokens.get(end.token).is_some()) {
                 return reader.damaged();
             }
-            table.tokens.set(end.token, slot, Trace::InHistory);
+            table.tokens.set(end.token, slot, TokenState::InHistory);
             let space = table.spaces.get_mut(*space);
             space.history.push(slot, end);
             if space.history.len() > space.settings.history_max as usize {
@@ -219,7 +219,7 @@ impl Decoder {
         let table = &self.table;
         let in_history = |lease: &Lease| {
             let trace = lease.last_end().and_then(|end| table.tokens.get(end.token));
-            matches!(trace, Some((_, Trace::InHistory)))
+            matches!(trace, Some((_, TokenState::InHistory)))
         };
         match table.slab.iter().all(|(_, lease)| lease.counts() || in_history(lease)) {
             true => Ok(()),

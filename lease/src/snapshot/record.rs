@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::codec::{Reader, Writer};
 use crate::history::Item;
-use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revoked, Slot};
+use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revocation, Slot};
 use crate::{DecodeError, End, Entity, Holder, Instance, Name, PINS_MAX, Reason, Seq, Token, Value, Why};
 
 const HELD: u8 = 1;
@@ -32,7 +32,7 @@ impl Writer<'_> {
         self.pins(lease.pins());
         if let Some(revoked) = lease.revoked() {
             self.text(revoked.why.as_str());
-            self.option(revoked.heir.as_ref(), Writer::heir);
+            self.option(revoked.heir.as_ref(), Writer::successor);
         }
         lease.cooldown().into_iter().for_each(|cooldown| self.cooldown(cooldown));
     }
@@ -150,7 +150,8 @@ impl Reader<'_> {
             lease.extras_mut().pins = self.pins()?;
         }
         if has(ENDING) {
-            let revoked = Revoked { why: self.text(Reason::stored)?, heir: self.option(Reader::heir)? };
+            let revoked =
+                Revocation { why: self.text(Reason::stored)?, heir: self.option(Reader::successor)? };
             lease.extras_mut().revoked = Some(Box::new(revoked));
         }
         if has(COOLDOWN) {

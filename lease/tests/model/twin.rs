@@ -1,8 +1,8 @@
 //! The reference model: a second implementation of the lease rules, with plain maps and full scans
 //! instead of indexes.
 
-#[path = "twin_look.rs"]
-mod look;
+#[path = "twin_lookup.rs"]
+mod lookup;
 
 use std::collections::BTreeMap;
 
@@ -222,16 +222,16 @@ impl Twin {
     fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
         match command {
             Command::Claim(claim) => self.claim(claim),
-            Command::GrantNext(GrantNext { key, to }) => self.succeed(key, to),
+            Command::GrantNext(GrantNext { key, to }) => self.grant_next(key, to),
             Command::Extend { token, ttl } => self.extend(*token, *ttl),
             Command::Release { token } => {
-                let key = self.living(*token)?;
+                let key = self.live_grant(*token)?;
                 let heir = self.leases.get_mut(&key).unwrap().heir.take();
                 self.end(&key, Why::Released, heir);
                 Ok(Outcome::Released { token: *token })
             }
             Command::Transfer { token, to } => {
-                let key = self.living(*token)?;
+                let key = self.live_grant(*token)?;
                 self.not_ending(&key)?;
                 self.check_heir(&key, to)?;
                 self.end(&key, Why::Transferred, Some(to.clone()));
@@ -300,7 +300,7 @@ impl Twin {
         Ok(self.grant(key, grant, *ttl))
     }
 
-    fn succeed(&mut self, key: &Key, to: &Successor) -> Result<Outcome, Refusal> {
+    fn grant_next(&mut self, key: &Key, to: &Successor) -> Result<Outcome, Refusal> {
         self.touch(key);
         self.check_heir(key, to)?;
         let lease = self.leases.get(key).cloned().unwrap_or_default();
@@ -315,7 +315,7 @@ impl Twin {
     }
 
     fn extend(&mut self, token: Token, ttl: Ttl) -> Result<Outcome, Refusal> {
-        let key = self.living(token).map_err(|refusal| self.stale(token, refusal))?;
+        let key = self.live_grant(token).map_err(|refusal| self.stale(token, refusal))?;
         self.not_ending(&key)?;
         self.check_ttl(&key, ttl)?;
         Ok(self.prolong(&key, ttl))
@@ -345,7 +345,7 @@ impl Twin {
         when: RevokeWhen,
         heir: &Option<Successor>,
     ) -> Result<Outcome, Refusal> {
-        let key = self.living(token)?;
+        let key = self.live_grant(token)?;
         heir.iter().try_for_each(|heir| self.check_heir(&key, heir))?;
         let lease = self.leases.get_mut(&key).unwrap();
         let grant = lease.grant.as_mut().unwrap();

@@ -16,11 +16,11 @@ impl Twin {
 
     pub(crate) fn key_of(&self, token: Token) -> Option<Key> {
         let has = |lease: &Lease| lease.grant.as_ref().is_some_and(|grant| grant.token == token);
-        let living = self.leases.iter().find(|(_, lease)| has(lease)).map(|(key, _)| key.clone());
-        living.or_else(|| self.end_of(token).map(|(key, _)| key))
+        let live_grant = self.leases.iter().find(|(_, lease)| has(lease)).map(|(key, _)| key.clone());
+        live_grant.or_else(|| self.end_of(token).map(|(key, _)| key))
     }
 
-    fn unheard_of(&self, token: Token) -> Refusal {
+    fn unknown_token(&self, token: Token) -> Refusal {
         match token.as_u64() < self.next_token {
             true => Refusal::Lost { end: None },
             // This epoch has issued no token yet.
@@ -29,8 +29,8 @@ impl Twin {
         }
     }
 
-    pub(crate) fn living(&mut self, token: Token) -> Result<Key, Refusal> {
-        let Some(key) = self.key_of(token) else { return Err(self.unheard_of(token)) };
+    pub(crate) fn live_grant(&mut self, token: Token) -> Result<Key, Refusal> {
+        let Some(key) = self.key_of(token) else { return Err(self.unknown_token(token)) };
         self.touch(&key);
         let grant = self.leases.get(&key).and_then(|lease| lease.grant.as_ref());
         match grant.is_some_and(|grant| grant.token == token) {
