@@ -204,11 +204,7 @@ impl<'a> Reader<'a> {
 
     /// Reads a text, and validates and converts it with `accept`.
     pub(crate) fn text<T>(&mut self, accept: impl FnOnce(&str) -> Option<T>) -> Result<T, DecodeError> {
-        let len = usize::from(u16::from_le_bytes(self.array()?));
-        let bytes = self.take(len)?;
-        match std::str::from_utf8(bytes).ok().and_then(accept) {
-            Some(text) => Ok(text),
-            None => self.damaged_before(len),
-        }
+        let text = self.str()?;
+        accept(text).ok_or_else(|| self.error_at(self.at - text.len()))
     }
 }

@@ -110,7 +110,9 @@ impl Deadlines {
                 due => {
                     set.pop_first();
                     self.marks.set(slot, NOWHERE);
-                    due.into_iter().for_each(|due| self.place(slot, due));
+                    if let Some(due) = due {
+                        self.place(slot, due);
+                    }
                 }
             }
         }
@@ -154,7 +156,9 @@ impl Deadlines {
         self.buckets.insert(at, Bucket { entries: Entries::Opened(set), stale: 0 });
         for (due, slot) in due.into_iter().filter(|(due, _)| stays(*due).is_none()) {
             self.marks.set(slot, NOWHERE);
-            due.into_iter().for_each(|due| self.place(slot, due));
+            if let Some(due) = due {
+                self.place(slot, due);
+            }
         }
     }
 

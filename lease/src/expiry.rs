@@ -25,7 +25,9 @@ impl Table {
         for _ in 0..limit {
             let Some((_, slot)) = self.first_due().filter(|(due, _)| due.at < self.now) else { return };
             self.settle(slot, step);
-            step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
+            if let Some(slot) = step.maybe_unused.take() {
+                self.collect_garbage(slot);
+            }
         }
     }
 

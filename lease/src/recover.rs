@@ -37,9 +37,8 @@ impl Table {
         let mut step = self.step(0);
         for slot in self.slots_where(|lease| lease.grant.is_some()) {
             match how {
-                Recovery::Restore => self.end_restored(slot, Kept::UntilBeliefEnds, &mut step),
                 Recovery::SoleSurvivor => self.renew_grant(slot),
-                Recovery::DiscardGrants => self.end_restored(slot, Kept::Free, &mut step),
+                Recovery::Restore | Recovery::DiscardGrants => self.end_restored(slot, how, &mut step),
             }
         }
         if how == Recovery::DiscardGrants {
@@ -59,18 +58,20 @@ impl Table {
     }
 
     /// Ends the grant and drops its successor, because the old holder may still believe in it.
-    fn end_restored(&mut self, slot: Slot, kept: Kept, step: &mut BatchState) {
+    fn end_restored(&mut self, slot: Slot, how: Recovery, step: &mut BatchState) {
         let Some((ttl, token)) = self.lease(slot).grant.as_ref().map(|grant| (grant.ttl, grant.token)) else {
             return;
         };
         self.edit(slot, |lease| lease.forget_revoke());
         self.end(slot, Why::Restored, None, step);
-        if kept == Kept::UntilBeliefEnds {
+        if how == Recovery::Restore {
             let until = self.now.after(ttl);
             let cooldown = Cooldown { until, admitted: None, why: Why::Restored, token };
             self.edit(slot, |lease| lease.extras_mut().cooldown = Some(Box::new(cooldown)));
         }
-        step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
+        if let Some(slot) = step.maybe_unused.take() {
+            self.collect_garbage(slot);
+        }
     }
 
     fn free_unclaimable(&mut self, slot: Slot, step: &mut BatchState) {
@@ -99,10 +100,4 @@ impl Table {
             Recovery::Restore | Recovery::DiscardGrants => credentials.clear(),
         }
     }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kept {
-    UntilBeliefEnds,
-    Free,
 }

@@ -51,7 +51,9 @@ impl Table {
         let result = change(lease);
         let (after, due, space) = (Usage::of(lease), lease.due(), lease.space);
         self.update_counters(space, &before, &after);
-        due.into_iter().for_each(|due| self.deadlines.place(slot, due));
+        if let Some(due) = due {
+            self.deadlines.place(slot, due);
+        }
         result
     }
 
@@ -83,13 +85,14 @@ impl Table {
 
     /// Removes the record if it is unused, and trims its namespace's history.
     pub(crate) fn collect_garbage(&mut self, slot: Slot) {
-        let space = self.lease(slot).space;
-        let Some(lease) = self.slab.get(slot) else { return };
+        let lease = self.lease(slot);
+        let space = lease.space;
         let end = lease.last_end().map(|end| end.token);
         let in_history =
             end.and_then(|token| self.tokens.get(token)).is_some_and(|(_, it)| it == TokenState::InHistory);
         if !lease.counts() && !in_history {
-            self.forget(slot);
+            self.forget_record(slot);
+            self.spaces.remove_if_unused(space);
         }
         self.trim(space);
     }
@@ -116,17 +119,13 @@ impl Table {
         self.spaces.remove_if_unused(id);
     }
 
-    fn forget(&mut self, slot: Slot) {
-        let space = self.lease(slot).space;
-        self.forget_record(slot);
-        self.spaces.remove_if_unused(space);
-    }
-
     fn forget_record(&mut self, slot: Slot) {
         let space = self.lease(slot).space;
         self.spaces.get_mut(space).names.remove(slot, &self.slab);
         let Some(lease) = self.slab.remove(slot) else { broken("a slot is empty") };
         self.deadlines.leave(slot);
-        lease.last_end().into_iter().for_each(|end| self.tokens.remove(end.token));
+        if let Some(end) = lease.last_end() {
+            self.tokens.remove(end.token);
+        }
     }
 }

@@ -46,15 +46,25 @@ const WARM: usize = 32;
 /// The replicated state machine: all leases, their history, and the settings.
 #[derive(Debug, Default)]
 pub struct Table {
+    /// The lease clock: the highest applied stamp.
     pub(crate) now: Time,
+    /// The number of events so far.
     pub(crate) revision: Revision,
+    /// Higher than every token issued so far.
     pub(crate) next_token: Token,
+    /// Limits and credentials. Each entry of `spaces` has a copy of its own limits.
     pub(crate) settings: Settings,
+    /// The records. All indexes refer to them by slot.
     pub(crate) slab: Slab,
+    /// Each namespace's name index, counters and history.
     pub(crate) spaces: Namespaces,
+    /// The slot of every live grant and retained end.
     pub(crate) tokens: Tokens,
+    /// Every slot that can expire, at or before its deadline.
     pub(crate) deadlines: Deadlines,
+    /// The number of records with a grant.
     pub(crate) held: u64,
+    /// The number of records in a cooldown.
     pub(crate) cooling: u64,
 }
 
@@ -133,13 +143,17 @@ impl Table {
             return Outcome::Refused(Refusal::Late);
         }
         let slot = self.locate(&request.command);
-        slot.into_iter().for_each(|slot| self.settle(slot, step));
+        if let Some(slot) = slot {
+            self.settle(slot, step);
+        }
         let lease = slot.and_then(|slot| self.slab.get(slot));
         let outcome = match self.validate(self.now, lease, &request.command) {
             Ok(()) => self.execute(slot, &request.command, step),
             Err(refusal) => Outcome::Refused(refusal),
         };
-        step.maybe_unused.take().into_iter().for_each(|slot| self.collect_garbage(slot));
+        if let Some(slot) = step.maybe_unused.take() {
+            self.collect_garbage(slot);
+        }
         outcome
     }
 

@@ -125,9 +125,7 @@ fn check_name(text: &str, limit: usize) -> Result<(), InvalidName> {
 }
 
 fn check_text(text: &str, limit: usize) -> Result<(), InvalidName> {
-    if text.len() > limit {
-        return Err(InvalidName::TooLong { bytes: text.len(), limit });
-    }
+    check_length(text, limit)?;
     match text.char_indices().find(|(_, character)| is_hidden(*character)) {
         Some((offset, character)) => Err(InvalidName::Forbidden { offset, character }),
         None => Ok(()),
@@ -201,7 +199,7 @@ text_type!(
 );
 text_type!(
     /// A value that a holder publishes with its grant, such as its address: up to 1 KiB of UTF-8.
-    Value, check_value, VALUE_BYTES_MAX
+    Value, check_length, VALUE_BYTES_MAX
 );
 text_type!(
     /// The reason for a pin or a revoke: 0 to 256 bytes of UTF-8.
@@ -222,7 +220,7 @@ impl Holder {
     }
 }
 
-fn check_value(text: &str, limit: usize) -> Result<(), InvalidName> {
+fn check_length(text: &str, limit: usize) -> Result<(), InvalidName> {
     match text.len() > limit {
         true => Err(InvalidName::TooLong { bytes: text.len(), limit }),
         false => Ok(()),

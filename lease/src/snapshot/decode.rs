@@ -171,7 +171,9 @@ impl Decoder {
             table.tokens.set(grant.token, slot, TokenState::Live);
         }
         table.count_record(lease);
-        lease.due().into_iter().for_each(|due| table.deadlines.place(slot, due));
+        if let Some(due) = lease.due() {
+            table.deadlines.place(slot, due);
+        }
         true
     }
 

@@ -26,15 +26,23 @@ impl Writer<'_> {
         self.u32(namespace);
         self.text(lease.name());
         self.u8(flags_of(lease));
-        lease.grant.iter().for_each(|grant| self.grant(lease.holder(), grant));
-        lease.value().into_iter().for_each(|value| self.text(value.as_str()));
-        lease.last_end().into_iter().for_each(|end| self.ended(end));
+        if let Some(grant) = &lease.grant {
+            self.grant(lease.holder(), grant);
+        }
+        if let Some(value) = lease.value() {
+            self.text(value.as_str());
+        }
+        if let Some(end) = lease.last_end() {
+            self.ended(end);
+        }
         self.pins(lease.pins());
         if let Some(revoked) = lease.revoked() {
             self.text(revoked.why.as_str());
             self.option(revoked.heir.as_ref(), Writer::successor);
         }
-        lease.cooldown().into_iter().for_each(|cooldown| self.cooldown(cooldown));
+        if let Some(cooldown) = lease.cooldown() {
+            self.cooldown(cooldown);
+        }
     }
 
     fn grant(&mut self, holder: &str, grant: &Grant) {
