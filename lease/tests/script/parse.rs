@@ -97,7 +97,7 @@ fn part(text: &str) -> Result<u64> {
 pub(crate) fn command(name: &str, args: &mut Args<'_>, seq: &mut u64) -> Result<Command> {
     Ok(match name {
         "claim" => claim(args, seq)?,
-        "succeed" => {
+        "grant_next" => {
             Command::GrantNext(GrantNext { key: args.lease()?, to: args.heir()?.ok_or("to= is missing")? })
         }
         "extend" => Command::Extend { token: args.token()?, ttl: args.ttl("ttl")?.ok_or("ttl= is missing")? },
