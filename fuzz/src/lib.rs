@@ -1,13 +1,15 @@
-//! What must hold of readers that are open to all. Those that are not have theirs beside them: `replica::parsers`, `server::parsers`.
+//! Property checks for public parsers. Those for private parsers are in `replica::parsers` and
+//! `server::parsers`.
 //!
-//! Each function reads, panics where more was accepted than may be, and tells whether it was.
+//! Each function returns whether its input was accepted, and panics if accepted input violates a
+//! property.
 
 use api::ServerFrame;
 use input::duration::GoDuration;
 use juju::snapshot::Snapshot;
 use lease::{Batch, Outcome, Table};
 
-/// A batch of the log.
+/// Checks the batch decoder.
 pub fn batch(bytes: &[u8]) -> bool {
     let Ok(batch) = Batch::decode(bytes) else { return false };
     let mut again = Vec::new();
@@ -16,7 +18,7 @@ pub fn batch(bytes: &[u8]) -> bool {
     true
 }
 
-/// What the leader answers a member.
+/// Checks the outcome decoder.
 pub fn outcome(bytes: &[u8]) -> bool {
     let Ok(outcome) = Outcome::decode(bytes) else { return false };
     let mut again = Vec::new();
@@ -25,8 +27,8 @@ pub fn outcome(bytes: &[u8]) -> bool {
     true
 }
 
-/// The table in a snapshot: `bytes` is its sections one behind the other, without the length of each, for which there are two bytes
-/// in front of it.
+/// Checks the table decoder. `bytes` is a sequence of sections, each a u16 length, a tag, a version
+/// and a body.
 pub fn table(mut bytes: &[u8]) -> bool {
     let mut sections = Vec::new();
     while let Some((&[low, high, tag, version], rest)) = bytes.split_first_chunk() {
@@ -40,14 +42,14 @@ pub fn table(mut bytes: &[u8]) -> bool {
     }
     let Ok(table) = Table::thaw(sections.into_iter().map(Ok)) else { return false };
     assert_eq!(table.check(), Ok(()));
-    // Sections may end elsewhere than where they are written to end, so it is the second time that counts.
+    // The input may split sections differently than the encoder, so compare the second round trip.
     let again: Vec<Vec<u8>> = table.freeze().sections().collect();
     let thawed = Table::thaw(again.iter().cloned().map(Ok));
-    assert!(thawed.is_ok_and(|table| table.freeze().sections().eq(again)), "it is another the next time");
+    assert!(thawed.is_ok_and(|table| table.freeze().sections().eq(again)), "the table does not round-trip");
     true
 }
 
-/// A frame of a session's server, as its client reads it.
+/// Checks the client's parser of session frames.
 pub fn server_frame(text: &str) -> bool {
     let Ok(frame) = serde_json::from_str::<ServerFrame>(text) else { return false };
     let again = serde_json::to_string(&frame).unwrap_or_default();
@@ -55,17 +57,17 @@ pub fn server_frame(text: &str) -> bool {
     true
 }
 
-/// A duration in Go's form.
+/// Checks the duration parser.
 pub fn duration(text: &str) -> bool {
     let Ok(duration) = GoDuration::parse(text) else { return false };
     assert_eq!(GoDuration::parse(&duration.to_string()), Ok(duration), "{text}");
     true
 }
 
-/// A snapshot of Juju's leases.
+/// Checks the parser of Juju's lease snapshots.
 pub fn juju_snapshot(text: &str) -> bool {
     let Ok(snapshot) = Snapshot::read(text) else { return false };
-    // Juju writes no entity twice, and no lease without one among the pins.
+    // Juju writes no duplicate entities and no empty pin lists.
     let again = snapshot.to_string();
     let mut kept = snapshot.clone();
     kept.pinned.retain(|_, entities| !entities.is_empty());

@@ -1,4 +1,4 @@
-//! A token that clients come by.
+//! A client's bearer token.
 
 #![no_main]
 

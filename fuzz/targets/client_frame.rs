@@ -1,4 +1,4 @@
-//! A frame of a session's client, at the server.
+//! A session frame from a client.
 
 #![no_main]
 

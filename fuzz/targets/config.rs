@@ -1,4 +1,4 @@
-//! A configuration's file.
+//! A configuration file.
 
 #![no_main]
 

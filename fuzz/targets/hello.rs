@@ -1,4 +1,4 @@
-//! The first words between members.
+//! The handshake between members.
 
 #![no_main]
 

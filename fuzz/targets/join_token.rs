@@ -1,4 +1,4 @@
-//! A token to join by.
+//! A join token.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! What the leader answers a member.
+//! The outcome of a forwarded request.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! What an entry of the log carries.
+//! The payload of a log entry.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! What a member is answered by another.
+//! A response from another member.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! What a member asks another.
+//! A request from another member.
 
 #![no_main]
 

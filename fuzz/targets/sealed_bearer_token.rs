@@ -1,4 +1,4 @@
-//! A token that clients come by, under a checksum that is right.
+//! A bearer token with a valid checksum.
 
 #![no_main]
 

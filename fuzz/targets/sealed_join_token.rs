@@ -1,4 +1,4 @@
-//! The same, under a checksum that is right.
+//! A join token with a valid checksum.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Records of any kind in any order, under checksums that are right.
+//! A log segment with arbitrary records and valid checksums.
 
 #![no_main]
 

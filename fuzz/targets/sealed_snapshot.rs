@@ -1,4 +1,4 @@
-//! The same, under checksums that are right.
+//! A snapshot with valid checksums.
 
 #![no_main]
 

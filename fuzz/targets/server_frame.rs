@@ -1,4 +1,4 @@
-//! A frame of a session's server, at the client.
+//! A session frame from a server.
 
 #![no_main]
 

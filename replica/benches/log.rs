@@ -1,6 +1,7 @@
-//! What the log costs on a real disk: appends of 64-byte entries with 1, 64 and 512 callers that each wait for their sync,
-//! and reopening a full segment of 64 MiB. Each figure is taken only after what was written has been read back.
-#![allow(clippy::unwrap_used, missing_docs, reason = "a benchmark that cannot go on should stop")]
+//! Benchmarks the log on a real disk: appending 64-byte entries with 1, 64 and 512 callers that
+//! each wait for their sync, and reopening a full 64 MiB segment. Each benchmark reads back what it
+//! wrote.
+#![allow(clippy::unwrap_used, missing_docs, reason = "benchmarks may panic")]
 
 use std::hint::black_box;
 use std::path::Path;
@@ -28,7 +29,8 @@ fn entry(index: u64) -> Record {
     Record::Entry { id: LogId { term: 1, index }, payload: Arc::new(payload) }
 }
 
-/// One thread appends for all callers, as the Raft thread does; each caller appends again when it has been told.
+/// One thread appends for all callers, as the Raft thread does. Each caller appends again after its
+/// acknowledgement.
 fn append(log: &Log, callers: u64, first: u64, count: u64) {
     let (told, heard) = mpsc::channel();
     let queue = |index| {
@@ -45,12 +47,12 @@ fn append(log: &Log, callers: u64, first: u64, count: u64) {
     }
 }
 
-/// What is there after a restart: the entries from `first` on, each the one that was written.
+/// Reopens the log, and checks that it has exactly the entries `first..next`.
 fn verify(folder: &TempDir, first: u64, next: u64) {
     let recovered = reopen(folder.path()).0;
     assert_eq!((recovered.entries.len() as u64, recovered.cut), (next - first, None), "every entry is there");
     let right = |(index, entry): (u64, &replica::log::Entry)| entry.payload[..8] == index.to_le_bytes();
-    assert!((first..).zip(&recovered.entries).all(right), "every entry is the one that was written");
+    assert!((first..).zip(&recovered.entries).all(right), "every payload is intact");
 }
 
 fn appends(criterion: &mut Criterion) {
@@ -82,7 +84,8 @@ fn appends(criterion: &mut Criterion) {
 
 fn reopens(criterion: &mut Criterion) {
     let folder = tempfile::tempdir().unwrap();
-    // 64 MiB hold this many entries of 64 B with 33 B around each, and a batch header for some thousands of them.
+    // This fills 64 MiB: each entry has 33 B of framing, and a few thousand entries share a batch
+    // header.
     let count = 690_000;
     let log = start(folder.path());
     append(&log, 4096, 0, count);

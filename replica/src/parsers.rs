@@ -1,11 +1,12 @@
-//! What must hold of everything here that reads bytes, whatever bytes it is given. Property tests and fuzz/ share it, and no build
-//! of a program has it.
+//! Property checks for this crate's parsers, shared by the property tests and fuzz/. Production
+//! builds exclude them.
 //!
-//! * No bytes make a reader panic, or take memory that they do not fill themselves.
-//! * What is accepted says what its bytes say: written again it gives the same bytes. So no two members read one thing and keep
-//!   another, and nothing is dropped unseen by which a later version may mean something.
+//! * No input makes a parser panic, or allocate out of proportion to the input's size.
+//! * Accepted input encodes back to the same bytes. Members therefore store exactly what they read,
+//!   and never silently drop a field of a newer version.
 //!
-//! Each function reads, panics where more was accepted than may be, and tells whether it was.
+//! Each function returns whether its input was accepted, and panics if accepted input violates a
+//! property.
 
 #[cfg(test)]
 pub(crate) mod edits;

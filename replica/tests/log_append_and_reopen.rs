@@ -1,9 +1,5 @@
-//! What was acknowledged is there after a restart: entries, votes, marks, truncations and purges.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Acknowledged entries, votes, commit marks, truncations and purges survive a restart.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 use std::sync::{Arc, mpsc};
 
@@ -46,7 +42,10 @@ fn tour(disk: Arc<dyn Disk>) {
     log.stop();
     assert!(log.fatal().is_none());
     let names = disk.list().unwrap();
-    assert!(!names.contains(&"segment-0000000000000001.log".to_string()), "purged segments go: {names:?}");
+    assert!(
+        !names.contains(&"segment-0000000000000001.log".to_string()),
+        "purged segments are deleted: {names:?}"
+    );
 
     let (recovered, log) = start(&disk);
     assert_eq!(recovered.cut, None);
@@ -64,12 +63,12 @@ fn tour(disk: Arc<dyn Disk>) {
 }
 
 #[test]
-fn in_memory() {
+fn records_survive_reopening_in_memory() {
     tour(Arc::new(MemoryDisk::new()));
 }
 
 #[test]
-fn in_a_folder() {
+fn records_survive_reopening_on_disk() {
     let folder = tempfile::tempdir().unwrap();
     tour(Arc::new(Folder::open(folder.path()).unwrap()));
 }

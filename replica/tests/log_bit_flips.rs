@@ -1,10 +1,7 @@
-//! Every single bit of a log of three segments and a spare is flipped, one at a time. Each flip is refused with file and
-//! offset, or changes nothing, or is in the last batch, of which nobody can tell whether it was acknowledged. None is silent.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Flips every bit of a log with three segments and a spare, one at a time. Each flip is reported
+//! with file and offset, is harmless, or is reported as an unprovable tail. None loses data
+//! silently.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -14,23 +11,23 @@ use std::thread;
 use log_support::{Bench, Model, cutting, entry, id, open_memory, segment, small, told, vote};
 use replica::log::{CutKind, Disk, MemoryDisk, OpenError, Record};
 
-/// What became of a flip.
+/// The result of opening the log after a flip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     /// Not opened; the error names the file and a byte at or before the flip.
     Refused,
-    /// Opened as if nothing were wrong: the bit is in bytes that mean nothing.
+    /// Opened normally, because the bit is in unused bytes.
     Harmless,
-    /// Opened and cut behind the last batch, where nothing had been written.
+    /// Opened, with a cut in the unwritten space after the last batch.
     CutOfNothing,
-    /// Not opened, because it is at the log's very end; with leave to cut, what comes before is there.
+    /// Not opened, because the tail is damaged. If cutting is allowed, all earlier batches survive.
     Unprovable,
 }
 
 struct Case {
     disk: MemoryDisk,
     whole: Model,
-    /// What is there without the last batch.
+    /// The state without the last batch.
     before_last: Model,
     tail: String,
     /// Where the last batch begins, and ends.
@@ -88,10 +85,10 @@ impl Case {
     }
 
     fn check_cut(&self, disk: &MemoryDisk, byte: usize) {
-        let (recovered, _) = open_memory(disk, cutting()).expect("with leave to cut it opens");
+        let (recovered, _) = open_memory(disk, cutting()).expect("the log opens if cutting is allowed");
         let there = if byte < self.last.1.next_multiple_of(64) { &self.before_last } else { &self.whole };
         assert_eq!(&told(&recovered), there, "byte {byte}");
-        let cut = recovered.cut.expect("a cut is told");
+        let cut = recovered.cut.expect("the cut is reported");
         assert_eq!(cut.from_index, there.next(), "{cut}");
         assert_eq!(cut.kind, CutKind::Unprovable, "{cut}");
     }
@@ -107,7 +104,7 @@ impl Case {
 }
 
 #[test]
-fn every_bit() {
+fn every_bit_flip_is_detected_or_harmless() {
     let case = Case::three_segments();
     let files = case.disk.list().unwrap();
     let counts: Vec<BTreeMap<Class, usize>> = thread::scope(|scope| {
@@ -121,7 +118,8 @@ fn every_bit() {
     for (file, classes) in counts.iter().enumerate() {
         assert_eq!(classes.values().sum::<usize>(), 4096 * 8, "every bit of {}", files[file]);
     }
-    // A closed segment: header and batches are refused; padding behind the header and behind `closed` means nothing.
+    // In a closed segment, flips in the header and batches are rejected. The padding after the
+    // header and after `closed` is ignored.
     for file in [0, 1] {
         assert!(count(file, Class::Refused) > 3000 * 8, "{:?}", counts[file]);
         assert_eq!(
@@ -133,7 +131,7 @@ fn every_bit() {
     }
     let last_bits = (case.last.1 - case.last.0) * 8;
     assert!(count(2, Class::Unprovable) >= last_bits, "{:?}", counts[2]);
-    // In the header's length behind the last batch nothing whole could have been written.
+    // The 64 bytes after the last batch could hold only a header, and no record.
     assert_eq!(count(2, Class::CutOfNothing), 64 * 8, "{:?}", counts[2]);
     assert_eq!(count(3, Class::Harmless), 4096 * 8, "a spare holds nothing: {:?}", counts[3]);
 }

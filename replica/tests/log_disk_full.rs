@@ -1,10 +1,6 @@
-//! A full disk ends nothing: it is said as soon as the next segment cannot be made, records wait when there is no room left
-//! at all, and everything goes on by itself when there is some.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! A full disk is not fatal. The log reports it as soon as preallocation fails. Records wait once
+//! the current segment is full, and writing resumes automatically.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -16,7 +12,7 @@ use log_support::{Bench, entry, open_memory, small, told};
 use replica::log::{Act, Disk, Folder, Log, MemoryDisk, Options, Written};
 
 #[test]
-fn is_told_while_there_is_still_room_in_the_segment() {
+fn full_disk_is_reported_before_the_segment_fills() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     disk.set_room(Some(5000));
@@ -35,7 +31,7 @@ fn is_told_while_there_is_still_room_in_the_segment() {
 }
 
 #[test]
-fn is_found_out_by_trying_where_the_disk_does_not_say() {
+fn full_disk_is_detected_by_a_failed_write() {
     let kinds = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded, io::ErrorKind::ReadOnlyFilesystem];
     for kind in kinds {
         let disk = MemoryDisk::new();
@@ -46,7 +42,7 @@ fn is_found_out_by_trying_where_the_disk_does_not_say() {
         }));
         bench.write(vec![entry(1, 0)]);
         assert!(bench.writer.no_room().is_some(), "{kind}");
-        assert_eq!(disk.read("spare.tmp"), None, "what could not be finished takes no room");
+        assert_eq!(disk.read("spare.tmp"), None, "the partial spare is removed");
         disk.calm();
         bench.writer.retry_room();
         while bench.writer.prepare().unwrap() {}
@@ -55,14 +51,14 @@ fn is_found_out_by_trying_where_the_disk_does_not_say() {
 }
 
 #[test]
-fn is_asked_of_a_real_folder() {
+fn real_folder_reports_free_space() {
     let folder = tempfile::tempdir().unwrap();
     let free = Folder::open(folder.path()).unwrap().free_bytes().expect("Linux tells");
     assert!(free > 0 && free < 1 << 60, "{free}");
 }
 
 #[test]
-fn makes_records_wait_and_loses_none() {
+fn full_disk_delays_records_and_loses_none() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     disk.set_room(Some(5000));
@@ -74,10 +70,10 @@ fn makes_records_wait_and_loses_none() {
             break bench.progress();
         }
     };
-    assert_eq!(waiting.acknowledged, waiting.submitted - 1, "all but the one that does not fit");
+    assert_eq!(waiting.acknowledged, waiting.submitted - 1, "only the last job waits");
     let (recovered, _) = open_memory(&disk.fork(), small()).unwrap();
-    assert_eq!(told(&recovered), bench.states[waiting.acknowledged], "what was acknowledged is there");
-    assert_eq!(bench.flush(), Ok(Written::NoRoom), "asking again changes nothing");
+    assert_eq!(told(&recovered), bench.states[waiting.acknowledged], "acknowledged records survive");
+    assert_eq!(bench.flush(), Ok(Written::NoRoom), "a retry changes nothing");
     disk.set_room(None);
     assert_eq!(bench.flush(), Ok(Written::Done(0)));
     let (recovered, _) = open_memory(&disk, small()).unwrap();
@@ -86,8 +82,8 @@ fn makes_records_wait_and_loses_none() {
 }
 
 #[test]
-fn in_the_middle_of_a_segment_makes_the_batch_again() {
-    // A file system that copies on write may find no room where zeros have been.
+fn batch_is_retried_after_no_space_within_a_segment() {
+    // A copy-on-write file system can run out of space even when overwriting zeros.
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     bench.write(vec![entry(1, 0)]);
@@ -97,7 +93,7 @@ fn in_the_middle_of_a_segment_makes_the_batch_again() {
     }));
     bench.submit((1..9).map(|index| entry(1, index)).collect());
     assert_eq!(bench.flush(), Ok(Written::NoRoom));
-    // Part of it may be in the file all the same.
+    // The failed write may have left some bytes.
     disk.damage("segment-0000000000000001.log", |bytes| bytes[1100..1200].fill(0xEE));
     disk.calm();
     bench.queue.clear();
@@ -113,7 +109,7 @@ fn in_the_middle_of_a_segment_makes_the_batch_again() {
 }
 
 #[test]
-fn recovers_by_itself_and_may_be_stopped() {
+fn full_log_resumes_and_can_be_stopped() {
     let disk = MemoryDisk::new();
     let options = Options { room_retry: Duration::from_millis(1), ..small() };
     let log =
@@ -128,7 +124,7 @@ fn recovers_by_itself_and_may_be_stopped() {
         );
     };
     (0..100).for_each(append);
-    // Wait for the log to say it, for as long as it takes.
+    // Wait until the log reports waiting records.
     while !log.no_room().is_some_and(|full| full.waiting) {
         std::thread::yield_now();
     }
@@ -143,7 +139,7 @@ fn recovers_by_itself_and_may_be_stopped() {
     }
     log.stop();
     let results: Vec<_> = heard.try_iter().collect();
-    assert_eq!(results.len(), 100, "everyone is told");
+    assert_eq!(results.len(), 100, "every callback is called");
     let failed = results.iter().skip_while(|result| result.is_ok());
     assert!(
         failed.clone().count() > 0 && failed.copied().all(|result| result == Err(io::ErrorKind::StorageFull))

@@ -1,10 +1,7 @@
-//! A failed write or sync ends the log: every waiter gets the error, the hook is called first and once, nothing more is
-//! written, and nothing that was acknowledged is missing after a restart, be it after a kill or after a power cut.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! A failed write or sync stops the log. The fatal hook is called once, then every pending append
+//! gets the error, and nothing more is written. Acknowledged records survive a following kill or
+//! power cut.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -15,7 +12,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use log_support::{Bench, check_between, cutting, entry, history, open_memory, small, told};
 use replica::log::{Act, Fatal, Log, MemoryDisk, Step};
 
-/// Fails the act number `nth` of those that `which` picks, and counts what is written after it.
+/// Fails the `nth` operation that matches `which`, and counts the operations after it.
 fn fail(disk: &MemoryDisk, nth: usize, which: fn(Act<'_>) -> bool) -> Arc<AtomicUsize> {
     let (seen, after) = (AtomicUsize::new(0), Arc::new(AtomicUsize::new(0)));
     let written = after.clone();
@@ -31,7 +28,7 @@ fn fail(disk: &MemoryDisk, nth: usize, which: fn(Act<'_>) -> bool) -> Arc<Atomic
     after
 }
 
-/// Runs the whole history until the failure; false when there were fewer acts than `nth`.
+/// Writes the history until the failure. Returns false if the `nth` operation never happened.
 fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
@@ -48,7 +45,7 @@ fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
     assert!(fatal.to_string().contains("segment-") && fatal.to_string().contains("failed"), "{fatal}");
     let before = bench.progress().acknowledged;
     bench.submit(Vec::new());
-    assert_eq!(bench.flush(), Err(fatal), "it stays dead");
+    assert_eq!(bench.flush(), Err(fatal), "the failure is permanent");
     assert_eq!(bench.progress().acknowledged, before, "nothing is acknowledged after the failure");
     assert_eq!(after.load(Ordering::SeqCst), 0, "nothing is done to the disk after the failure");
 
@@ -61,37 +58,37 @@ fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
 }
 
 #[test]
-fn at_every_sync() {
+fn any_failed_sync_stops_the_log() {
     let runs = (0..).take_while(|nth| run(*nth, |act| matches!(act, Act::Sync | Act::SyncFolder))).count();
     assert!(runs > 60, "{runs}");
 }
 
 #[test]
-fn at_every_write() {
+fn any_failed_write_stops_the_log() {
     let runs = (0..).take_while(|nth| run(*nth, |act| matches!(act, Act::Write { .. }))).count();
     assert!(runs > 60, "{runs}");
 }
 
 #[test]
-fn what_a_failed_sync_left_in_the_cache_is_written_again_at_open() {
+fn open_rewrites_a_batch_that_is_only_in_the_cache() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     bench.write(vec![entry(1, 0)]);
     fail(&disk, 0, |act| act == Act::Sync);
     bench.submit(vec![entry(1, 1)]);
     assert!(bench.flush().is_err());
-    // After a kill the cache shows entry 1, but it is not on the platter, and the cache thinks it is.
+    // After a kill, entry 1 is in the cache and marked clean, but it is not on disk.
     let disk = disk.fork();
     let (recovered, _) = open_memory(&disk, small()).unwrap();
     assert_eq!(recovered.entries.len(), 2, "the cache shows it");
-    // It was told, so it must survive a power cut from now on.
+    // `open` has reported the entry, so it must now survive a power cut.
     let disk = disk.power_cut(|_| false);
     let (recovered, _) = open_memory(&disk, small()).unwrap();
-    assert_eq!(recovered.entries.len(), 2, "and it is there for good");
+    assert_eq!(recovered.entries.len(), 2, "the entry is durable");
 }
 
 #[test]
-fn everyone_is_told_after_the_hook() {
+fn fatal_hook_runs_before_the_callbacks() {
     let disk = MemoryDisk::new();
     let writer = open_memory(&disk, small()).unwrap().1;
     let told = Arc::new(Mutex::new(Vec::new()));
@@ -123,7 +120,7 @@ fn everyone_is_told_after_the_hook() {
 }
 
 #[test]
-fn a_stalled_disk_is_seen_and_holds_up_nobody_who_appends() {
+fn stalled_disk_is_reported_and_does_not_block_append() {
     let disk = MemoryDisk::new();
     let writer = open_memory(&disk, small()).unwrap().1;
     let (release, released) = mpsc::channel::<()>();
@@ -134,7 +131,7 @@ fn a_stalled_disk_is_seen_and_holds_up_nobody_who_appends() {
             && let Some(stall) = stall.lock().unwrap().take()
         {
             stall.send(()).unwrap();
-            // Until the test lets go of its end.
+            // Block until the test drops the sender.
             let _ = released.lock().unwrap().recv();
         }
         Ok(())
@@ -152,7 +149,7 @@ fn a_stalled_disk_is_seen_and_holds_up_nobody_who_appends() {
         }
     }
     assert!(log.oldest_unsynced().is_some(), "the watchdog sees its age");
-    assert!(heard.try_recv().is_err(), "nothing is acknowledged while the disk stands still");
+    assert!(heard.try_recv().is_err(), "nothing is acknowledged during the stall");
     drop(release);
     let all: Vec<_> = heard.iter().take(1000).collect();
     assert!(

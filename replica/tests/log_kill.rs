@@ -1,10 +1,6 @@
-//! A real process on a real folder: killed at any moment it loses nothing that it has acknowledged, and a sync that fails
-//! ends it. The test binary starts itself again as the victim.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Tests a real process on a real folder. A kill at any moment loses no acknowledged record, and a
+//! failed sync ends the process. The test binary runs itself as the child process (the *victim*).
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -25,7 +21,7 @@ fn options() -> Options {
     Options { segment_bytes: 64 * 1024, ..Options::default() }
 }
 
-/// A folder whose syncs fail after some.
+/// A folder on which syncs fail after `left` successful ones.
 struct Failing {
     folder: Folder,
     left: Arc<AtomicU64>,
@@ -86,8 +82,8 @@ impl LogFile for FailingFile {
     }
 }
 
-/// The job number `n` of a log: entries, one to five at a time, with votes, marks and purges among them. It follows from
-/// the state alone, so that the judge can tell what the victim must have written.
+/// The next job: one to five entries, sometimes with a vote, commit mark or purge. It depends only
+/// on `state`, so the parent can reproduce the victim's writes.
 fn job(state: &Model) -> Vec<Record> {
     let next = state.next();
     let term = 1 + next / 1000;
@@ -104,7 +100,7 @@ fn job(state: &Model) -> Vec<Record> {
     records
 }
 
-/// Appends until it is killed. Every line on stdout is one more acknowledged job, told by the next index.
+/// Appends until it is killed. For each acknowledged job, prints the next index on stdout.
 fn victim(folder: &Path) {
     let folder = Folder::open(folder).unwrap();
     let left = std::env::var(SYNCS).map_or(u64::MAX, |syncs| syncs.parse().unwrap());
@@ -132,7 +128,7 @@ fn victim(folder: &Path) {
     });
     let (slots, free) = std::sync::mpsc::channel();
     (0..32).for_each(|_| slots.send(()).unwrap());
-    // More than any round lasts, and an end if nobody kills.
+    // More than any round needs. The bound ends the process if it is never killed.
     for _ in 0..1_000_000 {
         free.recv().unwrap();
         let records = job(&state);
@@ -150,7 +146,7 @@ fn victim(folder: &Path) {
     tell.join().unwrap();
 }
 
-/// Not a test of its own: the part of the binary that the tests below start.
+/// The victim's entry point. Does nothing when run as an ordinary test.
 #[test]
 fn the_victim() {
     if let Some(folder) = std::env::var_os(FOLDER) {
@@ -167,15 +163,15 @@ fn start(folder: &Path, syncs: Option<u64>) -> Child {
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
-/// Reads acknowledgements until there were `enough`, or no more; the last one.
+/// Reads up to `enough` acknowledgements, and returns the last.
 fn acknowledged(child: &mut Child, enough: u64) -> Option<u64> {
     let lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
-    // The test harness talks too; only whole lines with a number count.
+    // Skip the test harness's own output.
     let numbers = lines.map_while(Result::ok).filter_map(|line| line.parse().ok());
     numbers.take(enough as usize).last()
 }
 
-/// What is there must be what the victim's jobs add up to, and hold all that was acknowledged.
+/// Checks that the log holds a prefix of the victim's jobs that includes all acknowledged ones.
 fn judge(folder: &Path, before: &Model, next_acknowledged: Option<u64>) -> Model {
     let (recovered, _) = open(Arc::new(Folder::open(folder).unwrap()), IDENTITY, options()).unwrap();
     let found = told(&recovered);
@@ -204,7 +200,7 @@ fn two_hundred_kills_lose_nothing_acknowledged() {
     let mut state = Model::default();
     let (mut chance, mut acknowledgements) = (0x2545_F491_4F6C_DD1D_u64, 0);
     for round in 0..ROUNDS {
-        // Xorshift: the rounds differ, and are the same in every run but for what the machine does.
+        // Xorshift with a fixed seed, so that only timing differs between runs.
         chance ^= chance << 13;
         chance ^= chance >> 7;
         chance ^= chance << 17;
@@ -219,7 +215,7 @@ fn two_hundred_kills_lose_nothing_acknowledged() {
         acknowledgements += enough;
     }
     println!("{ROUNDS} kills, {acknowledgements} acknowledgements read, next index {}", state.next());
-    assert!(state.purged.is_some() && state.vote.is_some(), "purges and votes were among it");
+    assert!(state.purged.is_some() && state.vote.is_some(), "the jobs included purges and votes");
 }
 
 #[test]

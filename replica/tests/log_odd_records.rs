@@ -1,9 +1,5 @@
-//! Records that do not fit, or are very large, or are none at all.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Tests invalid, very large and empty appends.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -19,7 +15,7 @@ fn refused(before: Vec<Record>, bad: Vec<Record>) {
     bench.write(before);
     let state = bench.state().clone();
     bench.submit(bad);
-    // What is queued behind it goes in all the same, in the same batch.
+    // A later job in the same batch still succeeds.
     bench.submit(vec![vote(9, 1)]);
     bench.flush().unwrap();
     assert_eq!(*bench.refused.lock().unwrap(), [ErrorKind::InvalidInput]);
@@ -42,7 +38,7 @@ fn a_gap_is_refused() {
 }
 
 #[test]
-fn a_vote_taken_back_is_refused() {
+fn reversed_vote_is_rejected() {
     refused(vec![vote(5, 1)], vec![vote(4, 1)]);
     refused(vec![vote(5, 1)], vec![vote(5, 2)]);
     refused(vec![led(5, 1)], vec![vote(5, 1)]);
@@ -50,14 +46,14 @@ fn a_vote_taken_back_is_refused() {
 }
 
 #[test]
-fn cutting_what_is_committed_is_refused() {
+fn truncating_committed_entries_is_rejected() {
     let five = || (0..5).map(|index| entry(1, index)).chain([Record::Committed(id(1, 3))]).collect();
     refused(five(), vec![Record::Truncate { after: Some(2) }]);
     refused(five(), vec![Record::Truncate { after: None }]);
 }
 
 #[test]
-fn a_leader_elected_by_others_follows_an_own_vote() {
+fn elected_leader_replaces_an_uncommitted_vote() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     bench.write(vec![vote(5, 1)]);
@@ -98,7 +94,7 @@ fn an_entry_above_the_limit_is_refused() {
 }
 
 #[test]
-fn no_record_at_all_is_acknowledged_in_its_turn_and_a_stopped_log_says_so() {
+fn empty_append_keeps_its_order_and_stopped_log_rejects() {
     let disk = MemoryDisk::new();
     let log =
         Log::start(open_memory(&disk, small()).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();

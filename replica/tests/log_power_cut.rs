@@ -1,10 +1,7 @@
-//! Any records, any batches, the power cut at any moment, any part of what was not synced lost: what is found lies between
-//! what was acknowledged and what was submitted. Then on from there, and again.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Writes random records, cuts the power at a random moment, and loses a random part of the
+//! unsynced data. The recovered state must lie between the acknowledged and the submitted state.
+//! The test then repeats on the recovered log.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -18,7 +15,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use replica::log::{MemoryDisk, OpenError, Record};
 
-/// A wish, made a record that fits when its turn comes.
+/// A random action, which becomes valid records for the state at that point.
 #[derive(Clone, Debug)]
 enum Wish {
     Entry,
@@ -29,7 +26,7 @@ enum Wish {
     Purge(u64),
     /// A snapshot came from a leader that is ahead.
     Leap(u64),
-    /// What was submitted so far goes into batches.
+    /// Writes all submitted jobs.
     Flush,
 }
 
@@ -47,7 +44,7 @@ fn wishes() -> impl Strategy<Value = Vec<Wish>> {
     prop::collection::vec(wish, 1..80)
 }
 
-/// The records that grant a wish, given what is there.
+/// The records that perform `wish` in `state`.
 fn grant(wish: &Wish, state: &Model) -> Vec<Record> {
     let next = state.next();
     let term = state.entries.last().or(state.purged.as_ref()).map_or(1, |id| id.term);
@@ -87,7 +84,8 @@ struct Survivor {
     progress: Progress,
 }
 
-/// Arranges that the power is cut before act number `moment`: what survives it is kept, and the run goes on unharmed.
+/// Captures the disk as a power cut before operation number `moment` would leave it. The run itself
+/// continues.
 fn cut_power(disk: &MemoryDisk, bench: &Bench, moment: usize, seed: u64) -> Arc<Mutex<Option<Survivor>>> {
     let survivor = Arc::new(Mutex::new(None));
     let (kept, watched, progress) = (survivor.clone(), disk.clone(), bench.progress.clone());
@@ -117,17 +115,17 @@ fn run(bench: &mut Bench, wishes: &[Wish]) {
 
 static REFUSED: AtomicU64 = AtomicU64::new(0);
 
-/// One life: from what `disk` holds until the power is cut, or the wishes end. The disk of the next life.
+/// Runs one incarnation until the power cut or the last action. Returns the disk for the next one.
 fn live(disk: &MemoryDisk, wishes: &[Wish], moment: usize, seed: u64) -> MemoryDisk {
     let mut bench = Bench::new(disk, cutting());
     let survivor = cut_power(disk, &bench, moment, seed);
     run(&mut bench, wishes);
     disk.calm();
-    assert!(bench.refused.lock().unwrap().is_empty(), "the wishes are made to fit");
+    assert!(bench.refused.lock().unwrap().is_empty(), "all generated records are valid");
     let survivor = survivor.lock().unwrap().take();
     let Survivor { disk, progress } =
         survivor.unwrap_or_else(|| Survivor { disk: disk.fork(), progress: bench.progress() });
-    // A single voter may refuse, but what it opens must be the same.
+    // A single voter may refuse to open. If it opens, it must find the same state.
     let strict = match open_memory(&disk.fork(), small()) {
         Ok((recovered, _)) => Some(told(&recovered)),
         Err(OpenError::UnprovableTail(_)) => None,
@@ -142,7 +140,7 @@ fn live(disk: &MemoryDisk, wishes: &[Wish], moment: usize, seed: u64) -> MemoryD
 }
 
 #[test]
-fn leaves_a_state_between_acknowledged_and_submitted() {
+fn power_cut_keeps_all_acknowledged_records() {
     let config = ProptestConfig { cases: 1500, failure_persistence: None, ..ProptestConfig::default() };
     let lives = prop::collection::vec((wishes(), 0..200_usize, any::<u64>()), 1..4);
     let ran = TestRunner::new(config).run(&lives, |lives| {

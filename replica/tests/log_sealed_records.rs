@@ -1,17 +1,14 @@
-//! Damage in the last batch, which nobody can prove, never takes a vote, a truncation or a purge with it: a seal behind
-//! them says that they were synced. Nor does it take anything after an orderly stop.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! A seal follows every vote, truncation, purge and orderly stop. Damage before a seal is reported,
+//! and never cut off as an unprovable tail.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
 use log_support::{Bench, cutting, entry, id, open_memory, segment, told, vote};
 use replica::log::{Log, MemoryDisk, OpenError, Record};
 
-/// Flips every bit from `from` on, with leave to cut: the log is refused, or all that was acknowledged is there.
+/// Flips every bit from `from` on, with cutting allowed. The log must refuse to open or keep all
+/// acknowledged records.
 fn flip_all(disk: &MemoryDisk, bench: &Bench, from: usize) -> (usize, usize) {
     let (mut refused, mut whole) = (0, 0);
     for (byte, bit) in (from..4096).flat_map(|byte| (0..8).map(move |bit| (byte, bit))) {
@@ -35,7 +32,7 @@ fn end(disk: &MemoryDisk) -> usize {
 }
 
 #[test]
-fn votes_truncations_and_purges() {
+fn votes_truncations_and_purges_are_sealed() {
     let records = [vote(5, 2), Record::Truncate { after: Some(1) }, Record::Purge { upto: id(1, 1) }];
     for record in records {
         let disk = MemoryDisk::new();
@@ -44,12 +41,12 @@ fn votes_truncations_and_purges() {
         let from = end(&disk);
         bench.write(vec![record]);
         let (refused, whole) = flip_all(&disk, &bench, from);
-        assert_eq!(refused, 128 * 8, "the batch, padding and all; {whole} are behind it");
+        assert_eq!(refused, 128 * 8, "the batch and its padding; {whole} flips were harmless");
     }
 }
 
 #[test]
-fn everything_after_an_orderly_stop() {
+fn orderly_stop_seals_the_log() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, cutting());
     let from = end(&disk);

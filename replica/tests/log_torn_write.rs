@@ -1,9 +1,6 @@
-//! A write that stops short, at any byte of any write, is cut; the log goes on behind it, and nothing acknowledged is lost.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Interrupts every write at every byte. The torn write is cut off, no acknowledged record is lost,
+//! and the log stays writable.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -40,7 +37,7 @@ fn moments(bench: &mut Bench, disk: &MemoryDisk) -> Vec<Moment> {
 }
 
 fn lengths(moment: &Moment) -> Vec<usize> {
-    // Zeros for a spare may stop anywhere with the same result.
+    // Sample the long writes of zeros to a spare, because all their prefixes behave alike.
     let step = if moment.bytes.len() > 2000 { 97 } else { 1 };
     (0..=moment.bytes.len()).step_by(step).collect()
 }
@@ -60,7 +57,7 @@ fn check(bench: &Bench, moment: &Moment, length: usize) -> bool {
         assert_eq!((cut.kind, cut.offset), (CutKind::Torn, moment.offset), "{when}: {cut}");
     }
 
-    // The log goes on where it was cut, and what was cut does not come back.
+    // New records follow the cut, and the cut bytes do not reappear.
     drop(writer);
     let mut again = Bench::new(&disk, small());
     let next = again.state().next();

@@ -1,10 +1,6 @@
-//! Files that are missing, short, swapped, of another member or of a newer version: refused, in words that name the file,
-//! both sides of what does not fit, and the way out. What is refused is not changed.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Tests segments that are missing, short, swapped, foreign or too new. The error names the file,
+//! the found and expected values, and the remedy. The files stay unchanged.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod log_support;
 
@@ -29,7 +25,7 @@ fn contents(disk: &MemoryDisk) -> Vec<(String, Option<Vec<u8>>)> {
     disk.list().unwrap().into_iter().map(|name| (name.clone(), disk.read(&name))).collect()
 }
 
-/// Opens what must be refused, and looks that nothing has changed.
+/// Expects `open` to fail without changing any file.
 fn refusal(disk: &MemoryDisk, identity: Identity, options: Options) -> OpenError {
     let before = contents(disk);
     let error = open(Arc::new(disk.clone()), identity, options).err().expect("this must be refused");
@@ -45,7 +41,7 @@ fn assert_says(error: &OpenError, parts: &[&str]) {
 }
 
 #[test]
-fn of_another_cluster_or_node_or_group() {
+fn foreign_log_is_rejected() {
     let (disk, _) = filled();
     let other = Identity { cluster: 8, ..IDENTITY };
     let error = refusal(&disk, other, small());
@@ -56,23 +52,18 @@ fn of_another_cluster_or_node_or_group() {
 }
 
 #[test]
-fn of_a_newer_version() {
+fn newer_log_format_is_rejected() {
     let (disk, _) = filled();
     disk.damage(&segment(2), |bytes| {
         let header = SegmentHeader::decode(bytes).unwrap();
         bytes[..64].copy_from_slice(&SegmentHeader { version: 9, ..header }.encode());
     });
-    let said = [
-        "segment-0000000000000002.log",
-        "version 9",
-        "reads up to 1",
-        "upgrade this program to the one that wrote it",
-    ];
+    let said = ["segment-0000000000000002.log", "version 9", "reads up to 1", "upgrade this program"];
     assert_says(&refusal(&disk, IDENTITY, small()), &said);
 }
 
 #[test]
-fn missing() {
+fn missing_segment_is_detected() {
     let (disk, bench) = filled();
     let names = disk.list().unwrap();
     assert!(names.len() > 4, "{names:?}");
@@ -87,19 +78,16 @@ fn missing() {
         }
         let error = refusal(&disk, IDENTITY, small());
         assert!(matches!(error, OpenError::MissingSegment { .. }), "{error:?}");
-        assert_says(
-            &error,
-            &[name, "missing, with entries from", "nothing was changed", "copy the data folder aside"],
-        );
+        assert_says(&error, &[name, "missing", "nothing was changed", "copy the data folder aside"]);
     }
-    // The newest segment and the spare behind it: the segment before says that there was more.
+    // Remove the tail and the spare. The previous segment's `closed` record reveals the loss.
     disk.remove(&names[names.len() - 1]).unwrap();
     disk.remove(&names[names.len() - 2]).unwrap();
     assert_says(&refusal(&disk, IDENTITY, small()), &[&names[names.len() - 2], "missing"]);
 }
 
 #[test]
-fn missing_all() {
+fn missing_log_is_detected() {
     let disk = MemoryDisk::new();
     let begun = Options { expect: Expect::Log, ..small() };
     assert_says(&refusal(&disk, IDENTITY, begun), &["no log here", "vote twice"]);
@@ -109,7 +97,7 @@ fn missing_all() {
 }
 
 #[test]
-fn an_old_segment_that_came_back_is_taken_out() {
+fn reappearing_purged_segment_is_removed() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     bench.write(vec![entry(1, 0)]);
@@ -118,14 +106,14 @@ fn an_old_segment_that_came_back_is_taken_out() {
         bench.write(vec![entry(1, index)]);
     }
     bench.write(vec![Record::Purge { upto: id(1, 100) }]);
-    assert_eq!(disk.read(&segment(1)), None, "what is purged is unlinked");
+    assert_eq!(disk.read(&segment(1)), None, "a purged segment is deleted");
     disk.put(&segment(1), first);
     assert_eq!(&told(&open_memory(&disk, small()).unwrap().0), bench.state());
     assert_eq!(disk.read(&segment(1)), None, "below a gap, and purged");
 }
 
 #[test]
-fn shorter_by_any_length() {
+fn truncated_segment_is_detected() {
     let (disk, bench) = filled();
     let names = disk.list().unwrap();
     for (at, name) in names.iter().enumerate() {
@@ -153,7 +141,7 @@ fn shorter_by_any_length() {
 }
 
 #[test]
-fn swapped_with_an_older_copy() {
+fn older_copy_of_a_closed_segment_is_detected() {
     let disk = MemoryDisk::new();
     let mut bench = Bench::new(&disk, small());
     let mut older = Vec::new();
@@ -174,7 +162,7 @@ fn swapped_with_an_older_copy() {
         let disk = disk.fork();
         disk.put(&name, bytes.unwrap());
         match open_memory(&disk, small()) {
-            // The newest segment alone may look like a log that ends earlier, but never like anything else.
+            // Only an older copy of the tail may open, and it must look like a shorter log.
             Ok((recovered, _)) => {
                 as_shorter += 1;
                 assert!(name == names[newest] && bench.states.contains(&told(&recovered)), "{name} opened");
@@ -190,7 +178,7 @@ fn swapped_with_an_older_copy() {
 }
 
 #[test]
-fn renamed_to_another_number() {
+fn renamed_segment_is_detected() {
     let (disk, _) = filled();
     disk.rename(&segment(1), "aside").unwrap();
     disk.rename(&segment(2), &segment(1)).unwrap();

@@ -1,10 +1,6 @@
-//! A backup from a running replica, and a new cluster from it: what is kept, what ends, and what is refused by name.
+//! Backs up a running replica, restores a new cluster from the backup, and rejects invalid backups.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 mod common;
 
@@ -18,7 +14,7 @@ use replica::{Answer, Backup, BackupError, Handle, Home, Options, Restored};
 const NEW_CLUSTER: u128 = 77;
 const EPOCH: u32 = 200_000_000;
 
-/// What `handle`'s member gives as a backup.
+/// Takes a backup of the member.
 fn given(handle: &Handle) -> Vec<u8> {
     let mut bytes = Vec::new();
     let all = handle.freeze().give(options().cluster, 1, |piece| {
@@ -76,7 +72,7 @@ fn refused(answer: Answer) -> Refusal {
 }
 
 #[tokio::test]
-async fn a_new_cluster_begins_with_it_and_keeps_its_keys_for_their_ttl() {
+async fn restored_cluster_blocks_held_keys_for_their_ttl() {
     let (bytes, [short, long]) = backup_of_two().await;
     let backup = read_back(&bytes).unwrap();
     assert_eq!((backup.cluster(), backup.member(), backup.held()), (7, 1, 2));
@@ -98,7 +94,7 @@ async fn a_new_cluster_begins_with_it_and_keeps_its_keys_for_their_ttl() {
         let answer = ask(&handle, claim(name, "h3", 1, 5_000)).await;
         assert!(matches!(refused(answer), Refusal::Cooldown { holder: None, .. }), "{name} is unclaimable");
     }
-    // By the lease clock: a wait fires once the key is free, and no sooner.
+    // A wait fires only when the key becomes free on the lease clock.
     let (sender, freed) = tokio::sync::oneshot::channel();
     let before = read(&handle, |_, at| at.now).await;
     let tell = move |waited| sender.send(waited).unwrap();
@@ -114,7 +110,7 @@ async fn a_new_cluster_begins_with_it_and_keeps_its_keys_for_their_ttl() {
     assert_eq!(read(&handle, |table, _| table.get(&key("long")).unwrap().pins.len()).await, 1);
     member.stop().await;
 
-    // It is a member as any other: it starts again, and its next snapshot takes the restored one's place.
+    // The restored member restarts normally, and its next snapshot replaces the restored one.
     let member = disks.start(Options { snapshot_log_bytes: 1, ..new_options() }).await.unwrap();
     let handle = member.handle();
     assert_eq!(token(&ask(&handle, extend(next, 60_000)).await), next);
@@ -148,7 +144,7 @@ async fn discarded_grants_leave_every_key_free() {
 }
 
 #[tokio::test]
-async fn a_restored_member_whose_log_is_lost_does_not_begin_another() {
+async fn restored_member_without_its_log_does_not_start() {
     let (bytes, _) = backup_of_two().await;
     let disks = Disks::default();
     restored_on(&disks, read_back(&bytes).unwrap(), Recovery::Restore);
@@ -158,16 +154,16 @@ async fn a_restored_member_whose_log_is_lost_does_not_begin_another() {
 }
 
 #[tokio::test]
-async fn nor_is_it_taken_for_a_member_of_the_cluster_that_it_comes_from() {
+async fn restored_member_rejects_the_old_cluster_id() {
     let (bytes, _) = backup_of_two().await;
     let disks = Disks::default();
     restored_on(&disks, read_back(&bytes).unwrap(), Recovery::Restore);
-    let error = disks.start(options()).await.err().expect("it is another cluster's").to_string();
+    let error = disks.start(options()).await.err().expect("the cluster id differs").to_string();
     assert!(error.contains(&format!("{NEW_CLUSTER:032x}")), "{error}");
 }
 
 #[tokio::test]
-async fn every_cut_and_every_flipped_bit_is_refused() {
+async fn truncated_or_corrupt_backup_is_rejected() {
     let (bytes, _) = backup_of_two().await;
     for length in 0..bytes.len() {
         assert!(read_back(&bytes[..length]).is_err(), "cut to {length} bytes");
@@ -184,11 +180,11 @@ async fn every_cut_and_every_flipped_bit_is_refused() {
 }
 
 #[tokio::test]
-async fn what_is_no_backup_or_newer_is_named() {
+async fn wrong_file_and_newer_format_have_specific_errors() {
     let (bytes, _) = backup_of_two().await;
     let said = |bytes: &[u8]| read_back(bytes).unwrap_err().to_string();
     let other = b"# a file with notes, and of no backup".as_slice();
-    assert!(said(other).contains("b is no backup") && said(other).contains("`tenure backup` wrote"));
+    assert!(said(other).contains("b is not a backup") && said(other).contains("`tenure backup` wrote"));
 
     let mut newer = bytes.clone();
     newer[8] = 3;
@@ -202,7 +198,7 @@ async fn what_is_no_backup_or_newer_is_named() {
         "{text}"
     );
 
-    // A section of tomorrow, under checksums that are right.
+    // A section of a newer version, with a valid checksum.
     let header = 16 + u32::from_le_bytes(bytes[12..16].try_into().unwrap()) as usize + 4;
     let mut section = bytes.clone();
     let length = u32::from_le_bytes(section[header + 1..header + 5].try_into().unwrap()) as usize;

@@ -1,5 +1,5 @@
-//! Good inputs to begin with, for the targets that come by none of their own in a minute: `seeds FOLDER` writes them below a folder,
-//! by target, as `cargo fuzz run` looks for them in fuzz/corpus.
+//! Writes valid seed inputs for the targets that cannot find any within a minute. `seeds FOLDER`
+//! creates a subfolder per target, as `cargo fuzz run` expects in fuzz/corpus.
 
 use std::error::Error;
 use std::fs;
@@ -12,7 +12,7 @@ use server::Secret;
 
 type Failure = Box<dyn Error>;
 
-/// A lease of Juju's, and its pin.
+/// A Juju snapshot with one pinned lease.
 const SNAPSHOT: &str = "\
 version: 1
 entries:
@@ -61,12 +61,15 @@ fn main() -> Result<(), Failure> {
         "identity",
         b"format = 1\ncluster = \"000102030405060708090a0b0c0d0e0f\"\nmember = 1\nbegun = true\n",
     )?;
-    // Of nobody: its secret is drawn here, and its hash is in no settings.
+    // A throwaway token that no cluster knows.
     let token = Secret::draw().reveal();
     put("bearer_token", token.as_bytes())?;
     put("sealed_bearer_token", format!("{}-{}", "07".repeat(8), "09".repeat(32)).as_bytes())?;
     put("client_frame", br#"{"id":1,"call":{"bulk":[{"claim":{"name":"a","holder":"h","ttl_ms":5000}}]}}"#)?;
-    put("juju_request", br#"{"request-id":1,"type":"Pinger","version":1,"request":"Ping","params":{"Name":"unit-a-0"}}"#)?;
+    put(
+        "juju_request",
+        br#"{"request-id":1,"type":"Pinger","version":1,"request":"Ping","params":{"Name":"unit-a-0"}}"#,
+    )?;
     put("server_frame", br#"{"id":2,"reply":{"bulk":["done",{"error":{"code":"held","message":"a"}}]}}"#)?;
     put("juju_snapshot", SNAPSHOT.as_bytes())?;
     Ok(put("duration", b"1h2m3.5s")?)
@@ -77,7 +80,8 @@ fn sized(bytes: &[u8], between: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u16).to_le_bytes(), between, bytes].concat()
 }
 
-/// A checkpoint, votes and entries, as `replica::parsers::records` reads them: kind, flags, term, index, length.
+/// A checkpoint, votes and entries, as `replica::parsers::records` reads them: kind, flags, term,
+/// index, length.
 fn segment() -> Vec<u8> {
     let checkpoint = [&[6, 128, 0, 0, 64], &[0; 64][..]].concat();
     let rest: [&[u8]; 5] = [
@@ -90,7 +94,7 @@ fn segment() -> Vec<u8> {
     [&checkpoint[..], &rest.concat()].concat()
 }
 
-/// Leases that are held, pinned, revoked and over.
+/// Batches that leave held, pinned, revoked and expired leases.
 fn batches() -> Result<[Batch; 2], Failure> {
     let key = |name| Ok::<Key, Failure>(Key { namespace: Namespace::parse("n")?, name: Name::parse(name)? });
     let claim = |name, ttl| {

@@ -1,4 +1,4 @@
-//! One batch: put at a segment's end, and synced.
+//! Appends batches to the active segment and syncs them.
 
 use std::io;
 
@@ -9,14 +9,15 @@ use super::format::{
 use super::scan::Chain;
 use super::spare::{Blank, is_room};
 
-/// The segment that is written to.
+/// The segment that receives new batches.
 pub(super) struct Active {
     pub(super) blank: Blank,
-    /// Where the next batch goes.
+    /// The offset of the next batch.
     pub(super) offset: u64,
-    /// The highest entry index in it; it may be purged when this is.
+    /// The highest entry index in the segment. The segment can be deleted once that entry is
+    /// purged.
     pub(super) index_max: Option<u64>,
-    /// Behind the last byte that a failed write may have left.
+    /// The end of the bytes that a failed write may have left. The next write overwrites them.
     pub(super) soiled: u64,
 }
 
@@ -28,14 +29,14 @@ pub(super) enum PutError {
     Disk { what: &'static str, error: io::Error },
 }
 
-/// Makes `buffer` ready for the records of a batch.
+/// Resets `buffer`, leaving space for a batch header.
 pub(super) fn clear(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.resize(BATCH_HEADER_BYTES, 0);
 }
 
 impl Active {
-    /// Whether a batch of `bytes` fits, with a seal behind it and a closing mark.
+    /// Whether a batch of `bytes` fits, followed by a seal and a `closed` record.
     pub(super) fn fits(&self, bytes: u64) -> bool {
         self.offset + room_for(bytes) <= self.blank.bytes
     }
@@ -75,13 +76,13 @@ impl Active {
         Ok(())
     }
 
-    /// Says that all before was synced: damage there is known as damage from now on.
+    /// Writes a seal: an empty batch, which proves that everything before it was synced.
     pub(super) fn seal(&mut self, chain: &mut Chain, buffer: &mut Vec<u8>) -> Result<(), PutError> {
         clear(buffer);
         self.put(chain, buffer, 0)
     }
 
-    /// Says what the log knows where a segment begins.
+    /// Writes the checkpoint that starts a segment.
     pub(super) fn begin(
         &mut self,
         chain: &mut Chain,
@@ -94,7 +95,7 @@ impl Active {
         self.put(chain, buffer, 1)
     }
 
-    /// Says that the next segment goes on.
+    /// Writes the `closed` record that ends a segment.
     pub(super) fn close(
         &mut self,
         chain: &mut Chain,
@@ -107,7 +108,7 @@ impl Active {
     }
 }
 
-/// What a batch of `bytes` takes in a segment, with what must fit behind it.
+/// The space for a batch of `bytes`, a seal and a `closed` record.
 pub(super) fn room_for(bytes: u64) -> u64 {
     bytes + padded(BATCH_HEADER_BYTES) + CLOSED_BATCH_BYTES
 }

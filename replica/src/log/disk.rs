@@ -1,7 +1,8 @@
-//! What the log asks of a disk: one folder of files, seen through two small traits.
+//! The file system interface of the log and snapshots: one folder and its files.
 //!
-//! [`Folder`](super::Folder) is the real one; [`MemoryDisk`](super::MemoryDisk) breaks on demand, for tests and for
-//! the simulator. All calls are synchronous and are made by the writer alone, never by who appends.
+//! [`Folder`](super::Folder) is the real implementation. [`MemoryDisk`](super::MemoryDisk) injects
+//! faults for tests and simulation. All calls block. The log makes them only on its writer thread,
+//! never in `append`.
 
 use std::io;
 
@@ -10,13 +11,13 @@ pub trait Disk: Send + Sync {
     /// The names of the files in the folder, sorted.
     fn list(&self) -> io::Result<Vec<String>>;
 
-    /// Makes a new, empty file. Fails when there is one of that name.
+    /// Creates an empty file. Fails if it exists.
     fn create(&self, name: &str) -> io::Result<Box<dyn LogFile>>;
 
     /// Opens a file for reading and writing.
     fn open(&self, name: &str) -> io::Result<Box<dyn LogFile>>;
 
-    /// Gives a file another name; a file that had that name is gone.
+    /// Renames a file, replacing `to` if it exists.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     /// Unlinks a file.
@@ -25,10 +26,10 @@ pub trait Disk: Send + Sync {
     /// Makes creations, renames and removals durable.
     fn sync_folder(&self) -> io::Result<()>;
 
-    /// Free bytes where the folder lives, or `None` where the disk does not say.
+    /// The file system's free bytes, if known.
     fn free_bytes(&self) -> Option<u64>;
 
-    /// The whole path of a file, for messages.
+    /// The full path of a file, for messages.
     fn path(&self, name: &str) -> String;
 }
 
@@ -42,13 +43,16 @@ pub trait LogFile: Send {
         Ok(self.len()? == 0)
     }
 
-    /// Fills `into` from `offset` on; an error when the file ends before.
+    /// Fills `into` from `offset`. Fails if the file is too short.
     fn read_at(&self, offset: u64, into: &mut [u8]) -> io::Result<()>;
 
-    /// Writes all of `bytes` at `offset`. Nothing is durable before [`LogFile::sync_data`] returned.
+    /// Writes all of `bytes` at `offset`. Nothing is durable before [`LogFile::sync_data`]
+    /// returned.
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes the file's bytes and length durable. After an error nobody knows what is on the disk (the kernel may have
-    /// marked the lost pages clean), so the only right answer is to end the process.
+    /// Makes the file's bytes and length durable.
+    ///
+    /// After an error, the state on disk is unknown, because the kernel may have marked the lost
+    /// pages clean. The caller must end the process.
     fn sync_data(&self) -> io::Result<()>;
 }

@@ -1,4 +1,4 @@
-//! Records as bytes: putting one into a batch, and finding it there again.
+//! Encodes and parses single records.
 
 use std::fmt;
 use std::ops::Range;
@@ -19,14 +19,14 @@ const CLOSED: u8 = 7;
 const VOTE_COMMITTED: u8 = 1;
 const KEEPS_SOME: u8 = 2;
 
-/// A record as it is found in a segment. An entry's payload is told by where it is in the segment's bytes.
+/// A record parsed from a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Found {
     /// See [`Record::Entry`].
     Entry {
-        /// Which entry.
+        /// The entry's id.
         id: LogId,
-        /// Where its payload is, in the bytes that were read.
+        /// The payload's range within the segment's bytes.
         payload: Range<usize>,
     },
     /// See [`Record::Vote`].
@@ -35,31 +35,31 @@ pub enum Found {
     Committed(LogId),
     /// See [`Record::Truncate`].
     Truncate {
-        /// The last index that stays.
+        /// The last index to keep.
         after: Option<u64>,
     },
     /// See [`Record::Purge`].
     Purge {
-        /// The last entry that goes.
+        /// The last entry to purge.
         upto: LogId,
     },
-    /// What the log knew when the segment began.
+    /// The log's state at the start of the segment.
     Checkpoint(Checkpoint),
-    /// The segment is done.
+    /// The end of the segment.
     Closed {
-        /// The number of the segment that goes on.
+        /// The number of the next segment.
         next: u64,
     },
 }
 
-/// What stands at some place where a record should.
+/// The result of parsing a record.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Parsed {
-    /// A whole record, and where the next one begins.
+    /// A complete record, and the offset of the next one.
     Whole(Found, usize),
-    /// The bytes end inside it, and as far as they go they are right.
+    /// The bytes end inside the record, and are valid up to there.
     Short,
-    /// Something that was never written here.
+    /// The record is corrupt.
     Wrong(&'static str),
 }
 
@@ -72,8 +72,8 @@ pub(super) struct Head {
     pub(super) index: u64,
 }
 
-/// Appends a record. `Err` is the number of bytes of a body that is above [`BODY_BYTES_MAX`]; what was appended then is
-/// for the caller to take away.
+/// Appends a record. If its body exceeds [`BODY_BYTES_MAX`], returns the body's size as the error,
+/// and the caller must truncate `into`.
 pub(super) fn encode(record: &Record, group: u16, into: &mut Vec<u8>) -> Result<(), usize> {
     let (head, payload) = match record {
         Record::Entry { id, payload } => (head(ENTRY, 0, id.term, id.index), Some(payload)),
@@ -106,7 +106,7 @@ fn head(kind: u8, flags: u8, term: u64, index: u64) -> Head {
     Head { kind, flags, term, index }
 }
 
-/// Appends a record of this head with the body that `body` appends.
+/// Appends a record with the header `head`. `body` appends the body.
 pub(super) fn put(
     head: &Head,
     group: u16,
@@ -133,7 +133,7 @@ pub(super) fn put(
     Ok(())
 }
 
-/// Reads the record at `at`, in `bytes` that end at `end`: the end of the batch's records, or of what was written.
+/// Parses the record at `at`. `end` is the end of the batch's records, or of the written bytes.
 pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> Parsed {
     let Some(header) = bytes.get(at..at + RECORD_HEADER_BYTES).filter(|_| at + RECORD_HEADER_BYTES <= end)
     else {
@@ -161,7 +161,7 @@ pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> Parsed {
     }
     match understand(header, bytes, body..mark) {
         Some(found) => Parsed::Whole(found, mark + 1),
-        None => Parsed::Wrong("the record is of no kind that this version knows"),
+        None => Parsed::Wrong("the record's kind or fields are unknown to this version"),
     }
 }
 
@@ -179,12 +179,12 @@ fn understand(header: &[u8], bytes: &[u8], body: Range<usize>) -> Option<Found> 
         CLOSED => Found::Closed { next: id.index },
         _ => return None,
     };
-    // What nothing here accounts for, a newer program may have meant something by.
+    // Reject unexpected fields, because a newer version may have given them a meaning.
     let may_have_body = matches!(found, Found::Entry { .. } | Found::Checkpoint(_));
     (head == head_of(&found) && (may_have_body || !has_body)).then_some(found)
 }
 
-/// The fixed part that a record is written with.
+/// The header that the encoder writes for `found`.
 fn head_of(found: &Found) -> Head {
     match found {
         Found::Entry { id, .. } => head(ENTRY, 0, id.term, id.index),

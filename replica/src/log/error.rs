@@ -1,4 +1,4 @@
-//! What can be wrong with a log, in words that name the file, the place and the way out.
+//! Errors from opening a log. Their messages name the file, the position and the remedy.
 
 use std::fmt;
 use std::io;
@@ -8,106 +8,108 @@ use super::disk::Disk;
 use super::format::{FORMAT_VERSION, Identity};
 use super::record::LogId;
 
-/// A log that was not opened. Nothing in the folder was changed.
+/// Why a log could not be opened. Validation fails before anything in the folder is changed.
 #[derive(Debug)]
 pub enum OpenError {
     /// The disk failed.
     Io {
-        /// What was asked of it.
+        /// The failed operation.
         what: &'static str,
-        /// Which file, with its path.
+        /// The file's path.
         file: String,
-        /// What it said.
+        /// The cause.
         error: io::Error,
     },
-    /// The options ask for what cannot be.
+    /// The options are invalid.
     Options(String),
-    /// There is no log where there must be one.
+    /// The folder must contain a log, but does not.
     NoLog {
         /// The folder.
         folder: String,
     },
     /// The log belongs to another cluster, node or group.
     NotOurs {
-        /// The segment that says so.
+        /// The segment's path.
         file: String,
-        /// Whose it is.
+        /// The identity in its header.
         found: Identity,
-        /// Who we are.
+        /// This member's identity.
         wanted: Identity,
     },
     /// A newer program wrote it.
     NewerFormat {
-        /// The segment that says so.
+        /// The segment's path.
         file: String,
         /// The version found.
         found: u32,
     },
-    /// A segment between the oldest needed and the newest is not there.
+    /// A required segment is missing.
     MissingSegment {
-        /// Its name, with its path.
+        /// The segment's path.
         file: String,
         /// The first entry that may be in it.
         index: u64,
     },
-    /// The file's length is not the one that its header tells.
+    /// The file's length differs from the length in its header.
     WrongLength {
-        /// Which file.
+        /// The segment's path.
         file: String,
-        /// Bytes found.
+        /// The actual length in bytes.
         found: u64,
-        /// Bytes that it was made with.
+        /// The expected length in bytes.
         wanted: u64,
-        /// The first entry that may be lost with the rest.
+        /// The first entry that may be lost.
         index: u64,
     },
-    /// Synced bytes are not what was written.
+    /// Synced bytes are corrupt.
     Damaged {
-        /// Which file.
+        /// The segment's path.
         file: String,
-        /// The first byte of the header, batch or record that is wrong.
+        /// The offset of the corrupt header, batch or record.
         offset: u64,
-        /// The first entry that may be lost with it.
+        /// The first entry that may be lost.
         index: u64,
-        /// What is wrong, and why it cannot be a write that stopped short.
+        /// What is wrong, and why it cannot be a torn write.
         what: String,
     },
-    /// The last batch is damaged, and whether it had been acknowledged cannot be told.
+    /// The last batch is damaged, and may or may not have been acknowledged.
     UnprovableTail(Cut),
 }
 
-/// Why the end of the log was cut, or may be.
+/// Why the log's tail must be cut off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CutKind {
-    /// A write stopped short: nobody was told that it is done, so nothing acknowledged is lost.
+    /// An incomplete write. It was never acknowledged, so cutting it loses nothing.
     Torn,
-    /// Damage in the last batch: its entries may have been acknowledged, and were cut because the operator said so. Votes,
-    /// truncations and purges are not among what was cut: see `Writer::write`.
+    /// Damage in the last batch. Its entries may have been acknowledged, so cutting it needs
+    /// permission. It has no acknowledged vote, truncation or purge, because a seal would follow
+    /// those.
     Unprovable,
 }
 
-/// The end of the log, cut off.
+/// The part of the log's tail that is cut off.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cut {
-    /// The segment, with its path.
+    /// The segment's path.
     pub file: String,
-    /// Where the cut is: all that follows is zeros now.
+    /// The offset from which the segment is zeroed.
     pub offset: u64,
-    /// How many bytes were cut, up to the last one that was not zero.
+    /// The length of the cut, up to its last non-zero byte.
     pub bytes: u64,
-    /// The first entry that is not in the log any more, or never was.
+    /// The index that follows the last remaining entry.
     pub from_index: u64,
-    /// The newest entry that could still be read in what was cut. There may have been more.
+    /// The newest readable entry in the cut part. There may have been newer ones.
     pub seen: Option<LogId>,
-    /// Why.
+    /// The reason for the cut.
     pub kind: CutKind,
     /// What was wrong at `offset`.
     pub what: &'static str,
 }
 
-/// What a single member can do. The copy is from before the damage, so both ways forget: the reader must know.
-pub(crate) const START_ANEW: &str = "copy the data folder aside; then put your own earlier copy in its place, or begin \
-                                     with an empty one. Either way leases are forgotten and tokens may come again";
+/// The remedy for a single member with damaged data. Both options lose data, so it ends with a
+/// warning.
+pub(crate) const START_ANEW: &str = "copy the data folder aside; then replace it with your own earlier copy, or start with an empty one. \
+     Either way, leases are lost and tokens may be issued again";
 
 impl OpenError {
     pub(super) fn io(disk: &Arc<dyn Disk>, what: &'static str, name: &str, error: io::Error) -> OpenError {
@@ -123,7 +125,8 @@ impl fmt::Display for OpenError {
             OpenError::NoLog { folder } => {
                 write!(
                     f,
-                    "{folder}: no log here, but this member has had one; it could vote twice; nothing was changed: {START_ANEW}"
+                    "{folder}: no log here, although this member has run before, so it could vote \
+                     twice; nothing was changed: {START_ANEW}"
                 )
             }
             OpenError::NotOurs { file, found, wanted } => write!(
@@ -142,7 +145,8 @@ impl fmt::Display for OpenError {
             OpenError::WrongLength { file, found, wanted, index } => {
                 write!(
                     f,
-                    "{file}: {found} B long, made with {wanted} B; entries from {index} on may be lost; nothing was changed: {START_ANEW}"
+                    "{file}: {found} B long instead of {wanted} B; entries from {index} on may be \
+                     lost; nothing was changed: {START_ANEW}"
                 )
             }
             OpenError::Damaged { file, offset, index, what } => {
@@ -153,9 +157,9 @@ impl fmt::Display for OpenError {
             }
             OpenError::UnprovableTail(cut) => write!(
                 f,
-                "{}: damaged at byte {}: {}; this is the last batch, and whether entries from {} on were acknowledged \
-                 cannot be told; nothing was changed: copy the data folder aside, then give up what was in the batch with \
-                 `--accept-torn-tail`",
+                "{}: damaged at byte {}: {}; this is the last batch, so entries from {} on may or may \
+                 not have been acknowledged; nothing was changed: copy the data folder aside, then \
+                 discard the batch with `--accept-torn-tail`",
                 cut.file, cut.offset, cut.what, cut.from_index
             ),
         }
@@ -174,7 +178,7 @@ impl std::error::Error for OpenError {
 impl fmt::Display for Cut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let why = match self.kind {
-            CutKind::Torn => "a write that stopped short and was never acknowledged",
+            CutKind::Torn => "an incomplete write that was never acknowledged",
             CutKind::Unprovable => {
                 "DAMAGED, may have been acknowledged; cut because --accept-torn-tail (or --dev) was given"
             }
@@ -185,7 +189,7 @@ impl fmt::Display for Cut {
             self.file, self.offset, self.bytes, self.from_index, self.what
         )?;
         match self.seen {
-            Some(id) => write!(f, "; the newest entry seen in it is {id}"),
+            Some(id) => write!(f, "; its newest readable entry is {id}"),
             None => Ok(()),
         }
     }

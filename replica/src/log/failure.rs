@@ -1,19 +1,19 @@
-//! Two ways in which a disk stops taking records: one ends the process, the other ends by itself.
+//! Write errors. A disk failure ends the process. A full disk only delays writes.
 
 use std::fmt;
 use std::io;
 
-/// The disk failed while writing: nobody knows what is on it, and nothing more is written. The process must end, and a
-/// restart reads what is really there.
+/// A write or sync failed, so the state on disk is unknown and the log stops. The process must end.
+/// A restart reads the actual state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fatal {
-    /// What was being done.
+    /// The failed operation.
     pub what: &'static str,
-    /// To which file, with its path.
+    /// The file's path.
     pub file: String,
-    /// The kind of the disk's error.
+    /// The kind of the I/O error.
     pub kind: io::ErrorKind,
-    /// What the disk said.
+    /// The I/O error's message.
     pub cause: String,
 }
 
@@ -22,7 +22,7 @@ impl Fatal {
         Fatal { what, file, kind: error.kind(), cause: error.to_string() }
     }
 
-    /// The same, for who waits for a record.
+    /// Converts to an I/O error, for append callbacks.
     pub fn to_io(&self) -> io::Error {
         io::Error::new(self.kind, self.clone())
     }
@@ -30,24 +30,24 @@ impl Fatal {
 
 impl std::error::Error for Fatal {}
 
-/// There is no room for the next segment. Nothing is lost, and what was queued waits.
+/// The disk has no space for the next segment. Queued records wait, and none is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoRoom {
-    /// The segment that cannot be made, with its path.
+    /// The path of the segment that cannot be created.
     pub file: String,
-    /// The bytes that it takes.
+    /// The segment's size in bytes.
     pub bytes: u64,
-    /// The bytes that are free, where the disk says so.
+    /// The free bytes, if known.
     pub free: Option<u64>,
-    /// What the disk said.
+    /// The I/O error's message.
     pub cause: String,
-    /// Whether records wait already. Until then they go into what is left of the present segment: use it for handing
-    /// on leadership, for a snapshot and for the purge that frees room.
+    /// Whether records are already waiting. Until then, the current segment still has space for a
+    /// leadership transfer, and for the purge that follows a snapshot.
     pub waiting: bool,
 }
 
 impl NoRoom {
-    /// The same, for who waits for a record when the log is stopped.
+    /// Converts to an I/O error, for appends that still wait when the log is stopped.
     pub fn to_io(&self) -> io::Error {
         io::Error::new(io::ErrorKind::StorageFull, self.to_string())
     }
@@ -57,7 +57,8 @@ impl fmt::Display for Fatal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{}: {} failed: {}; the process ends, because what is on the disk can only be told by reading it again",
+            "{}: {} failed: {}; the process ends, because the state of the disk is unknown until a \
+             restart reads it",
             self.file, self.what, self.cause
         )
     }
@@ -65,11 +66,11 @@ impl fmt::Display for Fatal {
 
 impl fmt::Display for NoRoom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "disk full: {} of {} B cannot be made", self.file, self.bytes)?;
+        write!(f, "disk full: cannot create {} of {} B", self.file, self.bytes)?;
         if let Some(free) = self.free {
             write!(f, ", {free} B are free")?;
         }
-        let state = if self.waiting { "records wait" } else { "the present segment still takes records" };
-        write!(f, ": {}; {state}. Free some room; it goes on by itself", self.cause)
+        let state = if self.waiting { "records wait" } else { "the current segment still takes records" };
+        write!(f, ": {}; {state}. Free some space; writing resumes automatically", self.cause)
     }
 }

@@ -1,4 +1,4 @@
-//! The real disk: a folder of the file system, over `std::fs`.
+//! Implements [`Disk`] for a real folder, using `std::fs`.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -17,7 +17,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens a folder that exists. Making it, its mode, and its lock are the server's part.
+    /// Opens an existing folder. The server creates it, sets its mode and locks it.
     pub fn open(path: &Path) -> io::Result<Folder> {
         Ok(Folder { path: path.to_path_buf(), folder: File::open(path)? })
     }
@@ -27,7 +27,7 @@ impl Disk for Folder {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for file in fs::read_dir(&self.path)? {
-            // A name that is not UTF-8 is none of ours.
+            // Our file names are all UTF-8.
             if let Ok(name) = file?.file_name().into_string() {
                 names.push(name);
             }
@@ -59,7 +59,8 @@ impl Disk for Folder {
     }
 
     fn free_bytes(&self) -> Option<u64> {
-        // What an unprivileged process may use. A file system that does not say is asked by trying.
+        // The space available to an unprivileged process. If it is unknown, the caller just tries
+        // to write.
         let told = fstatvfs(&self.folder).ok()?;
         Some(told.blocks_available() as u64 * told.fragment_size() as u64)
     }

@@ -1,52 +1,65 @@
-//! The bytes of the log. All numbers are little-endian; every checksum is CRC-32C (Castagnoli).
+//! The log's format on disk. All numbers are little-endian. All checksums are CRC-32C (Castagnoli).
 //!
-//! The log is a row of files, `segment-0000000000000001.log` and on, numbered in decimal without gaps. Each has the
-//! length that its header tells, from the first day: it is made ahead of time, full of zeros, as `spare.tmp`, synced,
-//! renamed, and the folder synced. So a crash never leaves a short segment, and a short one is damage.
+//! The log is a sequence of *segment* files, numbered in decimal without gaps from
+//! `segment-0000000000000001.log`. A segment contains *batches*, and a batch contains *records*.
+//! One sync makes one batch durable. (A batch of lease commands is something else: it is the
+//! payload of one entry record.)
+//!
+//! A segment has a fixed length, which its header states. It is created as `spare.tmp`, filled with
+//! zeros, synced and renamed, and then the folder is synced. A crash therefore never leaves a short
+//! segment, and a short segment means damage.
 //!
 //! ```text
-//! segment   ┌ header 64 B ┬ zeros to 512 ┬ batch ┬ batch ┬ ··· ┬ zeros ┐
+//! segment   ┌ header 64 B ┬ zeros up to offset 512 ┬ batch ┬ batch ┬ ··· ┬ zeros ┐
+//! batch     ┌ header 64 B ┬ record ┬ record ┬ ··· ┬ zeros up to a multiple of 64 ┐
+//! record    ┌ header 32 B ┬ body ┬ end mark 1 B ┐
 //!
-//! header      0  magic "TENURLOG"          8    batch       0  magic "BTCH"                    4
-//!             8  format version      u32   4    header      4  bytes of records          u32   4
-//!            12  group               u16   2    (64 B)      8  batch number              u64   8
-//!            14  zero                      2               16  segment number            u64   8
-//!            16  cluster id          u128 16               24  offset of this batch      u64   8
-//!            32  node id             u64   8               32  synced: segment number    u64   8
-//!            40  segment number      u64   8               40  synced: offset            u64   8
-//!            48  segment's bytes     u64   8               48  records                   u32   4
-//!            56  CRC of 0..56        u32   4               52  CRC word of the batch before u32 4
-//!            60  end mark                  4               56  CRC of 0..56              u32   4
-//!                                                          60  end mark                        4
+//! segment header                       batch header
+//!  0  magic "TENURLOG"   8 B            0  magic "BTCH"                      4 B
+//!  8  format version     u32            4  length of the records             u32
+//! 12  group              u16            8  batch number                      u64
+//! 14  zero               2 B           16  segment number                    u64
+//! 16  cluster id         u128          24  offset of this batch              u64
+//! 32  node id            u64           32  synced: segment number            u64
+//! 40  segment number     u64           40  synced: offset                    u64
+//! 48  segment length     u64           48  number of records                 u32
+//! 56  CRC of 0..56       u32           52  CRC of the previous batch header  u32
+//! 60  end mark 0xA5      4 B           56  CRC of 0..56                      u32
+//!                                      60  end mark 0xA5                     4 B
+//! record
+//!  0  length of the body u32
+//!  4  kind               u8    1 entry, 2 vote, 3 committed, 4 truncate,
+//!                              5 purge, 6 checkpoint, 7 closed
+//!  5  flags              u8    1: the vote is committed; 2: the truncate keeps entries
+//!  6  group              u16
+//!  8  term               u64
+//! 16  index              u64   vote: the node; truncate: last kept index; closed: next segment
+//! 24  CRC of the body    u32
+//! 28  CRC of 0..28       u32
+//! 32  body                     an entry's payload, a checkpoint's body, or nothing
+//!  +  end mark 0xA5      u8
 //!
-//! batch     ┌ header 64 B ┬ record ┬ record ┬ ··· ┬ zeros to a multiple of 64 ┐
-//!
-//! record      0  bytes of body       u32   4    (header 32 B, body, end mark 1 B)
-//!             4  kind                u8    1    1 entry  2 vote  3 committed  4 truncate
-//!                                               5 purge  6 checkpoint  7 closed
-//!             5  flags               u8    1    1: the vote is committed; 2: the truncate keeps something
-//!             6  group               u16   2
-//!             8  term                u64   8
-//!            16  index               u64   8    a vote's node; a truncate's last kept index; closed: next segment
-//!            24  CRC of the body     u32   4
-//!            28  CRC of 0..28        u32   4
-//!            32  body                           an entry's payload, a checkpoint's fields, or nothing
-//!             +  end mark 0xA5       u8    1
-//!
-//! checkpoint  0  flags: 1 vote, 2 vote is committed, 4 committed, 8 purged   u8 1
-//! (body)      1  zeros 7 · vote's term, node · committed term, index · purged term, index · next index, u64 each
+//! checkpoint body
+//!  0  flags              u8    1 has vote, 2 vote is committed, 4 has committed, 8 has purged
+//!  1  zero               7 B
+//!  8  vote               term u64, node u64
+//! 24  committed          term u64, index u64
+//! 40  purged             term u64, index u64
+//! 56  next index         u64
 //! ```
 //!
-//! * A batch is what one sync made durable. It begins at a multiple of 64, and is written only when all before it is
-//!   synced; `synced` says up to where, so damage below it cannot be a write that never happened.
-//! * An end mark is not zero, nor is it when one of its bits flips. So a record that was written whole never looks
-//!   like a write that stopped short, whose rest is zeros.
-//! * The first batch of a segment is one checkpoint: what the log knew there, so that segments before it may go. It
-//!   also holds the segment's first index, which is not known yet when the header is written.
-//! * The last batch of a segment that is done is one `closed`: the next segment must exist. What follows it is dead.
-//! * What a record's kind gives no meaning to is zero, and its body empty; a flag or a field that this version does not know is
-//!   refused, and not overlooked.
-//! * A batch without records is a seal. It says only that what precedes it was synced.
+//! * A batch starts at a multiple of 64, and is written only after everything before it is synced.
+//!   `synced` records that position, so damage before it cannot be a torn (incomplete) write.
+//! * An end mark stays non-zero if one bit flips. A complete record therefore never looks like a
+//!   torn write, which ends in zeros.
+//! * A segment's first batch is a single *checkpoint*. It repeats the log's state, so that earlier
+//!   segments can be deleted. It also has the segment's first index, which is not yet known when
+//!   the header is written.
+//! * A finished segment's last batch is a single `closed` record, which means that the next segment
+//!   must exist. Bytes after it are ignored.
+//! * Fields that a record's kind does not use are zero, and an unused body is empty. The reader
+//!   rejects unknown flags and non-zero unused fields.
+//! * A batch without records is a *seal*. It only proves that everything before it was synced.
 
 use super::record::{LogId, Vote};
 
@@ -54,7 +67,7 @@ use super::record::{LogId, Vote};
 pub const FORMAT_VERSION: u32 = 1;
 /// Bytes of a segment's header.
 pub const SEGMENT_HEADER_BYTES: usize = 64;
-/// Where the first batch of a segment begins: past the header's sector, which is never written again.
+/// The offset of a segment's first batch. It follows the header's sector, which is never rewritten.
 pub const FIRST_BATCH: u64 = 512;
 /// Bytes of a batch's header.
 pub const BATCH_HEADER_BYTES: usize = 64;
@@ -62,13 +75,14 @@ pub const BATCH_HEADER_BYTES: usize = 64;
 pub const BATCH_ALIGN: u64 = 64;
 /// Bytes of a record's header.
 pub const RECORD_HEADER_BYTES: usize = 32;
-/// The most bytes of a record's body: far above an entry's 64 KiB, and low enough that sums fit in 32 bits.
+/// The maximum size of a record's body. It is far above an entry's usual 64 KiB, but keeps sums
+/// within 32 bits.
 pub const BODY_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The last byte of every record.
 pub const END_MARK: u8 = 0xA5;
 /// Bytes of a checkpoint's body.
 pub const CHECKPOINT_BYTES: usize = 64;
-/// Bytes of a batch that holds one checkpoint, or one `closed`, padding included.
+/// Bytes of a batch with one checkpoint, including padding.
 pub const CHECKPOINT_BATCH_BYTES: u64 =
     padded(BATCH_HEADER_BYTES + RECORD_HEADER_BYTES + CHECKPOINT_BYTES + 1);
 /// Bytes kept free at a segment's end, so that it can always be closed.
@@ -86,25 +100,25 @@ pub const fn padded(bytes: usize) -> u64 {
     (bytes as u64).next_multiple_of(BATCH_ALIGN)
 }
 
-/// Whose log it is. A segment of another cluster, node or group is refused.
+/// The owner of a log. Segments of another cluster, node or group are rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster's id.
     pub cluster: u128,
     /// The member's id.
     pub node: u64,
-    /// The Raft group; 0 while there is but one.
+    /// The Raft group. There is only one, so it is always 0.
     pub group: u16,
 }
 
 /// The first bytes of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentHeader {
-    /// The format it is written in.
+    /// The format version.
     pub version: u32,
-    /// Whose it is.
+    /// The log's owner.
     pub identity: Identity,
-    /// Its place in the row of segments, from 1.
+    /// The segment's number, from 1.
     pub number: u64,
     /// Its length, header included.
     pub bytes: u64,
@@ -125,8 +139,10 @@ impl SegmentHeader {
         out
     }
 
-    /// The header at the start of `bytes`, or `None` when it is damaged. Every version keeps magic, version and CRC
-    /// where they are, so that an old program can tell a newer format from damage.
+    /// Decodes the header at the start of `bytes`. Returns `None` if it is damaged.
+    ///
+    /// Every version keeps the magic, version and CRC at the same offsets, so that an old program
+    /// can distinguish a newer format from damage.
     pub fn decode(bytes: &[u8]) -> Option<SegmentHeader> {
         let bytes = bytes.get(..SEGMENT_HEADER_BYTES)?;
         if bytes[0..8] != SEGMENT_MAGIC || !header_is_sealed(bytes) {
@@ -136,17 +152,17 @@ impl SegmentHeader {
             Identity { cluster: u128_at(bytes, 16), node: u64_at(bytes, 32), group: u16_at(bytes, 12) };
         let (version, number) = (u32_at(bytes, 8), u64_at(bytes, 40));
         let header = SegmentHeader { version, identity, number, bytes: u64_at(bytes, 48) };
-        // A newer version may have other things where this one has zeros; there is none before the first.
+        // A newer version may use the bytes that are zero in this one. Version 0 does not exist.
         (version > FORMAT_VERSION || (version > 0 && header.encode() == *bytes)).then_some(header)
     }
 }
 
-/// A place in the row of segments.
+/// A position in the log's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// The segment's number.
     pub segment: u64,
-    /// The byte in it.
+    /// The byte offset within the segment.
     pub offset: u64,
 }
 
@@ -155,15 +171,16 @@ pub struct Place {
 pub struct BatchHeader {
     /// Bytes of records that follow, padding not counted.
     pub body_bytes: u32,
-    /// The batch's number, from 1, one more with each batch, over all segments.
+    /// The batch's sequence number across all segments, from 1.
     pub number: u64,
-    /// Where it is.
+    /// The batch's own position.
     pub place: Place,
     /// Everything before this was durable when the batch was written.
     pub synced: Place,
     /// How many records follow.
     pub records: u32,
-    /// The CRC word of the batch before: files that were put together from two histories do not fit.
+    /// The CRC of the previous batch header. It detects a mix of files from two different
+    /// histories.
     pub before: u32,
 }
 
@@ -184,7 +201,7 @@ impl BatchHeader {
         out
     }
 
-    /// The header at the start of `bytes`, or `None` when there is none that is whole.
+    /// Decodes the header at the start of `bytes`. Returns `None` if it is incomplete or damaged.
     pub fn decode(bytes: &[u8]) -> Option<BatchHeader> {
         let bytes = bytes.get(..BATCH_HEADER_BYTES)?;
         if bytes[0..4] != BATCH_MAGIC || !header_is_sealed(bytes) {
@@ -211,7 +228,7 @@ pub fn crc_word(header: &[u8]) -> u32 {
     u32_at(header, 56)
 }
 
-/// What a checkpoint says: all that the log knew when the segment began.
+/// The log's state without its entries. Each segment starts with a copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The last vote.
@@ -243,7 +260,7 @@ impl Checkpoint {
         out
     }
 
-    /// The checkpoint in `bytes`, whose CRC has been checked.
+    /// Decodes a checkpoint. The caller has verified the CRC.
     pub fn decode(bytes: &[u8]) -> Option<Checkpoint> {
         if bytes.len() != CHECKPOINT_BYTES || bytes[0] > 0b1111 {
             return None;
@@ -257,7 +274,7 @@ impl Checkpoint {
             purged: has(8).then(|| id(40)),
             next: u64_at(bytes, 56),
         };
-        // What nothing here accounts for, a newer program may have meant something by.
+        // Reject unexpected bits, because a newer version may have given them a meaning.
         (checkpoint.encode() == *bytes).then_some(checkpoint)
     }
 }
@@ -272,7 +289,7 @@ fn header_is_sealed(header: &[u8]) -> bool {
     header[60..64] == HEADER_END && u32_at(header, 56) == crc32c::crc32c(&header[..56])
 }
 
-// The four below read at fixed places of slices whose length has been checked.
+// Callers of the following functions have checked the slice's length.
 
 pub(super) fn u16_at(bytes: &[u8], at: usize) -> u16 {
     u16::from_le_bytes([bytes[at], bytes[at + 1]])

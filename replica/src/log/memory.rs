@@ -1,16 +1,16 @@
-//! A disk in memory that breaks on demand: for tests, and for the simulator.
+//! An in-memory disk with fault injection, for tests and simulation.
 //!
-//! It keeps what programs see (the cache) apart from what survives a power cut (the platter), sector by sector:
+//! For each sector, it tracks what programs read (the *cache*) and what survives a power cut (the
+//! *platter*):
 //!
 //! ```text
-//!     write_at ─▶ cache, sectors are dirty ─▶ sync_data ─▶ platter
-//!     create, rename, remove ─▶ names in the cache, pending ─▶ sync_folder ─▶ names on the platter
-//!
-//!     kill:      the cache stays
-//!     power cut: the platter, and those dirty sectors that `keep` picks; pending names, up to where it picks
+//! write_at               ─▶ dirty sectors in the cache ─▶ sync_data   ─▶ platter
+//! create, rename, remove ─▶ pending names in the cache ─▶ sync_folder ─▶ platter
 //! ```
 //!
-//! A sync that fails loses what was dirty and calls it clean, as Linux does. Chance is the caller's: nothing here is random.
+//! A kill preserves the cache. A power cut preserves the platter, plus any dirty sectors and any
+//! prefix of the pending name changes that the caller selects. A failed sync marks dirty sectors
+//! clean without writing them, as Linux does. All randomness comes from the caller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,19 +18,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::disk::{Disk, LogFile};
 
-/// Bytes that reach the platter together or not at all.
+/// The unit of atomic writes.
 pub const SECTOR_BYTES: usize = 512;
 
-/// What is about to happen to a [`MemoryDisk`], for a hook to count, delay or fail.
+/// An operation on a [`MemoryDisk`], which a hook can count, delay or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act<'a> {
-    /// A file is made.
+    /// A file is created.
     Create,
     /// Bytes are written.
     Write {
-        /// The file's present name.
+        /// The file's current name.
         file: &'a str,
-        /// Where they go.
+        /// The offset of the write.
         offset: u64,
         /// The bytes.
         bytes: &'a [u8],
@@ -39,30 +39,31 @@ pub enum Act<'a> {
     Sync,
     /// The folder is synced.
     SyncFolder,
-    /// A file gets another name.
+    /// A file is renamed.
     Rename,
     /// A file is unlinked.
     Remove,
 }
 
-/// Something that a power cut may take.
+/// An unsynced change, which a power cut may lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unsynced<'a> {
     /// A sector of a file.
     Sector {
-        /// The file's name when it was made.
+        /// The name with which the file was created.
         file: &'a str,
         /// Where the sector begins.
         offset: u64,
     },
-    /// The next change of names; when it goes, so do all after it.
+    /// The next create, rename or remove. If it is lost, so are all later ones.
     Name,
 }
 
-/// Called before each act; an error makes it fail. It may sleep: that is a stall.
+/// Called before each operation. It can return an error to fail the operation, or sleep to stall
+/// it.
 pub type Hook = Arc<dyn Fn(Act<'_>) -> io::Result<()> + Send + Sync>;
 
-/// The disk. Clones are the same disk.
+/// An in-memory folder. Clones share its contents.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
     state: Arc<Mutex<State>>,
@@ -104,29 +105,30 @@ impl MemoryDisk {
         MemoryDisk::default()
     }
 
-    /// Calls `hook` before each act from now on.
+    /// Installs `hook`, replacing any previous one.
     pub fn on_act(&self, hook: Hook) {
         self.state().hook = Some(hook);
     }
 
-    /// Calls no hook any more.
+    /// Removes the hook.
     pub fn calm(&self) {
         self.state().hook = None;
     }
 
-    /// How many bytes all files may have together; `None` for no limit. More is `StorageFull`.
+    /// Limits the total size of all files. Writes beyond it fail with `StorageFull`.
     pub fn set_room(&self, bytes: Option<u64>) {
         self.state().room_bytes = bytes;
     }
 
-    /// The same contents on another disk, as after a kill: nothing is lost, no hook, no limit.
+    /// An independent copy, as after a kill. It has all data, but no hook or size limit.
     pub fn fork(&self) -> MemoryDisk {
         let mut state = self.state().clone();
         (state.hook, state.room_bytes) = (None, None);
         MemoryDisk { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// What is there after a power cut now: what was synced, and of the rest what `keep` picks.
+    /// An independent copy, as after a power cut. It has the synced data, and the unsynced changes
+    /// that `keep` selects.
     pub fn power_cut(&self, mut keep: impl FnMut(Unsynced<'_>) -> bool) -> MemoryDisk {
         let mut state = self.state().clone();
         (state.hook, state.room_bytes) = (None, None);
@@ -155,7 +157,7 @@ impl MemoryDisk {
         state.names.get(name).map(|file| state.files[*file].cache.clone())
     }
 
-    /// Puts a file there, synced, in place of any that has the name.
+    /// Creates or replaces a file, durably.
     pub fn put(&self, name: &str, bytes: Vec<u8>) {
         let mut state = self.state();
         let file =
@@ -166,7 +168,7 @@ impl MemoryDisk {
         state.names_synced.insert(name.to_string(), file);
     }
 
-    /// Changes a file where it lies, as decay does.
+    /// Modifies a file in both cache and platter, like media corruption.
     pub fn damage(&self, name: &str, damage: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.state();
         if let Some(file) = state.names.get(name).copied() {
@@ -180,7 +182,7 @@ impl MemoryDisk {
     }
 
     fn act(&self, act: Act<'_>) -> io::Result<()> {
-        // The hook runs without the lock: it may look at the disk, or wait.
+        // Run the hook without the lock, because it may read the disk or block.
         let hook = self.state().hook.clone();
         hook.map_or(Ok(()), |hook| hook(act))
     }
@@ -192,7 +194,7 @@ impl State {
         self.names_pending.push(naming);
     }
 
-    /// Frees the bytes of files that no name leads to any more, not even after a power cut.
+    /// Frees the bytes of durably unlinked files.
     fn forget_unlinked(&mut self) {
         let named: BTreeSet<usize> = self.names.values().copied().collect();
         for (at, file) in self.files.iter_mut().enumerate() {
@@ -339,7 +341,8 @@ impl LogFile for OpenFile {
         let mut state = self.disk.state();
         let file = &mut state.files[self.file];
         let dirty = std::mem::take(&mut file.dirty);
-        // When it fails, the dirty sectors are clean all the same: seen by who reads, and never to reach the platter.
+        // On failure the sectors are still marked clean. Reads return them, but they never reach
+        // the platter.
         acted?;
         for sector in dirty {
             file.settle(sector);

@@ -1,8 +1,9 @@
-//! After a log was read and may be opened: cut what is torn, put the end on the disk for sure, take the rubbish out.
+//! Prepares a validated log for writing: cuts off a torn tail, makes the last batch durable, and
+//! removes leftover files.
 //!
-//! The last batch is written again before anything is reported. After a failed sync the kernel may show bytes that are
-//! not on the disk and think them clean; only writing them again puts them there. No more than one batch can be in that
-//! state, since each is synced before the next is written.
+//! The last batch is rewritten before its contents are reported. After a failed sync, the kernel
+//! may serve pages that it considers clean but never wrote. Only another write puts them on disk.
+//! At most one batch can be in that state, because each is synced before the next is written.
 
 use std::io;
 
@@ -21,13 +22,13 @@ pub(super) fn mend(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Write
     };
     let number = walk.tail.as_ref().map_or(1, |tail| tail.number);
     if let Some(tail) = &walk.tail {
-        mend_tail(tail, cut.as_ref()).map_err(failed("mending the log's end", number))?;
+        mend_tail(tail, cut.as_ref()).map_err(failed("repairing the log's tail", number))?;
     }
-    take_out(&walk, number).map_err(failed("taking old files out", number))?;
+    take_out(&walk, number).map_err(failed("removing old files", number))?;
     let mut spare = walk.spare.take().map_or(Spare::None, Spare::Ready);
     let active = match go_on(&mut walk, &mut spare) {
         Some(active) => active,
-        None => begin(&mut walk, &mut spare).map_err(failed("beginning a segment", number))?,
+        None => begin(&mut walk, &mut spare).map_err(failed("starting a segment", number))?,
     };
     let (state, chain) = (walk.replay.state, walk.chain.unwrap_or(Chain::START));
     let (vote, committed, purged) = (state.vote, state.committed, state.purged);
@@ -50,7 +51,7 @@ pub(super) fn mend(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Write
 
 fn mend_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     if let Some(cut) = cut {
-        // A new batch may be shorter than what was cut: what is left of the old one must not stand behind it.
+        // Zero the whole cut, because a shorter new batch would leave part of it behind.
         tail.file.write_at(cut.offset, &vec![0; cut.bytes as usize])?;
         tail.file.sync_data()?;
     }
@@ -61,7 +62,8 @@ fn mend_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
 }
 
 fn take_out(walk: &Walk, tail: u64) -> io::Result<()> {
-    // The segment behind the tail must exist once the tail is closed: a new one takes its name, without a moment between.
+    // A closed tail needs its next segment to exist at all times. Keep that file until a rename
+    // replaces it.
     let useless = walk.useless.iter().filter(|number| **number != tail + 1);
     for number in walk.stray.iter().chain(useless) {
         walk.disk.remove(&segment_name(*number))?;
@@ -73,12 +75,12 @@ fn take_out(walk: &Walk, tail: u64) -> io::Result<()> {
     walk.disk.sync_folder()
 }
 
-/// The segment that was written to last, if it takes more.
+/// Returns the tail segment if it can take more batches.
 fn go_on(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
     let tail = walk.tail.take()?;
     let blank = Blank { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
-        // Its checkpoint was never whole: it is as it was when it was made.
+        // Its checkpoint was never completed, so it is blank again after the cut.
         *spare = Spare::Ready(blank);
         return None;
     }
@@ -89,7 +91,7 @@ fn go_on(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
     Some(Active { offset: tail.scan.offset, index_max: tail.index_max, ..Active::new(blank) })
 }
 
-/// The next segment, or the first of all, with its checkpoint.
+/// Starts the next (or first) segment and writes its checkpoint.
 fn begin(walk: &mut Walk, spare: &mut Spare) -> io::Result<Active> {
     let number = walk.retired.back().map_or(1, |last| last.number + 1);
     let blank = loop {

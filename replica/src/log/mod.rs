@@ -1,28 +1,32 @@
-//! The log: what this member has promised to remember.
+//! The write-ahead log, which stores this member's Raft state durably.
 //!
-//! Raft's entries, votes and marks are records; records that were queued together become a batch; a batch is made durable
-//! by one sync; batches fill segments, files of zeros that are made ahead of time.
+//! A *record* is an entry, a vote, a commit mark, a truncation or a purge. Records that are queued
+//! together form a *batch*, which one sync makes durable (group commit). Batches fill preallocated
+//! files called *segments*. The next, still empty segment is the *spare*.
 //!
 //! ```text
 //!     append(records, done) ─▶ queue ─▶ Writer ─▶ segment-…1.log  segment-…2.log  (spare)
 //!                                          │
 //!     done(Ok) ◀── one sync for all ───────┘
 //!
-//!     open ─▶ Recovered { vote, committed, purged, entries, cut }
+//!     open ─▶ vote, committed, purged, entries, cut
 //! ```
 //!
-//! Promises:
-//! * What `done` was told is there after a kill or a power cut, or the log refuses to open and says which file, at which
-//!   byte, is damaged. Only in the last batch can damage be such that nobody can tell whether it was acknowledged; it
-//!   then holds entries and commit marks and nothing else, and [`Options::unprovable_tail`] decides.
-//! * A write that stopped short was never acknowledged, and is cut.
-//! * A failed write or sync ends the log: nothing is written behind it. A full disk does not: records wait.
-//! * Who appends never waits, and never touches a file.
+//! Guarantees:
+//! * Acknowledged records survive a kill or a power cut. If they are damaged, the log refuses to
+//!   open and names the file and offset.
+//! * Only for the last batch can it be unknown whether damaged records were acknowledged. Only
+//!   entries and commit marks are at risk there, and [`Options::unprovable_tail`] decides what
+//!   happens.
+//! * A torn (incomplete) write was never acknowledged, and is cut off.
+//! * A failed write or sync stops the log permanently. On a full disk, records wait instead.
+//! * `append` never waits for the disk and does no I/O.
 //!
-//! It does not know Raft: it keeps records in order, and refuses those that could not be read again. What it cannot see
-//! is a folder, or its newest segment, put back from an older copy: that looks like a log that ends earlier.
+//! The log has no Raft logic. It keeps records in order, and rejects those that it could not
+//! replay. It cannot detect that the folder or its newest segment was replaced by an older copy,
+//! because that looks like a shorter log.
 //!
-//! The bytes are told in [`mod@format`].
+//! [`mod@format`] describes the bytes.
 
 mod batch;
 mod disk;

@@ -1,14 +1,9 @@
-//! Opening a log: read everything, judge the end, and only then change anything.
+//! Reads and validates all segments of a log, without changing any file.
 //!
-//! ```text
-//!     list ─▶ read segment after segment ─▶ judge the end ─▶ mend ─▶ Recovered, Writer
-//!                        │                        │
-//!                        └──── OpenError ◀────────┘  nothing was changed
-//! ```
-//!
-//! * Segments are numbered without gaps; what lies below a gap must be purged, and is removed.
-//! * A segment is written to only when the one before it is closed. So behind a segment that is not closed there is a
-//!   spare and nothing else; a whole batch in it means that the segment before has lost its end.
+//! * Segments are numbered without gaps. Segments below a gap must be fully purged, and `repair`
+//!   removes them.
+//! * A segment is written only after the previous one is closed, so only a spare can follow an open
+//!   segment. A valid batch in that spare means that the open segment has lost its end.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,7 +21,7 @@ use super::scan::{Chain, End, Scan, Segment};
 use super::spare::{Blank, segment_name, segment_number};
 use super::writer::{Retired, Writer};
 
-/// What a log held when it was opened.
+/// The contents of a log when it was opened.
 #[derive(Debug)]
 pub struct Recovered {
     /// The last vote.
@@ -35,13 +30,15 @@ pub struct Recovered {
     pub committed: Option<LogId>,
     /// The last entry that was purged.
     pub purged: Option<LogId>,
-    /// The entries behind `purged`, without gaps.
+    /// The entries after `purged`, without gaps.
     pub entries: Vec<Entry>,
-    /// What was cut from the end; to be logged, and when it is unprovable, to be minded before voting.
+    /// The tail that was cut off. The caller must log it, and must consider an unprovable cut
+    /// before voting.
     pub cut: Option<Cut>,
 }
 
-/// Opens the log in a folder, or begins one there. On success the log's end and the folder are synced.
+/// Opens or creates the log in a folder. Validates all segments before it changes anything. On
+/// success, the log's tail and the folder are synced.
 pub fn open(
     disk: Arc<dyn Disk>,
     identity: Identity,
@@ -53,10 +50,10 @@ pub fn open(
     mend(walk, cut)
 }
 
-/// Reads the log in a folder, and changes nothing there: what a start would go on with.
+/// Returns the contents that [`open`] would, without changing the folder.
 ///
 /// # Errors
-/// As [`open`]'s.
+/// The same as for [`open`].
 pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result<Recovered, OpenError> {
     options.check().map_err(OpenError::Options)?;
     let walk = Walk::new(disk, identity, options)?.read()?;
@@ -66,7 +63,7 @@ pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result
     Ok(Recovered { vote, committed, purged, entries: entries.into(), cut })
 }
 
-/// A log, as far as it has been read.
+/// The state of reading a log's segments in order.
 pub(super) struct Walk {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) identity: Identity,
@@ -79,9 +76,9 @@ pub(super) struct Walk {
     pub(super) chain: Option<Chain>,
     pub(super) retired: VecDeque<Retired>,
     pub(super) tail: Option<Tail>,
-    /// The blank segment behind the tail, if it can be used.
+    /// The blank segment after the tail, if it is usable.
     pub(super) spare: Option<Blank>,
-    /// Segments behind the tail that cannot be used.
+    /// Unusable segments after the tail.
     pub(super) useless: Vec<u64>,
 }
 
@@ -125,11 +122,11 @@ impl Walk {
         Ok(self)
     }
 
-    /// The first segment of all, or the one behind a segment that is closed.
+    /// Reads the first segment, or a segment that follows a closed one.
     fn read_next(&mut self, blank: Blank, bytes: Bytes) -> Result<(), OpenError> {
         if let Some(empty) = &self.spare {
-            // A segment is made only behind one that is written to.
-            let what = format!("it is empty, but segment {} was made behind it", blank.number);
+            // A spare is created only after the previous segment has been written to.
+            let what = format!("it is empty, but segment {} follows it", blank.number);
             return Err(self.damaged(empty.number, FIRST_BATCH, what));
         }
         if self.tail.is_some() && self.segment(blank.number, &bytes).is_blank() {
@@ -155,7 +152,8 @@ impl Walk {
         Ok(())
     }
 
-    /// A segment that was only made, ahead of time, holds nothing that could be lost: not even its header.
+    /// Reads a segment that follows the open tail. A spare has no data, so even a damaged header
+    /// loses nothing.
     fn read_spare(
         &mut self,
         header: Result<(), OpenError>,
@@ -206,7 +204,7 @@ impl Walk {
         Ok(())
     }
 
-    /// Whether the log may be opened; and if so, what is cut from its end.
+    /// Checks that the log may be opened. Returns the tail to cut off, if any.
     fn judge(&self) -> Result<Option<Cut>, OpenError> {
         let missing = |number| {
             let index = self.replay.first_missing();
@@ -275,7 +273,7 @@ fn read_whole(disk: &Arc<dyn Disk>, name: &str) -> Result<(Box<dyn LogFile>, Byt
     let failed = |error| OpenError::io(disk, "reading it", name, error);
     let file = disk.open(name).map_err(failed)?;
     let found = file.len().map_err(failed)?;
-    // A file that cannot be a segment must not take all memory before it is refused.
+    // Reject an oversized file before allocating memory for it.
     let wanted = 2 * SEGMENT_BYTES_MAX;
     if found > wanted {
         return Err(OpenError::WrongLength { file: disk.path(name), found, wanted, index: 0 });

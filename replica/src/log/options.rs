@@ -1,16 +1,16 @@
-//! What may be chosen about a log, and within which bounds.
+//! The log's options and their limits.
 
 use std::time::Duration;
 
 use super::format::{BATCH_ALIGN, BODY_BYTES_MAX};
 
-/// Bytes of a segment, unless told otherwise.
+/// The default segment size.
 pub const SEGMENT_BYTES_DEFAULT: u64 = 64 * 1024 * 1024;
-/// The fewest bytes of a segment; tests use them.
+/// The minimum segment size, which tests use.
 pub const SEGMENT_BYTES_MIN: u64 = 4096;
-/// The most bytes of a segment.
+/// The maximum segment size.
 pub const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// Once a batch has as many bytes, what else is queued waits for the next one.
+/// Once a batch has this many bytes, the remaining jobs wait for the next batch.
 pub(super) const BATCH_BYTES_ENOUGH: u64 = 8 * 1024 * 1024;
 
 const _: () =
@@ -18,37 +18,38 @@ const _: () =
 const _: () = assert!(SEGMENT_BYTES_MIN.is_multiple_of(BATCH_ALIGN));
 const _: () = assert!(
     BATCH_BYTES_ENOUGH as usize + BODY_BYTES_MAX < u32::MAX as usize,
-    "a batch that was nearly full when the largest entry joined is still counted in 32 bits"
+    "a nearly full batch plus the largest entry must fit in 32 bits"
 );
 
 /// What to do with damage in the last batch, which may or may not have been acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnprovableTail {
-    /// Do not open: for a single voter, whose log is the only one.
+    /// Refuse to open. For a single voter, which has the only copy of the log.
     Refuse,
-    /// Cut it, and say so in `Recovered::cut`: where other voters have what is lost, or with `--accept-torn-tail`.
+    /// Cut it off and report it in `Recovered::cut`. For use if other voters have the entries, or
+    /// with `--accept-torn-tail`.
     Cut,
 }
 
-/// What the folder should hold.
+/// Whether a log must already exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expect {
-    /// A log, or nothing yet.
+    /// The folder may be empty.
     Any,
-    /// A log: this member has run before, and without its vote it could vote twice.
+    /// A log must exist. This member has run before, and could vote twice without it.
     Log,
 }
 
-/// What may be chosen about a log.
+/// The log's options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Bytes of each new segment; an entry that does not fit gets a segment of its own size.
     pub segment_bytes: u64,
     /// What to do with damage in the last batch.
     pub unprovable_tail: UnprovableTail,
-    /// What the folder should hold.
+    /// Whether a log must already exist.
     pub expect: Expect,
-    /// How long to wait before a full disk is asked again.
+    /// The retry interval on a full disk.
     pub room_retry: Duration,
 }
 
@@ -68,16 +69,17 @@ impl Options {
         let bytes = self.segment_bytes;
         if !(SEGMENT_BYTES_MIN..=SEGMENT_BYTES_MAX).contains(&bytes) {
             return Err(format!(
-                "segment_bytes is {bytes}, and must be within {SEGMENT_BYTES_MIN} and {SEGMENT_BYTES_MAX}"
+                "segment_bytes is {bytes}, but must be between {SEGMENT_BYTES_MIN} and \
+                 {SEGMENT_BYTES_MAX}"
             ));
         }
         if !bytes.is_multiple_of(BATCH_ALIGN) {
-            return Err(format!("segment_bytes is {bytes}, and must be a multiple of {BATCH_ALIGN}"));
+            return Err(format!("segment_bytes is {bytes}, but must be a multiple of {BATCH_ALIGN}"));
         }
         Ok(())
     }
 
-    /// How many bytes of records make a batch full enough.
+    /// The size at which a batch accepts no more jobs.
     pub(super) fn batch_bytes_enough(&self) -> usize {
         (self.segment_bytes / 4).min(BATCH_BYTES_ENOUGH) as usize
     }

@@ -1,4 +1,4 @@
-//! What must hold of segments and records of any bytes; see [`crate::parsers`].
+//! Property checks for the segment and record parsers. See [`crate::parsers`].
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use super::record::Record;
 use super::replay::Replay;
 use super::scan::{Chain, End, Segment};
 
-/// A record of these bytes.
+/// Checks the record parser.
 pub fn record(bytes: &[u8]) -> bool {
     let Parsed::Whole(found, next) = parse(bytes, 0, bytes.len(), 0) else { return false };
     assert!(again(&found, bytes) == bytes[..next], "{bytes:?} was accepted as {found}");
     true
 }
 
-/// The bytes of a record that was found in `bytes`.
+/// Re-encodes a record that was parsed from `bytes`.
 fn again(found: &Found, bytes: &[u8]) -> Vec<u8> {
     let record = match found {
         Found::Entry { id, payload } => {
@@ -46,7 +46,8 @@ fn again(found: &Found, bytes: &[u8]) -> Vec<u8> {
     again
 }
 
-/// A segment of these bytes, the first of a log or a later one. Accepted is what has a sound header, and no damage in its batches.
+/// Checks the segment parser, treating `bytes` both as a first and as a later segment. Returns true
+/// if the header is valid and no batch is provably damaged.
 pub fn segment(bytes: &[u8]) -> bool {
     let header = SegmentHeader::decode(bytes).filter(|header| header.version <= FORMAT_VERSION);
     assert!(
@@ -58,20 +59,22 @@ pub fn segment(bytes: &[u8]) -> bool {
     header.is_some() && sound == [true, true]
 }
 
-/// Whether the batches from here on are those of a log.
+/// Replays the segment's batches. Returns false if they are provably damaged.
 fn scanned(bytes: &Bytes, mut chain: Option<Chain>) -> bool {
     let segment = Segment { bytes, number: 1, group: 0 };
     let mut replay = Replay::default();
     let scan = segment.scan(&mut chain, |offset, found| replay.add(bytes, offset, found));
     let indexes = replay.entries.iter().map(|entry| entry.id.index);
-    assert!(indexes.clone().is_sorted_by(|a, b| a.checked_add(1) == Some(*b)), "entries with gaps between");
-    assert!(indexes.last().is_none_or(|last| last < replay.state.next), "the next entry is there already");
+    assert!(indexes.clone().is_sorted_by(|a, b| a.checked_add(1) == Some(*b)), "the entries have gaps");
+    assert!(indexes.last().is_none_or(|last| last < replay.state.next), "the next index is already used");
     !matches!(scan.end, End::Damaged { .. })
 }
 
-/// A segment under checksums that are right, with records of any kind in any order, so that what they protect is looked at too. Of
-/// `bytes`, each record takes: kind and flags, then term, index and the length of its body as a byte each, where 255 stands for the
-/// largest number; then the body. The flag 128 is none of the record's: it ends the batch.
+/// Builds a segment with valid checksums from a *plan*, and checks it. This reaches the validation
+/// that checksums would otherwise shield.
+///
+/// For each record, the plan has five bytes (kind, flags, term, index, body length) and then the
+/// body. A term or index of 255 means `u64::MAX`. Flag 128 ends the batch and is not stored.
 pub fn records(bytes: &[u8]) -> bool {
     segment(&sealed(bytes))
 }

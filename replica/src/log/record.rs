@@ -1,12 +1,12 @@
-//! What can be written in the log: five records, and the ids they speak of.
+//! The records that callers append to the log.
 
 use std::fmt;
 use std::io;
 use std::sync::Arc;
 
-/// The bytes of one entry, made on the writer thread so that the Raft thread does not spend its time encoding.
+/// An entry's payload. It is encoded on the writer thread, to save the Raft thread that work.
 pub trait Payload: Send + Sync {
-    /// Appends this payload's bytes to `into`, and touches nothing that is there already.
+    /// Appends the payload to `into`. Must not change the existing contents.
     fn encode(&self, into: &mut Vec<u8>);
 }
 
@@ -22,7 +22,7 @@ impl Payload for bytes::Bytes {
     }
 }
 
-/// Which entry: its index, and the term of the leader that made it.
+/// Identifies a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogId {
     /// The term of the leader that made the entry.
@@ -31,7 +31,7 @@ pub struct LogId {
     pub index: u64,
 }
 
-/// Whom this member supports in which term. Losing one could let it vote twice.
+/// This member's Raft vote. Losing it could let the member vote twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
     /// The term voted in.
@@ -42,40 +42,40 @@ pub struct Vote {
     pub committed: bool,
 }
 
-/// One thing to write down.
+/// One change of the log.
 #[derive(Clone)]
 pub enum Record {
-    /// The entry that follows the last one: indexes have no gaps.
+    /// The next entry. Indexes have no gaps.
     Entry {
-        /// Where it goes.
+        /// The entry's id.
         id: LogId,
-        /// What it says.
+        /// The entry's payload.
         payload: Arc<dyn Payload>,
     },
     /// This member's vote.
     Vote(Vote),
     /// Everything up to here is committed.
     Committed(LogId),
-    /// Entries behind `after` never were; `None` takes all of them.
+    /// Deletes the entries after `after`. `None` deletes all entries.
     Truncate {
-        /// The last index that stays.
+        /// The last index to keep.
         after: Option<u64>,
     },
-    /// Entries up to here, inclusive, are in a snapshot, and their room may be given back.
+    /// Discards the entries that a snapshot covers, so that their space can be reclaimed.
     Purge {
-        /// The last entry that goes. It may lie past the end of the log, after a snapshot came from a leader.
+        /// The last entry to discard. It may be beyond the log's end if a leader sent the snapshot.
         upto: LogId,
     },
 }
 
-/// Called once, on the writer thread, when its records are on the disk or will never be.
+/// Called once, on the writer thread, when a job's records are durable or have failed.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Records that go in together, and who wants to know.
+/// One append: records that are written together, and their callback.
 pub struct Job {
-    /// In the order in which they apply.
+    /// The records, in order.
     pub records: Vec<Record>,
-    /// Whom to tell.
+    /// The completion callback.
     pub done: Done,
 }
 

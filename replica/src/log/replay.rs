@@ -1,4 +1,4 @@
-//! What the records add up to: the vote, the marks and the entries that a restart finds.
+//! Replays records to rebuild the vote, the commit and purge marks, and the entries.
 
 use std::collections::VecDeque;
 
@@ -8,31 +8,31 @@ use super::entry::Found;
 use super::format::{Checkpoint, FIRST_BATCH};
 use super::record::LogId;
 
-/// An entry, as it was read.
+/// An entry read from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Which.
+    /// The entry's id.
     pub id: LogId,
-    /// Its bytes: a view of its segment's bytes, which stay in memory as long as any view does.
+    /// The payload. It is a slice of the segment's buffer, and keeps that whole buffer alive.
     pub payload: Bytes,
 }
 
-/// Records, added up.
+/// The result of the records replayed so far.
 #[derive(Default)]
 pub(super) struct Replay {
     pub(super) state: Checkpoint,
     pub(super) entries: VecDeque<Entry>,
-    /// Whether a checkpoint was seen: without one nothing is known.
+    /// Whether a checkpoint has been replayed. `state` is meaningless until then.
     pub(super) began: bool,
-    /// The highest entry index in the segment at hand.
+    /// The highest entry index in the current segment.
     pub(super) index_max: Option<u64>,
 }
 
 impl Replay {
-    /// Adds one record of the batch at `offset`. An error tells in words what cannot be.
+    /// Replays one record of the batch at `offset`. An error describes the inconsistency.
     pub(super) fn add(&mut self, bytes: &Bytes, offset: u64, found: Found) -> Result<(), String> {
         if (offset == FIRST_BATCH) != matches!(found, Found::Checkpoint(_)) {
-            return Err("a segment begins with its checkpoint and has no other".to_string());
+            return Err("a segment must have exactly one checkpoint, at its start".to_string());
         }
         match found {
             Found::Checkpoint(checkpoint) => return self.begin(checkpoint),
@@ -60,24 +60,27 @@ impl Replay {
         Ok(())
     }
 
-    /// The first index that is held, or will be.
+    /// The index of the first entry, or the next index if there is none.
     pub(super) fn first(&self) -> u64 {
         self.entries.front().map_or(self.state.next, |entry| entry.id.index)
     }
 
-    /// Whether every entry that is not purged is here.
+    /// Whether all unpurged entries are present.
     pub(super) fn is_whole(&self) -> bool {
         self.state.purged_below(self.first())
     }
 
-    /// The first index that is neither purged nor here, when the log is not whole.
+    /// The first missing index of an incomplete log.
     pub(super) fn first_missing(&self) -> u64 {
         self.state.purged.map_or(0, |purged| purged.index + 1)
     }
 
     fn begin(&mut self, checkpoint: Checkpoint) -> Result<(), String> {
         if self.began && self.state != checkpoint {
-            return Err(format!("the checkpoint ({checkpoint}) is not what came before ({})", self.state));
+            return Err(format!(
+                "the checkpoint ({checkpoint}) differs from the replayed state ({})",
+                self.state
+            ));
         }
         self.state = checkpoint;
         self.began = true;

@@ -1,14 +1,12 @@
-//! Reading one segment: its batches up to the end, and what the end looks like.
+//! Reads the batches of one segment, and classifies what follows the last valid batch:
 //!
-//! The end is where the next batch would begin. What stands there decides:
-//!
-//! ```text
-//!     only zeros up to the segment's end ───────────────────────────▶ Clean
-//!     a `closed` batch came before ─────────────────────────────────▶ Closed, the next segment goes on
-//!     the start of a batch, then only zeros ────────────────────────▶ Torn: it was never acknowledged
-//!     anything else, and a later batch says that this was synced ───▶ Proven: damage
-//!     anything else ────────────────────────────────────────────────▶ Unprovable: it may have been acknowledged
-//! ```
+//! | what follows | result |
+//! |---|---|
+//! | only zeros | clean |
+//! | anything, after a `closed` record | closed: the log continues in the next segment |
+//! | the start of a batch, then only zeros | torn: it was never acknowledged |
+//! | invalid bytes, then a later batch | damaged: that batch proves that they were synced |
+//! | other invalid bytes | unprovable: they may have been acknowledged |
 
 use super::entry::{Found, Parsed, parse};
 use super::error::CutKind;
@@ -17,14 +15,14 @@ use super::format::{
 };
 use super::record::LogId;
 
-/// How one batch follows another.
+/// The header fields that link the next batch to the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Chain {
     /// The number of the next batch.
     pub(super) number: u64,
-    /// The CRC word of the batch before.
+    /// The CRC of the previous batch header.
     pub(super) before: u32,
-    /// Where the batch before ended; all up to there was synced when the next one was written.
+    /// The end of the previous batch. Everything up to it is synced.
     pub(super) synced: Place,
 }
 
@@ -33,7 +31,7 @@ impl Chain {
     pub(super) const START: Chain = Chain { number: 1, before: 0, synced: Place { segment: 0, offset: 0 } };
 }
 
-/// What was found at the end of a segment's batches.
+/// How a segment's valid batches end.
 #[derive(Debug)]
 pub(super) enum End {
     Clean,
@@ -42,17 +40,17 @@ pub(super) enum End {
     Damaged { offset: u64, what: String },
 }
 
-/// One segment, read.
+/// The result of scanning a segment.
 #[derive(Debug)]
 pub(super) struct Scan {
-    /// Where the next batch goes.
+    /// The offset of the next batch.
     pub(super) offset: u64,
-    /// The last whole batch: where it begins and ends.
+    /// The start and end of the last valid batch.
     pub(super) last: Option<(u64, u64)>,
     pub(super) end: End,
 }
 
-/// Why a batch is none.
+/// Why a batch is invalid.
 struct Fault {
     offset: usize,
     what: &'static str,
@@ -60,15 +58,15 @@ struct Fault {
 }
 
 enum Nature {
-    /// The bytes stop inside the batch.
+    /// The written bytes end inside the batch.
     Short,
-    /// The bytes are not a batch; the next one may begin at the offset told here.
+    /// The batch is corrupt. A later batch may start at or after `beyond`.
     Wrong { beyond: usize },
-    /// A whole header that does not belong here: no write makes that, however it ends.
+    /// A valid header that does not belong here. A torn write cannot produce this.
     Foreign,
 }
 
-/// Where in the bytes the batches are read, and of which segment and group they must be.
+/// A segment's bytes, with its expected number and group.
 pub(super) struct Segment<'a> {
     pub(super) bytes: &'a [u8],
     pub(super) number: u64,
@@ -76,8 +74,8 @@ pub(super) struct Segment<'a> {
 }
 
 impl Segment<'_> {
-    /// Reads batch after batch and hands each record of a whole batch to `visit`, with the offset of its batch. `chain` is
-    /// `None` where the segments before are gone, and is then learned from the first batch.
+    /// Passes each record of each valid batch to `visit`, with the batch's offset. If the earlier
+    /// segments were deleted, `chain` is `None` and is initialized from the first batch.
     pub(super) fn scan(
         &self,
         chain: &mut Option<Chain>,
@@ -114,7 +112,8 @@ impl Segment<'_> {
         }
     }
 
-    /// The first whole batch header at or behind `from`: proof that everything before it was synced.
+    /// The first valid batch header at or after `from`. It proves that everything before it was
+    /// synced.
     pub(super) fn batch_from(&self, from: usize) -> Option<BatchHeader> {
         let mut at = from.max(FIRST_BATCH as usize).next_multiple_of(BATCH_ALIGN as usize);
         while at + BATCH_HEADER_BYTES <= self.bytes.len() {
@@ -128,12 +127,12 @@ impl Segment<'_> {
         None
     }
 
-    /// Whether nothing was ever written behind the header.
+    /// Whether the segment has only zeros after its header.
     pub(super) fn is_blank(&self) -> bool {
         self.extent(FIRST_BATCH as usize) == FIRST_BATCH as usize
     }
 
-    /// Behind the last byte from `from` on that is not zero, or `from`.
+    /// The offset after the last non-zero byte, but at least `from`.
     fn extent(&self, from: usize) -> usize {
         let Some(rest) = self.bytes.get(from..) else { return from };
         let zeros = rest
@@ -182,12 +181,12 @@ impl Segment<'_> {
             }
         }
         if next != end || self.extent_within(end, after) != end {
-            return wrong(end, "the batch's end is not as its header tells", after);
+            return wrong(end, "the batch's end does not match its header", after);
         }
         Ok(header)
     }
 
-    /// A record is wrong: is that because the bytes end inside it?
+    /// Classifies an invalid record as incomplete or corrupt.
     fn broken<T>(&self, at: usize, what: &'static str, after: usize) -> Result<T, Fault> {
         let written = self.extent(at);
         let short = written < after && parse(self.bytes, at, written, self.group) == Parsed::Short;
@@ -216,7 +215,7 @@ impl Segment<'_> {
         let later = later.filter(|_| !lease::planted::is(lease::planted::Bug::DamageTakenForTorn));
         if let Some(later) = later {
             return damaged(format!(
-                "{}, and batch {} at byte {} says that all before it was synced",
+                "{}, and batch {} at byte {} proves that these bytes were synced",
                 fault.what, later.number, later.place.offset
             ));
         }
@@ -232,8 +231,8 @@ impl Segment<'_> {
         }
     }
 
-    /// Where a segment begins, and no further than a checkpoint reaches, nothing can be lost: a checkpoint repeats what
-    /// earlier segments say, and they stay until a batch follows it.
+    /// Whether at most the segment's checkpoint was written. Cutting that loses nothing: it repeats
+    /// the state of the earlier segments, which are kept until another batch follows.
     fn only_checkpoint(&self, start: usize, written: usize) -> bool {
         start == FIRST_BATCH as usize && written <= start + CHECKPOINT_BATCH_BYTES as usize
     }

@@ -1,11 +1,11 @@
-//! The log as others see it: a handle that never waits, and the thread behind it.
+//! The non-blocking [`Log`] handle, and the [`Pump`] that writes what it queues.
 //!
 //! ```text
 //!     append ─▶ queue ─▶ Pump: drain the queue, one batch, one sync, all callbacks; no timer
 //! ```
 //!
-//! In production [`Log::start`] gives the pump a thread. The simulator takes the pump itself, from [`Log::manual`], and
-//! steps it when it likes.
+//! In production, [`Log::start`] runs the pump on its own thread. The simulator gets the pump from
+//! [`Log::manual`] and steps it explicitly.
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,11 +19,12 @@ use super::failure::{Fatal, NoRoom};
 use super::record::{Done, Job, Record};
 use super::writer::{Writer, Written};
 
-/// Called once, before any callback hears of it, when the disk failed. In production it says so and ends the process.
-/// The error carries a [`Fatal`].
+/// Called once when the disk fails, before the callbacks of pending appends. The error wraps a
+/// [`Fatal`]. In production, it logs the error and ends the process.
 pub type OnFatal = Box<dyn Fn(&io::Error) + Send>;
 
-/// A handle on a log. Its clones share one queue; when the last one is gone the thread finishes what is queued and ends.
+/// A handle to a log. Clones share one queue. When the last clone is dropped, the thread writes the
+/// queued records and exits.
 #[derive(Clone)]
 pub struct Log {
     handle: Arc<Handle>,
@@ -40,10 +41,10 @@ struct Shared {
     elapsed: Elapsed,
 }
 
-/// A monotonic clock: how long since some start.
+/// A monotonic clock: the time since an arbitrary origin.
 pub type Elapsed = fn() -> Duration;
 
-/// This process's.
+/// The process's monotonic clock.
 fn since_start() -> Duration {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     START.elapsed()
@@ -52,19 +53,19 @@ fn since_start() -> Duration {
 #[derive(Default)]
 struct Queue {
     jobs: VecDeque<Job>,
-    /// When the oldest of `jobs` came.
+    /// When the oldest of `jobs` was queued.
     since: Option<Duration>,
-    /// When the oldest came that the pump has taken and not completed.
+    /// When the oldest job that the pump is working on was queued.
     writing_since: Option<Duration>,
     sleeping: bool,
-    /// Who steps a pump that has no thread, while it waits for work.
+    /// Wakes the task that steps a manual pump.
     waker: Option<Waker>,
     stopping: bool,
     no_room: Option<NoRoom>,
     fatal: Option<Fatal>,
 }
 
-/// The other end of the queue.
+/// Takes jobs from the queue and passes them to the writer.
 pub struct Pump {
     shared: Arc<Shared>,
     writer: Writer,
@@ -72,23 +73,23 @@ pub struct Pump {
     on_fatal: Option<OnFatal>,
 }
 
-/// What a step of the pump did.
+/// The result of one step of the pump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// So many jobs were completed, or some work on the next segment was done: there may be more.
+    /// This many jobs were completed, or 0 for preallocation. More work may remain.
     Worked(usize),
-    /// Jobs wait for room: step again after `Options::room_retry`.
+    /// Jobs wait for disk space. Step again after `Options::room_retry`.
     NoRoom,
     /// There is nothing to do.
     Idle,
-    /// The log was stopped, and all is done.
+    /// The log was stopped, and no job remains.
     Stopped,
-    /// The disk failed, and every job has been told.
+    /// The disk failed, and every job has received the error.
     Dead,
 }
 
 impl Log {
-    /// Starts a thread that writes what is appended.
+    /// Starts the writer thread.
     pub fn start(writer: Writer, on_fatal: OnFatal) -> Result<Log, OpenError> {
         let (disk, room_retry) = (writer.disk.clone(), writer.options.room_retry);
         let (log, pump) = Log::manual(writer, on_fatal);
@@ -98,20 +99,20 @@ impl Log {
         Ok(log)
     }
 
-    /// A log without a thread: the pump must be stepped.
+    /// Creates a log without a thread. The caller must step the pump.
     pub fn manual(writer: Writer, on_fatal: OnFatal) -> (Log, Pump) {
         Log::manual_by(writer, on_fatal, since_start)
     }
 
-    /// The same, by another clock than this process's.
+    /// Like [`Log::manual`], with a custom clock.
     pub fn manual_by(writer: Writer, on_fatal: OnFatal, elapsed: Elapsed) -> (Log, Pump) {
         let shared = Arc::new(Shared { queue: Mutex::default(), wake: Condvar::new(), elapsed });
         let pump = Pump { shared: shared.clone(), writer, jobs: VecDeque::new(), on_fatal: Some(on_fatal) };
         (Log { handle: Arc::new(Handle { shared, thread: Mutex::new(None) }) }, pump)
     }
 
-    /// Queues records. Never waits and never touches the disk. `done` is called on the writer's thread, in the order of
-    /// the appends; where the log has ended already it is called here, with the error.
+    /// Queues records without waiting or doing I/O. The writer thread calls `done` in append order.
+    /// If the log has stopped or failed, this call invokes `done` with the error.
     pub fn append(&self, records: Vec<Record>, done: Done) {
         let mut queue = self.queue();
         if let Some(error) = queue.ended() {
@@ -133,29 +134,31 @@ impl Log {
         }
     }
 
-    /// How long the oldest record that is not synced has waited, at most. A leader hands on above 3 s.
+    /// An upper bound on the age of the oldest unsynced record. A leader transfers leadership if it
+    /// exceeds 3 s.
     pub fn oldest_unsynced(&self) -> Option<Duration> {
         let queue = self.queue();
         queue.writing_since.or(queue.since).map(|since| (self.handle.shared.elapsed)().saturating_sub(since))
     }
 
-    /// Whether the disk is full: such a member must not lead, and is not ready.
+    /// Reports a full disk. A member with a full disk is not ready and must not lead.
     pub fn no_room(&self) -> Option<NoRoom> {
         self.queue().no_room.clone()
     }
 
-    /// The error after which nothing is written any more.
+    /// The error that stopped the log, if any.
     pub fn fatal(&self) -> Option<Fatal> {
         self.queue().fatal.clone()
     }
 
-    /// Refuses what comes from now on, writes what is queued, and waits for that. Queued records that find no room are
-    /// failed with `StorageFull`; whether the log ended well is told by [`Log::fatal`]. May not be called from a callback.
+    /// Rejects further appends, and waits until the queued records are written. On a full disk they
+    /// fail with `StorageFull`. Check [`Log::fatal`] afterwards. Must not be called from a
+    /// callback.
     pub fn stop(&self) {
         self.handle.close();
         let thread = lock(&self.handle.thread).take();
         if let Some(thread) = thread {
-            // A panic there has been told to everyone who waited, and stands in `fatal`.
+            // A panic of that thread has already failed all jobs and is recorded in `fatal`.
             let _ = thread.join();
         }
     }
@@ -194,7 +197,7 @@ impl Queue {
 }
 
 impl Pump {
-    /// Does one thing: a batch, or a slice of the next segment, or nothing.
+    /// Writes one batch. If nothing is queued, preallocates a slice of the next segment.
     pub fn step(&mut self) -> Step {
         if self.jobs.is_empty() {
             self.drain();
@@ -205,7 +208,7 @@ impl Pump {
         step
     }
 
-    /// Ready once a step has something to do, after one that was [`Step::Idle`].
+    /// Polls for new work after a [`Step::Idle`].
     pub fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let mut queue = lock(&self.shared.queue);
         if !self.jobs.is_empty() || !queue.jobs.is_empty() || queue.stopping {
@@ -215,7 +218,7 @@ impl Pump {
         Poll::Pending
     }
 
-    /// Lets the disk be asked for room again, also when nothing is queued.
+    /// Allows preallocation to be retried on a full disk, even if nothing is queued.
     pub fn retry_room(&mut self) {
         self.writer.retry_room();
     }
@@ -253,7 +256,8 @@ impl Pump {
         queue.stopping && queue.jobs.is_empty()
     }
 
-    /// Whether the log is stopped while records wait for room; what is queued behind them waits for the same.
+    /// On a full disk, returns whether the log is stopping. If so, takes all queued jobs so that
+    /// they can be failed.
     fn give_up(&mut self) -> bool {
         let mut queue = lock(&self.shared.queue);
         if queue.stopping {
@@ -264,7 +268,7 @@ impl Pump {
     }
 
     fn die(&mut self, fatal: Fatal) -> Step {
-        // New records are refused before anyone is told, so that nothing can be queued behind the last failure.
+        // Reject new appends before any callback runs, so that no job is left in the queue.
         let mut queue = lock(&self.shared.queue);
         queue.fatal = Some(fatal.clone());
         self.jobs.append(&mut queue.jobs);
@@ -292,7 +296,7 @@ impl Pump {
         }
         match (&queue.no_room, &no_room) {
             (None, Some(full)) => tracing::error!("{full}"),
-            (Some(_), None) => tracing::warn!("there is room on the disk again"),
+            (Some(_), None) => tracing::warn!("the disk has free space again"),
             _ => {}
         }
         queue.no_room = no_room;
@@ -310,7 +314,8 @@ impl Pump {
                     self.sleep(wait, Until::Work);
                 }
             }
-            // Retries are spaced: each may write zeros until the disk is full again.
+            // Limit the retry rate, because each retry may write zeros until the disk is full
+            // again.
             if self.writer.no_room().is_none() {
                 retry_at = None;
             } else if *retry_at.get_or_insert_with(|| Instant::now() + room_retry) <= Instant::now() {
@@ -327,7 +332,7 @@ impl Pump {
         }
         queue.sleeping = until == Until::Work;
         let wake = &self.shared.wake;
-        // Waking for no reason is harmless: the next step finds nothing to do.
+        // A spurious wakeup is harmless: the next step finds nothing to do.
         let mut queue = match at_most {
             Some(wait) => wake.wait_timeout(queue, wait).unwrap_or_else(PoisonError::into_inner).0,
             None => wake.wait(queue).unwrap_or_else(PoisonError::into_inner),
@@ -338,10 +343,10 @@ impl Pump {
 
 impl Drop for Pump {
     fn drop(&mut self) {
-        // Only a panic in a callback gets here with jobs or without a reason: who waits must not wait for ever.
+        // If a callback panicked, fail the remaining jobs so that their callers do not hang.
         if thread::panicking() {
             let error = io::Error::other("a callback panicked");
-            self.die(Fatal::new("telling who waits", String::from("the log's thread"), &error));
+            self.die(Fatal::new("completing an append", String::from("the log's thread"), &error));
         }
     }
 }
@@ -356,7 +361,8 @@ fn again(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }
 
-/// A panic elsewhere must not keep the log from being read or stopped: the queue is whole at every unlock.
+/// Ignores poisoning, so that the log can still be queried and stopped after a panic. The queue is
+/// consistent at every unlock.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

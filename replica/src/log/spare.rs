@@ -1,8 +1,8 @@
-//! The next segment, made ahead of time.
+//! Preallocates the next segment, called the *spare*.
 //!
-//! A file full of zeros takes a sync in half the time of one that grows (measured: 103 us against 197 us for 4 KiB), but
-//! making it takes longer than anyone should wait. So it is made a slice at a time between batches, under a name that
-//! does not count, and gets its own name when every zero is on the disk.
+//! Syncing a write into a zero-filled file takes half as long as syncing an append (measured for 4
+//! KiB: 103 us and 197 us). Filling a whole segment at once would stall appends, so it is filled in
+//! slices between batches. It has a temporary name until all zeros are on disk.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::disk::{Disk, LogFile};
 use super::format::{FORMAT_VERSION, Identity, SegmentHeader};
 
-/// The name under which a segment is made.
+/// The spare's temporary name.
 pub(super) const SPARE_NAME: &str = "spare.tmp";
 /// Bytes of zeros that are written and synced in one step.
 const SLICE_BYTES: usize = 256 * 1024;
@@ -22,7 +22,7 @@ pub(super) fn segment_name(number: u64) -> String {
     format!("segment-{number:016}.log")
 }
 
-/// The number of the segment of that name, if it is the name of one.
+/// Parses a segment's file name into its number.
 pub(super) fn segment_number(name: &str) -> Option<u64> {
     let number = name.strip_prefix("segment-")?.strip_suffix(".log")?.parse().ok()?;
     (segment_name(number) == name).then_some(number)
@@ -44,7 +44,7 @@ pub(super) struct Blank {
     pub(super) bytes: u64,
 }
 
-/// The next segment, however far it is.
+/// The progress of preallocating the next segment.
 #[derive(Default)]
 pub(super) enum Spare {
     #[default]
@@ -70,15 +70,15 @@ impl Spare {
         matches!(self, Spare::Ready(_))
     }
 
-    /// Drops what has been made so far when it is too small for what must go in. A file that has its name already is
-    /// replaced when the larger one takes that name.
+    /// Starts over if the spare is smaller than `bytes`. If it already has its final name, the
+    /// larger file replaces it later.
     pub(super) fn want(&mut self, bytes: u64) {
         if matches!(self, Spare::Filling { blank, .. } | Spare::Ready(blank) if blank.bytes < bytes) {
             *self = Spare::None;
         }
     }
 
-    /// One step towards a ready segment: a file, or a slice, or its name.
+    /// Does one step: creates the file, fills a slice, or renames the file.
     pub(super) fn step(
         &mut self,
         disk: &Arc<dyn Disk>,
@@ -98,7 +98,8 @@ impl Spare {
                 Ok(())
             }
             Err(error) => {
-                // What is left of the file would take the room that a snapshot or a purge needs to free some.
+                // The partial file takes space that a snapshot may need before the log can be
+                // purged.
                 if matches!(error, StepError::Room(_)) {
                     let _ = disk.remove(SPARE_NAME);
                 }
@@ -109,7 +110,7 @@ impl Spare {
 }
 
 fn begin(disk: &Arc<dyn Disk>, number: u64, bytes: u64) -> Result<Spare, StepError> {
-    // Asking first keeps a retry from filling what little is left, which a snapshot may need to free more.
+    // Check first, so that a retry does not use up the space that a snapshot needs.
     if disk.free_bytes().is_some_and(|free| free < bytes) {
         return Err(StepError::Room(io::ErrorKind::StorageFull.into()));
     }
@@ -132,8 +133,8 @@ fn fill(blank: Blank, filled: u64, identity: Identity) -> Result<Spare, StepErro
             SegmentHeader { version: FORMAT_VERSION, identity, number: blank.number, bytes: blank.bytes };
         blank.file.write_at(0, &header.encode()).map_err(|error| room_or("writing the header", error))?;
     }
-    // A sync a slice keeps each short; one sync of the whole file would hold up the next batch for as long.
-    // Nothing in this file counts yet, so a sync that fails for want of room loses nothing.
+    // Sync each slice, because one sync of the whole file would delay the next batch. The file has
+    // no data yet, so a sync that fails for lack of space loses nothing.
     blank.file.sync_data().map_err(|error| room_or("syncing zeros", error))?;
     Ok(Spare::Filling { blank, filled: filled + slice })
 }
@@ -148,7 +149,7 @@ fn room_or(what: &'static str, error: io::Error) -> StepError {
     if is_room(&error) { StepError::Room(error) } else { StepError::Disk { what, error } }
 }
 
-/// Whether the disk is in order but takes no more.
+/// Whether `error` means that the disk works but is full, over quota or read-only.
 pub(crate) fn is_room(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)

@@ -1,5 +1,5 @@
-//! The bytes, one by one.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Unit tests for the log's encoding.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ fn id(term: u64, index: u64) -> LogId {
     LogId { term, index }
 }
 
-/// Every bit of a header, flipped alone, makes it none.
+/// Checks that every single-bit flip invalidates the header.
 fn no_bit_may_flip<T: PartialEq + std::fmt::Debug>(bytes: &[u8; 64], decode: impl Fn(&[u8]) -> Option<T>) {
     for (byte, bit) in (0..64).flat_map(|byte| (0..8).map(move |bit| (byte, bit))) {
         let mut flipped = *bytes;
@@ -26,14 +26,14 @@ fn no_bit_may_flip<T: PartialEq + std::fmt::Debug>(bytes: &[u8; 64], decode: imp
 }
 
 #[test]
-fn a_segment_header_is_read_as_it_was_written() {
+fn segment_header_round_trips() {
     let header = SegmentHeader { version: FORMAT_VERSION, identity: IDENTITY, number: 77, bytes: 4096 };
     assert_eq!(SegmentHeader::decode(&header.encode()), Some(header));
     no_bit_may_flip(&header.encode(), SegmentHeader::decode);
 }
 
 #[test]
-fn a_batch_header_is_read_as_it_was_written() {
+fn batch_header_round_trips() {
     let place = |segment, offset| Place { segment, offset };
     let header = BatchHeader {
         body_bytes: 65,
@@ -49,12 +49,12 @@ fn a_batch_header_is_read_as_it_was_written() {
 }
 
 #[test]
-fn an_end_mark_stays_a_mark_when_a_bit_flips() {
+fn end_mark_stays_nonzero_when_a_bit_flips() {
     assert!((0..8).all(|bit| END_MARK ^ (1 << bit) != 0));
 }
 
 #[test]
-fn records_are_read_as_they_were_written() {
+fn records_round_trip() {
     let checkpoint = Checkpoint {
         vote: Some(Vote { term: 5, node: 2, committed: true }),
         committed: Some(id(4, 90)),
@@ -101,7 +101,7 @@ fn records_are_read_as_they_were_written() {
 }
 
 #[test]
-fn a_record_that_stops_short_is_short_and_one_that_flipped_is_wrong() {
+fn truncation_is_distinguished_from_corruption() {
     let mut bytes = Vec::new();
     encode(&Record::Entry { id: id(1, 1), payload: Arc::new(vec![9; 40]) }, 0, &mut bytes).unwrap();
     for length in 0..bytes.len() {

@@ -1,31 +1,31 @@
-//! What the log knows without its entries, and which record may follow.
+//! Applies records to the log's state, and rejects those that are invalid in it.
 //!
-//! The writer asks before it writes, and the reader asks again after it read: a record that would make the log
-//! unreadable never gets in, and one that got in all the same is found.
+//! The writer runs these checks before writing, so that no record makes the log unreadable. The
+//! reader repeats them during replay.
 
 use std::fmt;
 
 use super::format::Checkpoint;
 use super::record::{LogId, Record, Vote};
 
-/// Why a record does not fit behind what is there.
+/// Why a record cannot be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Misfit {
     /// The entry's index is not the next one.
     Gap {
-        /// The index that it has.
+        /// The entry's index.
         index: u64,
-        /// The index that would fit.
+        /// The expected index.
         next: u64,
     },
-    /// The vote would take back an earlier one.
+    /// The vote would reverse an earlier one.
     VoteReversed {
-        /// The vote that stands.
+        /// The current vote.
         from: Vote,
-        /// The vote that came.
+        /// The rejected vote.
         to: Vote,
     },
-    /// The truncation reaches below what is committed or purged.
+    /// The truncation would delete committed or purged entries.
     TruncatesCommitted {
         /// The last index that it would keep.
         after: Option<u64>,
@@ -34,13 +34,13 @@ pub enum Misfit {
     },
     /// The entry's body is larger than [`super::format::BODY_BYTES_MAX`].
     TooLarge {
-        /// Its bytes.
+        /// The body's size in bytes.
         bytes: usize,
     },
 }
 
 impl Checkpoint {
-    /// Takes a record in, or tells why it does not fit; then nothing has changed.
+    /// Applies a record. On error, the state is unchanged.
     pub(super) fn admit(&mut self, record: &Record) -> Result<(), Misfit> {
         match record {
             Record::Entry { id, .. } => self.admit_entry(*id),
@@ -86,7 +86,7 @@ impl Checkpoint {
     }
 
     pub(super) fn admit_purge(&mut self, upto: LogId) {
-        // Purging twice is no mistake, but the mark only moves forward.
+        // A repeated purge is allowed, but the mark only moves forward.
         if self.purged.is_none_or(|purged| purged.index < upto.index) {
             self.purged = Some(upto);
             self.next = self.next.max(upto.index.saturating_add(1));
@@ -99,7 +99,8 @@ impl Checkpoint {
     }
 }
 
-/// A vote never returns to an older term; within a term it changes only from a candidate to the leader that won.
+/// A vote never returns to an older term; within a term it changes only from a candidate to the
+/// leader that won.
 fn may_follow(from: Vote, to: Vote) -> bool {
     if to.term != from.term {
         return to.term > from.term;
@@ -120,13 +121,17 @@ impl MaxByIndex for Option<LogId> {
 impl fmt::Display for Misfit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Misfit::Gap { index, next } => write!(f, "entry {index} does not fit: the next index is {next}"),
-            Misfit::VoteReversed { from, to } => write!(f, "the vote ({to}) would take back ({from})"),
+            Misfit::Gap { index, next } => {
+                write!(f, "entry {index} is out of sequence: the next index is {next}")
+            }
+            Misfit::VoteReversed { from, to } => {
+                write!(f, "the vote ({to}) would reverse the earlier vote ({from})")
+            }
             Misfit::TruncatesCommitted { after: Some(after), keep } => {
-                write!(f, "cutting behind entry {after} would take entry {keep}, which must stay")
+                write!(f, "truncating after entry {after} would delete committed entry {keep}")
             }
             Misfit::TruncatesCommitted { after: None, keep } => {
-                write!(f, "cutting all entries would take entry {keep}, which must stay")
+                write!(f, "truncating all entries would delete committed entry {keep}")
             }
             Misfit::TooLarge { bytes } => {
                 write!(f, "an entry of {bytes} B is above the limit of {} B", super::format::BODY_BYTES_MAX)

@@ -1,18 +1,23 @@
-//! The writer: takes what is queued, puts it down as one batch, syncs once, tells everyone.
+//! Group commit: writes the queued jobs as one batch, syncs once, and calls their callbacks.
 //!
 //! ```text
-//!     jobs ─▶ encode ─▶ fits? ─▶ write, sync ─▶ callbacks ─▶ unlink purged segments ─▶ a slice of the next segment
-//!                         │ no
-//!                         └──▶ close this segment, begin the next one (made ahead of time)
+//! jobs ─▶ encode ─▶ fits? ─▶ write, sync ─▶ callbacks ─▶ delete purged segments ─▶ preallocate
+//!                     │ no
+//!                     └──▶ close this segment, and continue in the spare
 //! ```
 //!
-//! It has no thread, no clock and no randomness of its own: [`Log`](super::Log) runs it in production, the simulator
-//! runs it step by step. Promises:
-//! * A callback says yes only when its records, and all before them, are synced.
-//! * A batch is written only when the one before it is synced. After a failed write or sync nothing is written any more.
-//! * A batch with anything but entries and commit marks is acknowledged only when a seal behind it is synced too. So
-//!   damage in the very last batch, which nothing can prove, never takes a vote, a truncation or a purge with it.
-//! * Records that would make the log unreadable are refused (`InvalidInput`), and the log goes on without them.
+//! The writer has no thread, clock or randomness. [`Log`](super::Log) drives it in production, and
+//! the simulator drives it step by step.
+//!
+//! Guarantees:
+//! * A callback reports success only after its records and all earlier ones are synced.
+//! * A batch is written only after the previous one is synced. Nothing is written after a failed
+//!   write or sync.
+//! * A batch with a vote, truncation or purge is acknowledged only after a following seal is
+//!   synced. Cutting off a damaged last batch therefore never loses an acknowledged record of these
+//!   kinds.
+//! * Records that would make the log unreadable fail with `InvalidInput`. The log continues without
+//!   them.
 
 use std::collections::VecDeque;
 use std::io;
@@ -29,7 +34,7 @@ use super::scan::Chain;
 use super::spare::{Blank, Spare, StepError, segment_name};
 use super::track::Misfit;
 
-/// See the module.
+/// Writes records to the segments of an open log.
 pub struct Writer {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) identity: Identity,
@@ -52,16 +57,16 @@ pub(super) struct Retired {
     pub(super) index_max: Option<u64>,
 }
 
-/// What became of the jobs.
+/// The result of [`Writer::write`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Written {
-    /// So many jobs were taken from the front; their callbacks were called.
+    /// This many jobs were removed from the queue, and their callbacks were called.
     Done(usize),
-    /// None was taken: they wait for room, see [`Writer::no_room`].
+    /// The disk is full, and all jobs are still queued. See [`Writer::no_room`].
     NoRoom,
 }
 
-/// Jobs in the buffer.
+/// Describes the jobs that are encoded in the buffer.
 struct Lot {
     jobs: usize,
     records: u32,
@@ -71,15 +76,15 @@ struct Lot {
     sealed: bool,
 }
 
-/// Why something waits or ends.
+/// Why writing cannot continue.
 pub(super) enum Halt {
     Room,
     Fatal(Fatal),
 }
 
 impl Writer {
-    /// Writes jobs from the front of the queue as one batch, and completes them. On an error every job that is not
-    /// completed is still in the queue, for the caller to fail; so is it on all later calls.
+    /// Writes jobs from the front of the queue as one batch, and completes them. On error, the
+    /// uncompleted jobs stay queued for the caller to fail. All later calls return the same error.
     pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<Written, Fatal> {
         self.alive()?;
         let lot = self.encode(jobs);
@@ -96,7 +101,8 @@ impl Writer {
         Ok(Written::Done(lot.jobs))
     }
 
-    /// Works on the next segment for a moment; whether there is more to do. To be called when nothing is queued.
+    /// Does one step of preallocation, and returns whether more remain. Call it when nothing is
+    /// queued.
     pub fn prepare(&mut self) -> Result<bool, Fatal> {
         self.alive()?;
         if self.spare.is_ready() || self.no_room.is_some() {
@@ -109,26 +115,26 @@ impl Writer {
         }
     }
 
-    /// Lets [`Writer::prepare`] ask the disk for room again.
+    /// Lets [`Writer::prepare`] try again after a full disk.
     pub fn retry_room(&mut self) {
         self.no_room = None;
     }
 
-    /// What waits for room, if anything does.
+    /// Reports a full disk.
     pub fn no_room(&self) -> Option<&NoRoom> {
         self.no_room.as_ref()
     }
 
-    /// The error after which nothing is written any more.
+    /// The error that stopped the writer, if any.
     pub fn fatal(&self) -> Option<&Fatal> {
         self.fatal.as_ref()
     }
 
-    /// Marks everything as synced, for an orderly stop: damage found later is then known as damage.
+    /// Writes a seal before an orderly stop, so that later damage cannot be mistaken for a torn
+    /// write.
     pub fn seal(&mut self) -> Result<(), Fatal> {
         self.alive()?;
         let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
-        // The room for it was kept free; a seal that finds none anyway is not worth the process.
         match sealed.map_err(|error| self.halt(error, false)) {
             Ok(()) | Err(Halt::Room) => Ok(()),
             Err(Halt::Fatal(fatal)) => Err(fatal),
@@ -181,7 +187,7 @@ impl Writer {
         let put = self.active.put(&mut self.chain, &mut self.buffer, lot.records);
         put.map_err(|error| self.halt(error, true))?;
         if lot.sealed {
-            // The batch is written: from here on there is no way back to "not yet".
+            // The batch is already written, so a failure from here on cannot be retried.
             let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
             sealed.map_err(|error| self.halt(error, false))?;
         }
@@ -190,7 +196,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Goes on in the next segment, which has room for a batch of `bytes`.
+    /// Switches to the next segment, which is made large enough for a batch of `bytes`.
     fn rotate(&mut self, bytes: u64) -> Result<(), Halt> {
         let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + room_for(bytes)).max(self.options.segment_bytes);
         self.spare.want(wanted);
@@ -207,7 +213,7 @@ impl Writer {
         begun.map_err(|error| self.halt(error, false))
     }
 
-    /// Keeps the next segment twice as far as this one, so that it is there when it is needed and nobody waits for it.
+    /// Fills the spare twice as fast as the active segment, so that rotation does not wait for it.
     fn keep_ahead(&mut self) -> Result<(), Fatal> {
         let goal = (2 * self.active.offset).min(self.options.segment_bytes);
         while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
@@ -245,7 +251,8 @@ impl Writer {
         }
     }
 
-    /// A batch was not put: may it be put again, or is this the end?
+    /// Classifies a failed batch write. Lack of space is retried only if `again` is set. All other
+    /// failures are fatal.
     fn halt(&mut self, error: PutError, again: bool) -> Halt {
         let name = segment_name(self.active.blank.number);
         match error {
@@ -265,11 +272,11 @@ impl Writer {
         fatal
     }
 
-    /// Gives back the room of segments in which all is purged. The purge itself is synced and sealed by now.
+    /// Deletes segments with only purged entries. The purge record is already synced and sealed.
     fn unlink_purged(&mut self) {
         while let Some(oldest) = self.retired.front() {
             let purged = oldest.index_max.is_none_or(|index| self.state.purged_below(index + 1));
-            // One that cannot be unlinked now is tried again after the next batch; until then it only takes room.
+            // A failed removal only wastes space, and is retried after the next batch.
             if !purged || self.disk.remove(&segment_name(oldest.number)).is_err() {
                 return;
             }

@@ -1,17 +1,17 @@
-//! Good bytes, changed a little: what bytes drawn at random never come near.
+//! Small mutations of valid input, which reach cases that random bytes never do.
 
 use allocation_counter::measure;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-/// One change of a row of bytes.
+/// One mutation of a byte string.
 #[derive(Clone, Debug)]
 pub(crate) enum Edit {
     Set(Index, u8),
     Insert(Index, u8),
     Remove(Index),
     Cut(Index),
-    /// Four bytes that promise more than there can be.
+    /// Writes four bytes of 0xff, like a huge length field.
     Promise(Index),
 }
 
@@ -43,23 +43,23 @@ pub(crate) fn edited(mut bytes: Vec<u8>, edits: &[Edit]) -> Vec<u8> {
     bytes
 }
 
-/// What reading takes of memory at most, for each byte that is read: numbers and texts are larger in memory than on the wire, and a
-/// vector that grows is there twice.
+/// The memory that parsing may use per input byte. Parsed values are larger, and a growing vector
+/// briefly exists twice.
 const MEMORY_PER_BYTE: u64 = 64;
-/// And for what does not depend on the bytes: errors and their words.
+/// The fixed allowance, for error messages.
 const MEMORY: u64 = 4 * 1024;
 
-/// Reads `bytes`, and fails where that took more memory than they account for.
+/// Runs `read`, and fails if it allocates more than the size of `bytes` justifies.
 pub(crate) fn within_bounds<T>(bytes: &[u8], read: impl FnOnce(&[u8]) -> T) -> T {
     let mut result = None;
     let taken = measure(|| result = Some(read(bytes))).bytes_max;
     let most = MEMORY_PER_BYTE * bytes.len() as u64 + MEMORY;
     assert!(taken <= most, "{} bytes took {taken} bytes of memory: {bytes:?}", bytes.len());
-    result.unwrap_or_else(|| panic!("it was read"))
+    result.unwrap_or_else(|| panic!("the parser did not run"))
 }
 
 #[test]
 #[should_panic = "1 bytes took"]
-fn a_reader_that_believes_a_length_is_found_out() {
+fn excessive_allocation_is_detected() {
     within_bounds(&[1], |_| vec![0_u8; 1 << 20].len());
 }

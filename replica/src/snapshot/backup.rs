@@ -1,15 +1,19 @@
-//! A backup: a snapshot that was carried off, and what a new cluster begins with.
+//! Reads a backup, which has the format of a snapshot, and starts a new cluster from it.
 //!
 //! ```text
-//!   a member's state ──give──▶ FILE ──read──▶ Backup ──restore──▶ snapshots/snapshot-<term>-<index>
-//!                                             checked whole       log/segment-…1   vote, purged up to there
+//! member ──▶ FILE ──read──▶ Backup ──restore──▶ snapshots/snapshot-<term>-<index>
+//!                                               log/segment-…1 with a vote and a purge
 //! ```
 //!
-//! A restore gives the state a new cluster id, one voter, and tokens of a new epoch; what it does to the grants is the table's to
-//! say ([`lease::Recovery`]). The log begins behind the snapshot: its first records are a vote, so that the member never
-//! votes in a term of the backup's again, and that all entries up to the snapshot's last are purged. So a start finds what it
-//! finds after any snapshot, and a log that is lost later is missed. Neither folder has anything before; whoever calls it takes
-//! both away where it fails, and writes whose they are last.
+//! A restore gives the state a new cluster id, a single voter and a new token epoch.
+//! [`lease::Recovery`] determines what happens to the grants.
+//!
+//! The new log has two records. A vote keeps the member from voting again in a term of the backup.
+//! A purge covers all entries of the snapshot. Startup therefore needs no special case, and notices
+//! if the log is lost later.
+//!
+//! Both folders must be empty. The caller removes them on failure, and writes the data folder's
+//! identity last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,7 +27,7 @@ use super::{Head, Owner, SnapshotError, Snapshots, VERSION};
 use crate::log::{self, Disk, Identity, Log, LogFile, Record, Vote};
 use crate::raft::types::{LogId, Membership, Peer, SnapshotMeta};
 
-/// A backup that was read and checked whole; or what a member's folder has, which is the same.
+/// A fully validated state, read from a backup file or from a member's data folder.
 pub struct Backup {
     pub(super) owner: Owner,
     pub(super) meta: SnapshotMeta,
@@ -35,34 +39,35 @@ pub struct Backup {
 /// What a new cluster takes over beside the table, and is told.
 #[derive(Debug, Default)]
 pub(super) struct Rest {
-    /// Where its first member is reached by the others; empty where that is not known.
+    /// The first member's peer address in the new cluster. Empty if unknown.
     address: String,
-    /// Whether clients' credentials stay, whatever becomes of the grants.
+    /// Whether a restore keeps the clients' credentials, whatever happens to the grants.
     keeps_credentials: bool,
 }
 
-/// Where a member's state is.
+/// A member's identity and storage folders.
 pub struct Home {
-    /// The cluster's id. Of a new one: random, made for it.
+    /// The cluster id. For a restore, a new random id.
     pub cluster: u128,
-    /// The member's. Of a new cluster: its only voter's.
+    /// The member id. For a restore, the id of the only voter.
     pub member: u64,
-    /// The folder of its log. Of a new cluster: empty.
+    /// The log folder. Must be empty for a restore.
     pub log_disk: Arc<dyn Disk>,
-    /// The folder of its snapshots. Of a new cluster: empty.
+    /// The snapshot folder. Must be empty for a restore.
     pub snapshot_disk: Arc<dyn Disk>,
 }
 
-/// What a restore has done.
+/// The summary of a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restored {
-    /// Grants that it ended.
+    /// The number of ended grants.
     pub ended: u64,
-    /// Keys that nobody may claim until their grants' ttl has passed, those of an earlier restore among them.
+    /// The number of keys that are blocked for their grant's ttl, including those of an earlier
+    /// restore.
     pub unclaimable: u64,
-    /// Every token from now on is at least this one.
+    /// The lowest token that the new cluster will issue.
     pub next_token: Token,
-    /// Credentials of clients that the new cluster does not know.
+    /// The number of deleted client credentials.
     pub forgotten: usize,
 }
 
@@ -71,20 +76,20 @@ pub struct Restored {
 pub enum BackupError {
     /// The file cannot be used.
     File(SnapshotError),
-    /// It has no entry: no member that serves writes one so.
+    /// The backup covers no log entry. A serving member never writes such a file.
     Empty {
-        /// Which file.
+        /// The file's path.
         path: String,
     },
-    /// What it becomes cannot be written.
+    /// The restored state could not be written.
     Write(String),
 }
 
 impl Backup {
-    /// Reads a backup of this name and checks all of it: checksums, trailer, and whether it is a table at all.
+    /// Reads a backup, and validates its checksums, trailer and table. `path` is used in errors.
     ///
     /// # Errors
-    /// [`BackupError`] names the file, the byte and what is wrong.
+    /// [`BackupError`] names the file, the offset and the fault.
     pub fn read(path: String, file: Box<dyn LogFile>) -> Result<Backup, BackupError> {
         let mut reader = Reader::new(path.clone(), file).map_err(BackupError::File)?;
         let (owner, Head { meta, .. }) = reader.header().map_err(BackupError::File)?;
@@ -96,7 +101,7 @@ impl Backup {
         Ok(Backup { owner, meta, table, bytes, rest: Rest::default() })
     }
 
-    /// The id of the cluster that it is of.
+    /// The id of the source cluster.
     pub fn cluster(&self) -> u128 {
         self.owner.cluster
     }
@@ -106,7 +111,7 @@ impl Backup {
         self.owner.member
     }
 
-    /// The last entry that it has.
+    /// The index of the last included entry.
     pub fn index(&self) -> u64 {
         self.meta.last_log_id.map_or(0, |id| id.index)
     }
@@ -126,42 +131,43 @@ impl Backup {
         self.table.count(&Filter::default())
     }
 
-    /// The term of the last entry that it has.
+    /// The term of the last included entry.
     pub fn term(&self) -> u64 {
         self.meta.last_log_id.map_or(0, |id| id.leader_id.term)
     }
 
-    /// The length of its file; 0 of a member's folder.
+    /// The file's length, or 0 if the state was read from a data folder.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Where the others reached a member at the last entry; none where it had no address.
+    /// A member's peer address as of the last entry, if it had one.
     pub fn address_of(&self, member: u64) -> Option<String> {
         let node = self.meta.last_membership.membership().get_node(&member)?;
         Some(node.address.clone()).filter(|address| !address.is_empty())
     }
 
-    /// Whether a client's credential is in it, and good no more.
+    /// Whether the credential exists and is revoked.
     pub fn is_revoked(&self, id: lease::CredentialId) -> bool {
         self.table.settings().credentials.get(&id).is_some_and(|credential| credential.revoked)
     }
 
-    /// The same, for a new cluster whose first member is reached there by the others.
+    /// Sets the peer address of the new cluster's first member.
     pub fn reached_at(self, address: String) -> Backup {
         Backup { rest: Rest { address, ..self.rest }, ..self }
     }
 
-    /// The same, for a new cluster that knows the clients' credentials of the old one: those among them that were revoked since it was
-    /// made are good again.
+    /// Keeps the clients' credentials in the new cluster. Any that were revoked after the backup
+    /// become valid again.
     pub fn keeping_credentials(self) -> Backup {
         Backup { rest: Rest { keeps_credentials: true, ..self.rest }, ..self }
     }
 
-    /// Makes the beginning of a new cluster of it, in the empty folders of `home`. `epoch` is the seconds since 2020.
+    /// Writes a new cluster's initial state into the empty folders of `home`. `epoch` is the
+    /// seconds since 2020.
     ///
     /// # Errors
-    /// [`BackupError::Write`]; what stands in the folders then is nothing that could be started.
+    /// After [`BackupError::Write`], no member can be started from the folders.
     pub fn restore(mut self, home: &Home, epoch: u32, how: Recovery) -> Result<Restored, BackupError> {
         let Some(last) = self.meta.last_log_id else {
             return Err(BackupError::Empty { path: String::new() });
@@ -184,7 +190,7 @@ impl Backup {
         let alone = alone.map_err(|error| BackupError::Write(error.to_string()))?;
         let meta =
             SnapshotMeta { last_log_id: Some(last), last_membership: Membership::new(Some(last), alone) };
-        // Who was removed from the old cluster is nobody in the new one.
+        // The new cluster has no removed members.
         let head = Head { meta, ..Head::default() };
         let owner = Owner { cluster: home.cluster, member: home.member };
         let snapshots = Snapshots { disk: Arc::clone(&home.snapshot_disk), owner };
@@ -196,20 +202,20 @@ impl Backup {
     }
 }
 
-/// A log that begins behind `last`.
+/// Creates a log that starts after `last`.
 fn begin_log(home: &Home, last: LogId) -> Result<(), BackupError> {
     let identity = Identity { cluster: home.cluster, node: home.member, group: 0 };
     let failed = |error: &dyn fmt::Display| BackupError::Write(error.to_string());
     let opened = log::open(Arc::clone(&home.log_disk), identity, log::Options::default());
     let (_, writer) = opened.map_err(|error| failed(&error))?;
-    // Its error reaches us by `done`.
+    // A disk failure is reported through `done`.
     let log = Log::start(writer, Box::new(|_| {})).map_err(|error| failed(&error))?;
     let (term, index) = (last.leader_id.term, last.index);
     let vote = Vote { term: term + 1, node: home.member, committed: false };
     let records = vec![Record::Vote(vote), Record::Purge { upto: log::LogId { term, index } }];
     let (told, done) = channel();
     log.append(records, Box::new(move |result| drop(told.send(result))));
-    // It ends once these are on the disk, or find no room there.
+    // This waits until the records are durable or have failed.
     log.stop();
     match done.try_recv() {
         Ok(Ok(())) => Ok(()),
@@ -233,7 +239,8 @@ impl fmt::Display for BackupError {
             BackupError::File(SnapshotError::NoSnapshot { path }) => {
                 write!(
                     f,
-                    "{path} is no backup: it does not begin as one does; name the file that `tenure backup` wrote"
+                    "{path} is not a backup: it has no backup header; name the file that `tenure \
+                     backup` wrote"
                 )
             }
             BackupError::File(SnapshotError::Version { path, found }) => write!(
@@ -242,7 +249,10 @@ impl fmt::Display for BackupError {
             ),
             BackupError::File(error) => error.fmt(f),
             BackupError::Empty { path } => {
-                write!(f, "{path} is no backup of a cluster: it has no entry; use another copy of the backup")
+                write!(
+                    f,
+                    "{path} is not a backup of a cluster: it has no entry; use another copy of the backup"
+                )
             }
             BackupError::Write(what) => write!(f, "the backup could not be restored: {what}"),
         }

@@ -1,4 +1,4 @@
-//! What can be wrong with a snapshot, in words that name the file, the place and the way out.
+//! Errors from reading a snapshot. Their messages name the file, the position and the remedy.
 
 use std::fmt;
 use std::io;
@@ -13,46 +13,46 @@ use crate::log::START_ANEW;
 pub enum SnapshotError {
     /// The disk failed.
     Io {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// How.
+        /// The cause.
         error: io::Error,
     },
-    /// Something stands there that was not written so.
+    /// The file is corrupt.
     Damaged {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// Where, in bytes: the start of the header, chunk or trailer that is wrong.
+        /// The byte offset of the corrupt header, chunk or trailer.
         offset: u64,
         /// What is wrong.
         what: String,
     },
     /// A newer program wrote it.
     Version {
-        /// Which file.
+        /// The file's path.
         path: String,
         /// The version found.
         found: u16,
     },
-    /// A part of it is newer than this program.
+    /// A section has a newer format than this program supports.
     Newer {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// Which part, and its version.
+        /// The section and its version.
         part: DecodeError,
     },
-    /// It does not begin as a snapshot does.
+    /// The file does not start with the snapshot magic.
     NoSnapshot {
-        /// Which file.
+        /// The file's path.
         path: String,
     },
-    /// Another cluster's, or another member's.
+    /// The snapshot belongs to another cluster.
     Foreign {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// Whose it is: cluster and member.
+        /// The cluster and member ids in the file.
         found: (u128, u64),
-        /// Whose it should be.
+        /// This member's cluster and member ids.
         wanted: (u128, u64),
     },
 }
@@ -63,7 +63,8 @@ impl fmt::Display for SnapshotError {
             SnapshotError::Io { path, error } => write!(f, "{path}: {error}"),
             SnapshotError::Damaged { path, offset, what } => write!(
                 f,
-                "{path} is damaged at byte {offset}: {what}; the log behind it is gone; nothing was changed: {START_ANEW}"
+                "{path} is damaged at byte {offset}: {what}; the log no longer has the entries that \
+                 it covers; nothing was changed: {START_ANEW}"
             ),
             SnapshotError::Version { path, found } => write!(
                 f,
@@ -72,7 +73,8 @@ impl fmt::Display for SnapshotError {
             SnapshotError::Newer { path, part } => write!(f, "{path}: {part} to the one that wrote it"),
             SnapshotError::NoSnapshot { path } => write!(
                 f,
-                "{path} is damaged at byte 0: it does not begin as a snapshot does; nothing was changed: {START_ANEW}"
+                "{path} is damaged at byte 0: it has no snapshot header; nothing was changed: \
+                 {START_ANEW}"
             ),
             SnapshotError::Foreign { path, found, wanted } => write!(
                 f,

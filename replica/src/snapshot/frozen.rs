@@ -1,5 +1,5 @@
-//! The state of a running member, frozen at one applied entry and carried off while the member goes on: what a backup is made
-//! from. Its bytes are a snapshot's.
+//! Takes a backup of a running member: freezes its state at one applied entry, and streams it in
+//! the snapshot format.
 
 use std::fmt;
 
@@ -10,7 +10,8 @@ use super::{Head, Owner};
 use crate::Handle;
 use crate::handle::Reading;
 
-/// The whole state at one applied entry. While it lives, the table copies what it changes, so it should not live long.
+/// The whole state at one applied entry. Drop it soon: while it exists, the table copies each page
+/// that it changes.
 pub struct FrozenState {
     head: Head,
     table: Frozen,
@@ -18,8 +19,11 @@ pub struct FrozenState {
 }
 
 impl Handle {
-    /// Freezes the state as this member has it; within microseconds where there are few leases, and about a millisecond with a
-    /// million. Whoever wants all that was answered before makes a [`Handle::read`] first: its barrier is this call's too.
+    /// Freezes this member's local state. Takes microseconds with few leases, and about a
+    /// millisecond with a million.
+    ///
+    /// To include all acknowledged writes, call [`Handle::read`] first. Its read barrier also
+    /// covers this call.
     pub fn freeze(&self) -> FrozenState {
         let state = self.shared.state();
         FrozenState { head: state.head(), table: state.table.freeze(), reading: state.reading() }
@@ -27,23 +31,23 @@ impl Handle {
 }
 
 impl FrozenState {
-    /// The state of a table that no log has made, for tests.
+    /// Freezes a table without a log, for tests.
     #[doc(hidden)]
     pub fn of(table: &Table) -> FrozenState {
         let reading = Reading { revision: table.revision(), now: table.now() };
         FrozenState { head: Head::default(), table: table.freeze(), reading }
     }
 
-    /// Which state it is.
+    /// The state's revision and lease time.
     pub fn reading(&self) -> Reading {
         self.reading
     }
 
-    /// Gives the bytes of a backup, of the cluster `cluster` and written by its `member`, in pieces of at most a few hundred
-    /// KiB; one is made when the one before has been taken.
+    /// Passes the backup's bytes to `take`, in lazily encoded pieces of at most a few hundred KiB.
+    /// The header names `cluster` and `member`.
     ///
     /// # Errors
-    /// Whatever `take` returns; nothing follows it.
+    /// Stops at the first error from `take`, and returns it.
     pub fn give<E>(
         &self,
         cluster: u128,

@@ -1,20 +1,28 @@
-//! Snapshots: the whole state in one file, so that the log behind it may go.
+//! A snapshot stores the whole state in one file, so that the log entries that it covers can be
+//! purged. A backup has the same format: a header, any number of chunks, and a trailer.
 //!
 //! ```text
 //! header    magic "TENUSNAP" │ version u16, from 1 │ group u16 = 0 │ header length u32
-//!           cluster u128 │ member u64: who wrote it
+//!           cluster u128 │ writing member u64
 //!           last entry: present u8, term u64, index u64
-//!           membership's entry: present u8, term u64, index u64 │ its length u32 │ its bytes (raft/codec.rs)
-//!           version 2, written where members were ever removed: their count u32, each an id u64, ascending
-//!           crc32c u32 of all before
-//! chunk     'C' u8 │ length u32 │ crc32c u32 of the section │ section (lease/src/snapshot.rs)     as often as needed
-//! trailer   'E' u8 │ chunks u32 │ crc32c u32 of the chunks' checksums, in order
+//!           membership's entry: present u8, term u64, index u64
+//!           membership: length u32, bytes as in an entry's payload
+//!           removed members (version 2 only): count u32, count x id u64, ascending
+//!           crc32c u32 of all preceding bytes
+//! chunk     'C' u8 │ length u32 │ crc32c u32 of the section │ section (lease/src/snapshot.rs)
+//! trailer   'E' u8 │ number of chunks u32 │ crc32c u32 of the chunks' checksums, in order
 //! ```
 //!
-//! Little-endian. Where an entry is not present, its term and index are 0. A file appears under its name `snapshot-<term>-<index>` only when it is whole: it is written aside, synced,
-//! renamed, and the folder is synced; then older ones are unlinked. What stands under such a name and cannot be read is
-//! damage, and the member refuses to start: the log behind it is gone. So is a file that stands under another's name. Every version
-//! keeps the header's length and checksum where they are, so that a newer one is told from damage.
+//! All numbers are little-endian. An absent entry has term and index 0. Version 2 is written only
+//! if a member was ever removed. Every version keeps the header's length and checksum in the same
+//! place, so that a newer format can be distinguished from damage.
+//!
+//! A snapshot is written to a temporary file, synced, and renamed to `snapshot-<term>-<index>`.
+//! Then the folder is synced and older snapshots are deleted. A file with such a name is therefore
+//! complete.
+//!
+//! If the newest snapshot is unreadable or its header does not match its name, the member refuses
+//! to start, because the log may no longer have the entries that it covers.
 
 mod backup;
 mod error;
@@ -42,18 +50,18 @@ use crate::log::{Disk, LogFile};
 use crate::raft::types::{Snapshot, SnapshotMeta};
 
 const MAGIC: &[u8; 8] = b"TENUSNAP";
-/// The newest version that is read.
+/// The newest supported format version.
 const VERSION: u16 = 2;
-/// What is written where no member was ever removed, so that older programs read it too.
+/// The version written if no member was ever removed, so that older programs can read it.
 const VERSION_NOBODY_REMOVED: u16 = 1;
-/// Where the last entry is told, in bytes from the start.
+/// The offset of the last entry's id in the header.
 const LAST_ENTRY_AT: u64 = 40;
 const CHUNK: u8 = b'C';
 const TRAILER: u8 = b'E';
-/// What comes from another member, until it is whole.
+/// The temporary name of a snapshot that is being received from another member.
 const INCOMING: &str = "incoming.tmp";
 
-/// A whole snapshot on the disk.
+/// A complete snapshot on disk.
 #[derive(Clone)]
 pub struct SnapshotFile {
     disk: Arc<dyn Disk>,
@@ -66,14 +74,14 @@ impl fmt::Debug for SnapshotFile {
     }
 }
 
-/// Whose snapshots these are.
+/// The cluster and member that a snapshot belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Owner {
     pub(crate) cluster: u128,
     pub(crate) member: u64,
 }
 
-/// Which state a snapshot is of, and what of it is not in the table.
+/// The part of a snapshot's state that is not in the lease table.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Head {
     pub(crate) meta: SnapshotMeta,
@@ -89,12 +97,12 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// The newest snapshot, read and checked whole.
+    /// Loads and validates the newest snapshot. Deletes older and unfinished ones.
     pub(crate) fn newest(&self) -> Result<Option<(Head, Table)>, SnapshotError> {
         let Some((_, file)) = self.newest_file()? else { return Ok(None) };
         let (head, table) = file.read(self.owner)?;
-        // Its name may not be on the disk yet, where the last run was killed between its rename and the sync of the folder: a power
-        // cut could then take it after the older one is gone.
+        // Sync the folder first. If the last run was killed right after the rename, a power cut
+        // could otherwise lose this snapshot after the older one is deleted.
         let removed = self
             .disk
             .sync_folder()
@@ -104,7 +112,7 @@ impl Snapshots {
         Ok(Some((head, table)))
     }
 
-    /// The newest snapshot, of which only the header is read.
+    /// Finds the newest snapshot, and reads only its header.
     pub(crate) fn newest_file(&self) -> Result<Option<(SnapshotMeta, SnapshotFile)>, SnapshotError> {
         let folder = |error| SnapshotError::Io { path: self.disk.path(""), error };
         let names = self.disk.list().map_err(folder)?;
@@ -113,7 +121,7 @@ impl Snapshots {
         let meta = file.meta(self.owner)?;
         match name_of(&meta) {
             named if named == file.name => Ok(Some((meta, file))),
-            // An older copy under the newer one's name: what it lacks may be gone from the log.
+            // An older copy has replaced the file. The entries that it lacks may be purged.
             named => Err(SnapshotError::Damaged {
                 path: self.disk.path(&file.name),
                 offset: LAST_ENTRY_AT,
@@ -122,12 +130,12 @@ impl Snapshots {
         }
     }
 
-    /// Where the snapshot of this head is, or without one the folder.
+    /// The path of the snapshot with `head`, or of the folder for `None`.
     pub(crate) fn path(&self, head: Option<&Head>) -> String {
         self.disk.path(&head.map(|head| name_of(&head.meta)).unwrap_or_default())
     }
 
-    /// A file aside for a snapshot that comes from another member.
+    /// Creates the temporary file for a snapshot from another member.
     pub(crate) fn create_incoming(&self) -> io::Result<Box<dyn LogFile>> {
         if self.disk.list()?.iter().any(|name| name == INCOMING) {
             self.disk.remove(INCOMING)?;
@@ -135,7 +143,7 @@ impl Snapshots {
         self.disk.create(INCOMING)
     }
 
-    /// Checks what has come, and puts it in the place of the older snapshots.
+    /// Validates the received snapshot, renames it, and deletes older snapshots.
     pub(crate) fn take_incoming(&self, file: Box<dyn LogFile>) -> io::Result<Snapshot> {
         file.sync_data()?;
         drop(file);
@@ -148,13 +156,14 @@ impl Snapshots {
         Ok(Snapshot { meta, snapshot: SnapshotFile { name, ..incoming } })
     }
 
-    /// Removes older snapshots, and no newer one: that may have come from another member while this one was written, and the log may
-    /// have given back what it covers.
+    /// Removes only the snapshots older than `name`. A newer one may have arrived from another
+    /// member meanwhile, and the log may already be purged up to it.
     fn remove_older(&self, name: &str) -> io::Result<()> {
         self.remove_where(|other| is_snapshot(other) && other < name)
     }
 
-    /// Removes what interrupted writes have left behind: at a start, when nobody writes.
+    /// Removes the temporary files of interrupted writes. Safe only at startup, when nothing is
+    /// writing.
     fn remove_unfinished(&self) -> io::Result<()> {
         self.remove_where(|other| other.ends_with(".tmp"))
     }

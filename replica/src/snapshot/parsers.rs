@@ -1,4 +1,4 @@
-//! What must hold of a snapshot of any bytes; see [`crate::parsers`].
+//! Property checks for the snapshot parser. See [`crate::parsers`].
 
 use std::io;
 
@@ -9,23 +9,29 @@ use super::write::pieces;
 use super::{CHUNK, Head, Owner, TRAILER};
 use crate::log::LogFile;
 
-/// A snapshot or a backup of these bytes.
+/// Checks the parser of snapshots and backups.
 pub fn snapshot(bytes: &[u8]) -> bool {
     let Some(read) = read(bytes) else { return false };
     assert_eq!(read.2.check(), Ok(()));
-    // Sections may end elsewhere than where they are written to end, so it is the second time that counts.
+    // The input may split sections differently than the encoder, so compare the second round trip.
     let again = written(&read);
-    assert!(self::read(&again).is_some_and(|read| written(&read) == again), "it is another the next time");
+    assert!(
+        self::read(&again).is_some_and(|read| written(&read) == again),
+        "the snapshot does not round-trip"
+    );
     true
 }
 
-/// The same under checksums that are right, so that what they protect is looked at too: `bytes` is a header without its checksum,
-/// whose length is told rightly, then chunks, each a length as u16 and a section.
+/// Adds valid checksums to `bytes`, and checks the result. This reaches the validation that
+/// checksums would otherwise shield.
+///
+/// `bytes` is a header without its checksum, followed by sections that each have a u16 length
+/// prefix.
 pub fn sealed_snapshot(bytes: &[u8]) -> bool {
     snapshot(&sealed(bytes))
 }
 
-/// As [`sealed_snapshot`] says.
+/// Builds the file for [`sealed_snapshot`].
 pub(super) fn sealed(bytes: &[u8]) -> Vec<u8> {
     let told = bytes.get(12..16).and_then(|told| told.try_into().ok()).map_or(0, u32::from_le_bytes);
     let (header, mut rest) = bytes.split_at((told as usize).saturating_add(16).min(bytes.len()));
@@ -61,7 +67,7 @@ fn written((owner, head, table): &Read) -> Vec<u8> {
     pieces(*owner, head, &table.freeze()).flatten().collect()
 }
 
-/// A file that is only read.
+/// A read-only file in memory.
 struct Bytes(Vec<u8>);
 
 impl LogFile for Bytes {

@@ -1,4 +1,4 @@
-//! A snapshot as it is found: nothing in it is believed before its checksum was.
+//! Reads a snapshot file. Each part's checksum is verified before its contents are used.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ impl SnapshotFile {
         Ok(self.reader()?.header_of(owner)?.meta)
     }
 
-    /// At most `length` bytes from `offset` on, as they are, and how many there are in all.
+    /// Returns the file's length, and up to `length` raw bytes from `offset`.
     pub(crate) fn piece(&self, offset: u64, length: usize) -> std::io::Result<(u64, Vec<u8>)> {
         let file = self.disk.open(&self.name)?;
         let total = file.len()?;
@@ -52,12 +52,12 @@ pub(super) struct Reader {
     file: Box<dyn LogFile>,
     length: u64,
     offset: u64,
-    /// Where the header, chunk or trailer begins that is being read: what is wrong is somewhere from there on.
+    /// The offset of the current header, chunk or trailer, for errors.
     part: u64,
 }
 
 impl Reader {
-    /// A reader of a file of this name, from its start.
+    /// Creates a reader at the start of `file`. `path` is used in errors.
     pub(super) fn new(path: String, file: Box<dyn LogFile>) -> Result<Reader, SnapshotError> {
         match file.len() {
             Ok(length) => Ok(Reader { path, file, length, offset: 0, part: 0 }),
@@ -70,7 +70,7 @@ impl Reader {
         self.length
     }
 
-    /// What follows the header, to the end of the file.
+    /// Reads the table from the chunks and trailer that follow the header.
     pub(super) fn table(mut self) -> Result<Table, SnapshotError> {
         let mut chunks = Chunks { reader: &mut self, count: 0, checksums: 0, ended: false, failed: None };
         let table = Table::thaw(&mut chunks);
@@ -92,7 +92,7 @@ impl Reader {
     fn take(&mut self, length: u32) -> Result<Vec<u8>, SnapshotError> {
         if u64::from(length) > self.length.saturating_sub(self.offset) {
             return Err(self.damaged(format!(
-                "{length} bytes should follow, and the file ends at byte {}",
+                "{length} bytes should follow, but the file ends at byte {}",
                 self.length
             )));
         }
@@ -107,7 +107,8 @@ impl Reader {
         Ok(u32::from_le_bytes(array(&self.take(4)?)))
     }
 
-    /// The header, of this owner's cluster. Which member wrote it does not matter: they all have the same state.
+    /// Reads the header, and checks its cluster id. The member id may differ, because all members
+    /// have the same state.
     fn header_of(&mut self, owner: Owner) -> Result<Head, SnapshotError> {
         let (found, head) = self.header()?;
         match found.cluster == owner.cluster {
@@ -120,7 +121,7 @@ impl Reader {
         }
     }
 
-    /// The header, whoever wrote it.
+    /// Reads the header without checking its owner.
     pub(super) fn header(&mut self) -> Result<(Owner, Head), SnapshotError> {
         let start = self.take(16)?;
         if !start.starts_with(MAGIC) {
@@ -136,15 +137,14 @@ impl Reader {
         if self.number()? != checksum {
             return Err(self.damaged("the header's checksum does not match"));
         }
-        // Every version has its header's length and checksum where they are, so that a newer one is told from damage.
+        // The checksum is in the same place in every version, so this is a newer format and not
+        // damage.
         if version > VERSION {
             return Err(SnapshotError::Version { path: self.path.clone(), found: version });
         }
         let group = u16::from_le_bytes(array(&start[10..]));
         if version == 0 || group != 0 {
-            return Err(
-                self.damaged(format!("it says version {version} and group {group}, and there are none such"))
-            );
+            return Err(self.damaged(format!("version {version} with group {group} is invalid")));
         }
         self.head(version, &rest)
     }
@@ -159,21 +159,20 @@ impl Reader {
             ..=VERSION_NOBODY_REMOVED => rest.is_empty().then(BTreeSet::new),
             _ => ids(rest),
         };
-        let removed = removed.ok_or_else(|| self.damaged("what follows the membership does not fit"))?;
+        let removed = removed.ok_or_else(|| self.damaged("the list of removed members is invalid"))?;
         let owner = Owner {
             cluster: u128::from_le_bytes(array(fixed)),
             member: u64::from_le_bytes(array(&fixed[16..])),
         };
         let membership = decode_membership(membership).map_err(|error| self.damaged(error.to_string()))?;
-        let id =
-            |at| id_at(&fixed[at..]).ok_or_else(|| self.damaged("an entry's id is neither there nor not"));
+        let id = |at| id_at(&fixed[at..]).ok_or_else(|| self.damaged("an entry id in the header is invalid"));
         let meta =
             SnapshotMeta { last_log_id: id(24)?, last_membership: Membership::new(id(41)?, membership) };
         Ok((owner, Head { meta, removed }))
     }
 }
 
-/// As many ids as their count says, and one at least, each above the one before it.
+/// Decodes a count and that many ids. The list must be non-empty and strictly ascending.
 fn ids(bytes: &[u8]) -> Option<BTreeSet<u64>> {
     let (count, bytes) = bytes.split_first_chunk()?;
     let (ids, rest) = bytes.as_chunks::<8>();
@@ -183,7 +182,7 @@ fn ids(bytes: &[u8]) -> Option<BTreeSet<u64>> {
     is_right.then(|| ids.collect())
 }
 
-/// An id that may not be there; none where the bytes are neither.
+/// Decodes an optional entry id. The outer `None` means that the bytes are invalid.
 fn id_at(bytes: &[u8]) -> Option<Option<LogId>> {
     let term = u64::from_le_bytes(array(&bytes[1..]));
     let index = u64::from_le_bytes(array(&bytes[9..]));
@@ -194,14 +193,14 @@ fn id_at(bytes: &[u8]) -> Option<Option<LogId>> {
     }
 }
 
-/// The first `N` bytes; the caller has checked that there are so many.
+/// The first `N` bytes. The caller has checked the length.
 fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&bytes[..N]);
     array
 }
 
-/// A snapshot's sections, each checked; ends at a trailer that matches.
+/// Iterates over a snapshot's sections, and verifies each checksum and the trailer.
 struct Chunks<'a> {
     reader: &'a mut Reader,
     count: u32,
@@ -246,9 +245,10 @@ impl Chunks<'_> {
     fn trailer(&mut self) -> Result<(), SnapshotError> {
         let (count, checksums) = (self.reader.number()?, self.reader.number()?);
         if (count, checksums) != (self.count, self.checksums) {
-            return Err(self
-                .reader
-                .damaged(format!("the trailer speaks of {count} chunks, and there are {}", self.count)));
+            return Err(self.reader.damaged(format!(
+                "the trailer does not match the chunks: it counts {count}, and the file has {}",
+                self.count
+            )));
         }
         self.ended = self.reader.offset == self.reader.length;
         match self.ended {

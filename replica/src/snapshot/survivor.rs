@@ -1,9 +1,9 @@
-//! What the last member of a cluster has, read from its folders as they are: the beginning of a new cluster, where a majority of the
-//! old one is lost for good.
+//! Reads the state of a sole surviving member, to start a new cluster after the quorum is
+//! permanently lost.
 //!
-//! Every entry of its log counts, also those that it does not know to be committed: some of them may be, and have been acknowledged.
-//! Entries that only the lost members had are lost, and what was acknowledged by them with them; the table protects what it knows of
-//! ([`lease::Recovery::SoleSurvivor`]).
+//! All log entries are applied, even those not known to be committed, because they may have been
+//! acknowledged. Entries that only the lost members had are gone, even if they were acknowledged.
+//! [`lease::Recovery::SoleSurvivor`] protects the grants that the table knows.
 
 use std::sync::Arc;
 
@@ -17,10 +17,11 @@ use crate::raft::types::{CommittedLeaderId, Data, LogId, Membership, SnapshotMet
 use crate::{StartError, check_gap};
 
 impl Backup {
-    /// Reads what a member that does not run has: its newest snapshot and every entry of its log. Nothing there is changed.
+    /// Reads a stopped member's newest snapshot, and applies every later log entry. Changes no
+    /// file.
     ///
     /// # Errors
-    /// [`StartError`], as the member's own start would say.
+    /// The [`StartError`] that starting the member would give.
     pub fn of_survivor(home: &Home) -> Result<Backup, StartError> {
         let owner = Owner { cluster: home.cluster, member: home.member };
         let snapshots = Snapshots { disk: Arc::clone(&home.snapshot_disk), owner };

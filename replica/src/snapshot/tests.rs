@@ -1,4 +1,5 @@
-//! Snapshots whose checksums are right and whose contents are not, and lengths that cannot be.
+//! Tests snapshots with corrupt bytes, impossible lengths, and invalid contents under valid
+//! checksums.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -56,7 +57,7 @@ fn bytes() -> Vec<u8> {
     pieces(OWNER, &head(9), &table().freeze()).flatten().collect()
 }
 
-/// The same without checksums, as [`sealed`] takes it.
+/// The snapshot without checksums, as input for [`sealed`].
 fn plan() -> Vec<u8> {
     let frozen = table().freeze();
     let pieces: Vec<Vec<u8>> = pieces(OWNER, &head(9), &frozen).collect();
@@ -69,19 +70,19 @@ fn plan() -> Vec<u8> {
 }
 
 #[test]
-fn what_is_written_is_accepted_and_a_plan_of_it_is_the_same() {
+fn valid_snapshot_is_accepted() {
     assert!(snapshot(&bytes()));
     assert!(sealed(&plan()) == bytes());
 }
 
 proptest! {
     #[test]
-    fn bytes_of_any_kind_are_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_rejected(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         assert!(!within_bounds(&bytes, snapshot));
     }
 
     #[test]
-    fn what_was_changed_is_refused(at in any::<prop::sample::Index>(), by in 1_u8.., cut in any::<prop::sample::Index>()) {
+    fn corrupt_or_truncated_snapshot_is_rejected(at in any::<prop::sample::Index>(), by in 1_u8.., cut in any::<prop::sample::Index>()) {
         let bytes = bytes();
         let mut changed = bytes.clone();
         changed[at.index(bytes.len())] ^= by;
@@ -90,37 +91,37 @@ proptest! {
     }
 
     #[test]
-    fn what_was_changed_before_it_was_sealed_is_a_sound_state_or_refused(edits in edits()) {
+    fn mutated_contents_are_rejected_or_valid(edits in edits()) {
         sealed_snapshot(&edited(plan(), &edits));
     }
 }
 
 #[test]
-fn a_header_that_says_what_none_could_is_refused() {
+fn invalid_header_is_rejected() {
     let plan = plan();
     let change = |at: usize, to: &[u8]| {
         let mut plan = plan.clone();
         plan[at..at + to.len()].copy_from_slice(to);
         sealed_snapshot(&plan)
     };
-    assert!(change(0, b"TENUSNAP"), "as it is");
+    assert!(change(0, b"TENUSNAP"), "the unchanged header");
     assert!(!change(8, &[0]), "version 0");
     assert!(!change(8, &[1]), "version 1 knows no removed members");
     assert!(!change(8, &[3]), "version 3");
     assert!(!change(10, &[1]), "another group");
-    assert!(!change(40, &[0]), "a last entry that is not there, and its index");
-    assert!(!change(40, &[2]), "neither there nor not");
+    assert!(!change(40, &[0]), "an absent last entry with an index");
+    assert!(!change(40, &[2]), "an invalid presence flag");
     let length = u32::from_le_bytes([plan[12], plan[13], plan[14], plan[15]]) as usize;
     let removed = 16 + length - 20;
     assert_eq!(plan[removed..removed + 12], [2, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0]);
     assert!(!change(removed + 4, &[9]), "a removed member twice");
     assert!(!change(removed + 4, &[10]), "removed members out of order");
-    assert!(!change(removed, &[1]), "one that is not counted");
-    assert!(!change(removed, &[0xff; 4]), "four thousand million of them");
+    assert!(!change(removed, &[1]), "more ids than the count");
+    assert!(!change(removed, &[0xff; 4]), "a count of four billion");
 }
 
 #[test]
-fn a_length_that_promises_gigabytes_takes_no_memory() {
+fn huge_length_does_not_allocate() {
     let bytes = bytes();
     let with = |at: usize| {
         let mut changed = bytes.clone();
@@ -132,14 +133,14 @@ fn a_length_that_promises_gigabytes_takes_no_memory() {
     for changed in [with(12), with(header + 1)] {
         assert!(!within_bounds(&changed, snapshot));
     }
-    // Nor does one that is within the limits and beyond the file.
+    // The same holds for a length within the limit but beyond the file's end.
     let mut changed = bytes.clone();
     changed[header + 1..header + 5].copy_from_slice(&(16_u32 << 20).to_le_bytes());
     assert!(!within_bounds(&changed, |bytes| read(bytes).is_some()));
 }
 
 #[test]
-fn a_snapshot_under_anothers_name_is_refused() {
+fn snapshot_with_a_wrong_name_is_rejected() {
     let disk = MemoryDisk::new();
     let snapshots = Snapshots { disk: Arc::new(disk.clone()), owner: OWNER };
     let table = table().freeze();
@@ -149,8 +150,5 @@ fn a_snapshot_under_anothers_name_is_refused() {
     assert!(snapshots.newest().is_ok_and(|newest| newest.is_some()));
     disk.damage(&name, |bytes| *bytes = older);
     let error = snapshots.newest().map(drop).unwrap_err().to_string();
-    assert!(
-        error.contains(&name) && error.contains("that of snapshot-0000000000000003-0000000000000009"),
-        "{error}"
-    );
+    assert!(error.contains(&name) && error.contains("snapshot-0000000000000003-0000000000000009"), "{error}");
 }

@@ -1,4 +1,4 @@
-//! A snapshot on its way to the disk: written aside, synced, renamed.
+//! Encodes a snapshot and writes it atomically: temporary file, sync, rename.
 
 use std::io;
 use std::sync::Arc;
@@ -12,9 +12,10 @@ use crate::log::LogFile;
 use crate::raft::codec::encode_membership;
 use crate::raft::types::LogId;
 
-/// What is gathered before it is written.
+/// The size of the write buffer.
 const WRITE_BYTES: usize = 256 * 1024;
-/// What is written before it is synced. A disk that is given a whole snapshot at the end lets the log's next sync wait for all of it.
+/// The bytes between syncs. With a single sync at the end, the log's next sync would wait for the
+/// whole snapshot.
 const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 impl Snapshots {
@@ -24,7 +25,7 @@ impl Snapshots {
         let aside = format!("{name}.tmp");
         let written = self.write_aside(&name, &aside, head, table);
         if written.is_err() {
-            // Half a snapshot must not keep the room that it waits for.
+            // Free the partial file's space, because the disk may be full.
             let _ = self.disk.remove(&aside);
         }
         written

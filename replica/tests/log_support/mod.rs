@@ -1,15 +1,7 @@
-//! What the tests of the log share: short names for records, a writer that is stepped by hand, and the naive twin that says
-//! what the log must hold after each job.
-#![allow(
-    dead_code,
-    unreachable_pub,
-    reason = "each test file uses the part that it needs, and each is a crate of its own"
-)]
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Shared helpers for the log tests: record constructors, a manually stepped writer, and a
+//! reference model.
+#![allow(dead_code, unreachable_pub, reason = "each test crate uses only some of the helpers")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 use std::collections::VecDeque;
 use std::io;
@@ -56,7 +48,7 @@ pub fn open_memory(disk: &MemoryDisk, options: Options) -> Result<(Recovered, Wr
     open(Arc::new(disk.clone()) as Arc<dyn Disk>, IDENTITY, options)
 }
 
-/// What the log must hold: the naive twin.
+/// The reference model of a log's contents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Model {
     pub vote: Option<Vote>,
@@ -100,10 +92,10 @@ impl MaxByIndex for Option<LogId> {
     }
 }
 
-/// What was recovered, as the model tells it. Every payload must be the one that belongs to its id.
+/// Converts recovered contents to a model, and verifies every payload.
 pub fn told(recovered: &Recovered) -> Model {
     for entry in &recovered.entries {
-        assert_eq!(entry.payload, payload(entry.id), "entry {} has another's bytes", entry.id);
+        assert_eq!(entry.payload, payload(entry.id), "entry {} has the wrong payload", entry.id);
     }
     Model {
         vote: recovered.vote,
@@ -113,18 +105,18 @@ pub fn told(recovered: &Recovered) -> Model {
     }
 }
 
-/// How many jobs were handed in, and how many were acknowledged.
+/// The numbers of submitted and acknowledged jobs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     pub submitted: usize,
     pub acknowledged: usize,
 }
 
-/// A writer that is stepped by hand, and what it must have made durable.
+/// A manually stepped writer, with the expected states.
 pub struct Bench {
     pub writer: Writer,
     pub progress: Arc<Mutex<Progress>>,
-    /// The state after each number of jobs.
+    /// `states[n]` is the expected state after `n` jobs.
     pub states: Vec<Model>,
     pub refused: Arc<Mutex<Vec<io::ErrorKind>>>,
     pub queue: VecDeque<Job>,
@@ -132,7 +124,7 @@ pub struct Bench {
 
 impl Bench {
     pub fn new(disk: &MemoryDisk, options: Options) -> Bench {
-        let (recovered, writer) = open_memory(disk, options).expect("a sound log opens");
+        let (recovered, writer) = open_memory(disk, options).expect("a valid log opens");
         Bench {
             writer,
             progress: Arc::default(),
@@ -155,7 +147,7 @@ impl Bench {
         self.queue.push_back(Job { records, done });
     }
 
-    /// Writes what was submitted, in as many batches as it takes.
+    /// Writes all submitted jobs.
     pub fn flush(&mut self) -> Result<Written, Fatal> {
         while !self.queue.is_empty() {
             if self.writer.write(&mut self.queue)? == Written::NoRoom {
@@ -179,13 +171,14 @@ impl Bench {
     }
 }
 
-/// Fails unless `found` is the state after some job between the acknowledged and the submitted ones.
+/// Fails unless `found` is the state after some job between the acknowledged and the submitted
+/// ones.
 pub fn check_between(states: &[Model], progress: Progress, found: &Model, when: &str) {
     let may = &states[progress.acknowledged..=progress.submitted];
     assert!(may.contains(found), "{when}: {progress:?}\nfound    {found:?}\nat least {:?}", may[0]);
 }
 
-/// A history with everything in it, over several segments: jobs of one to many records.
+/// Jobs of various sizes that use every kind of record and fill several segments.
 pub fn history() -> Vec<Vec<Record>> {
     let mut jobs = vec![vec![vote(1, 1)], vec![Record::Vote(Vote { term: 1, node: 1, committed: true })]];
     jobs.extend((0..40).map(|index| vec![entry(1, index)]));

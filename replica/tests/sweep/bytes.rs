@@ -1,4 +1,5 @@
-//! Every byte of a small folder: one bit of it flipped, all bits flipped, and the file cut there.
+//! Damages every byte of a small data folder in three ways: one bit flipped, all bits flipped, and
+//! the file truncated there.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -17,8 +18,8 @@ use crate::folder::{Data, File, Truth, incarnation, is_written, place, place_in_
 
 const SEGMENT: u64 = 4096;
 
-/// A member whose cluster began with a backup, so that its log begins behind its snapshot, and that has run twice since: a snapshot,
-/// three segments that are written to, and a spare.
+/// Builds a folder with a snapshot, three written segments and a spare. The member is restored from
+/// a backup, so that its log starts after its snapshot, and then runs twice.
 fn small(root: &Path) -> (Data, Truth) {
     let options = Options { segment_bytes: Some(SEGMENT), begun: true, ..options() };
     let data = Data { root: root.to_owned(), options };
@@ -40,7 +41,7 @@ fn small(root: &Path) -> (Data, Truth) {
     (data, truth)
 }
 
-/// A snapshot with a few leases in it, and the entry that it ends at.
+/// A snapshot with a few leases, and its last entry.
 async fn restored() -> (File, LogId) {
     let old = Disks::default();
     let member = old.start(options()).await.unwrap();
@@ -70,7 +71,7 @@ async fn restored() -> (File, LogId) {
     ((format!("snapshots/{name}"), bytes), last)
 }
 
-/// What a restore leaves, but with small segments.
+/// Creates the files of a restore, but with small segments.
 fn begin(data: &Data, ((name, bytes), last): (File, LogId)) {
     for room in crate::folder::ROOMS {
         std::fs::create_dir_all(data.root.join(room)).unwrap();
@@ -89,14 +90,14 @@ fn begin(data: &Data, ((name, bytes), last): (File, LogId)) {
     log.stop();
 }
 
-/// What became of one damage.
+/// The result of opening a damaged folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     Refused,
     Harmless,
 }
 
-/// What one byte of a file becomes.
+/// A way to damage a file at one byte.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     Xor(u8),
@@ -121,20 +122,21 @@ fn mend(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
     }
 }
 
-/// Opens what is damaged at byte `at` of a file. The log is read on its own where the damage is there: the table follows from it.
+/// Opens a folder that is damaged at byte `at` of a file. For a damaged segment it reads only the
+/// log, which determines the table.
 fn judge(data: &Data, truth: &Truth, (name, _): &File, at: usize, how: Damage) -> Class {
     let what = || format!("{name} byte {at} {how:?}");
     let (path, byte) = match name.starts_with("log/") {
         true => match data.log() {
             Ok(found) => {
-                assert!(truth.is_log(&found), "{}: something is gone, and nothing is said", what());
+                assert!(truth.is_log(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place_in_log(&error),
         },
         false => match data.state() {
             Ok(found) => {
-                assert!(truth.is_state(&found), "{}: something is gone, and nothing is said", what());
+                assert!(truth.is_state(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place(&error),
@@ -145,7 +147,7 @@ fn judge(data: &Data, truth: &Truth, (name, _): &File, at: usize, how: Damage) -
     Class::Refused
 }
 
-/// Every damage of one file, on a copy of the folder, and how often each came to what.
+/// Tries every damage of one file on a copy of the folder, and counts the results.
 fn sweep(data: &Data, truth: &Truth, file: &File) -> BTreeMap<Class, usize> {
     let mut classes = BTreeMap::new();
     for (at, how) in (0..file.1.len()).flat_map(|at| DAMAGES.map(|how| (at, how))) {
@@ -153,12 +155,12 @@ fn sweep(data: &Data, truth: &Truth, file: &File) -> BTreeMap<Class, usize> {
         *classes.entry(judge(data, truth, file, at, how)).or_default() += 1;
         mend(data, file, at, how);
     }
-    assert!(data.files().contains(file), "{} is as it was again", file.0);
+    assert!(data.files().contains(file), "{} is restored", file.0);
     classes
 }
 
 #[test]
-fn every_byte_flipped_or_cut_off_is_refused_by_name_or_harmless() {
+fn every_damaged_byte_is_reported_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
     let (data, truth) = small(&parent.path().join("data"));
     let files = data.files();
@@ -180,10 +182,10 @@ fn every_byte_flipped_or_cut_off_is_refused_by_name_or_harmless() {
         assert_eq!(classes.values().sum::<usize>(), all);
         let refused = classes.get(&Class::Refused).copied().unwrap_or(0);
         match (name.starts_with("log/"), is_written(name, bytes)) {
-            // Cut anywhere, and flipped wherever it says something.
+            // Every truncation is rejected, and so is every flip of a used byte.
             (true, true) => assert!(refused > 2 * bytes.len(), "{name}: {classes:?}"),
-            (true, false) => assert_eq!(refused, 0, "{name} was only made ahead of time"),
-            (false, _) => assert_eq!(refused, all, "no byte of a snapshot means nothing"),
+            (true, false) => assert_eq!(refused, 0, "{name} is only a spare"),
+            (false, _) => assert_eq!(refused, all, "every byte of a snapshot is checked"),
         }
         segments += usize::from(is_written(name, bytes));
         snapshots += usize::from(name.starts_with("snapshots/"));
@@ -192,7 +194,7 @@ fn every_byte_flipped_or_cut_off_is_refused_by_name_or_harmless() {
 }
 
 #[test]
-fn a_member_starts_where_it_is_harmless_and_leaves_all_as_it_is_where_it_refuses() {
+fn damaged_member_starts_intact_or_refuses_without_changes() {
     let parent = tempfile::tempdir().unwrap();
     let (data, truth) = small(&parent.path().join("data"));
     let mut starts = BTreeMap::from([(Class::Refused, 0), (Class::Harmless, 0)]);

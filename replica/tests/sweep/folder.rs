@@ -1,4 +1,4 @@
-//! A member's folders on the real disk, what opening them finds, and what it must.
+//! A member's data folder on a real disk, and its expected contents.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,27 +10,27 @@ use replica::{Backup, Home, Options, SnapshotError, StartError};
 
 use crate::common::*;
 
-/// One life of a member, in a runtime of its own. It ends with all that the member has begun: a snapshot that is being written when it
-/// stops is written to its end, and no later member in the same folder meets it.
+/// Runs one incarnation of a member in its own runtime. Dropping the runtime waits for a snapshot
+/// in progress, so that it cannot interfere with the next incarnation.
 pub(crate) fn incarnation<T>(goes_on: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(goes_on)
 }
 
-/// The two folders of a member, and files in them.
+/// The subfolders of a data folder.
 pub(crate) const ROOMS: [&str; 2] = ["log", "snapshots"];
 
-/// A member's data, on the disk for as long as this lives.
+/// A member's data folder and options.
 pub(crate) struct Data {
     pub(crate) root: PathBuf,
     pub(crate) options: Options,
 }
 
-/// A file as it stands: its path below the root, and its bytes.
+/// A file's relative path and contents.
 pub(crate) type File = (String, Vec<u8>);
 
 impl Data {
-    /// A copy of it elsewhere.
+    /// Copies the folder to `root`.
     pub(crate) fn copy(&self, root: &Path) -> Data {
         let copy = Data { root: root.to_owned(), options: self.options.clone() };
         for room in ROOMS {
@@ -48,14 +48,14 @@ impl Data {
         fs::remove_file(self.root.join(name)).unwrap();
     }
 
-    /// Every file, by name.
+    /// All files, sorted by name.
     pub(crate) fn files(&self) -> Vec<File> {
         let mut files = Vec::new();
         for room in ROOMS {
             for entry in fs::read_dir(self.root.join(room)).unwrap() {
                 let path = entry.unwrap().path();
                 let name = format!("{room}/{}", path.file_name().unwrap().to_str().unwrap());
-                // A member that runs may have taken it away, or given it its name.
+                // A running member may have removed or renamed the file.
                 files.extend(fs::read(path).ok().map(|bytes| (name, bytes)));
             }
         }
@@ -73,14 +73,14 @@ impl Data {
         self.files().into_iter().rfind(|(name, bytes)| is_written(name, bytes)).unwrap().0
     }
 
-    /// What its log holds.
+    /// Reads the log.
     pub(crate) fn log(&self) -> Result<Recovered, OpenError> {
         let identity = Identity { cluster: self.options.cluster, node: self.options.member, group: 0 };
         let options = log::Options { segment_bytes: 4096, expect: Expect::Log, ..log::Options::default() };
         log::read(self.disk("log"), identity, options)
     }
 
-    /// What it holds, table and all; nothing is changed.
+    /// Reads the whole state without changing any file.
     pub(crate) fn state(&self) -> Result<Backup, StartError> {
         Backup::of_survivor(&self.home())
     }
@@ -99,12 +99,12 @@ impl Data {
     }
 }
 
-/// Whether it is a segment in which anything stands behind its header, and the rest of that one's sector.
+/// Whether the file is a segment with data after its header sector.
 pub(crate) fn is_written(name: &str, bytes: &[u8]) -> bool {
     name.ends_with(".log") && bytes.get(512..).is_some_and(|batches| batches.iter().any(|byte| *byte != 0))
 }
 
-/// What was acknowledged: names, and who holds each by which token; and how far the log had come.
+/// The acknowledged state: the held names with their tokens, and the log.
 pub(crate) struct Truth {
     held: Vec<(String, Token)>,
     log: Recovered,
@@ -125,7 +125,7 @@ impl Truth {
 
     /// Whether a log holds all that was written to it.
     pub(crate) fn is_log(&self, found: &Recovered) -> bool {
-        // Behind the last batch a write may have begun that nobody was told of, as far as the bytes say.
+        // Damage after the last batch can look like an unacknowledged torn write.
         let cut_of_nothing = found.cut.as_ref().is_none_or(|cut| cut.kind == CutKind::Torn);
         let marks = (found.vote, found.committed, found.purged);
         cut_of_nothing
@@ -133,7 +133,8 @@ impl Truth {
             && found.entries == self.log.entries
     }
 
-    /// Whether a log ends earlier than it did, and holds nothing else than was written to it. What was given back since may be there.
+    /// Whether `found` is a strict prefix of the expected log. It may also have entries that were
+    /// purged later.
     pub(crate) fn begins_with(&self, found: &Recovered) -> bool {
         let ours = &self.log.entries;
         let first = ours.first().map_or(0, |entry| entry.id.index);
@@ -147,8 +148,8 @@ impl Truth {
             == (self.index, self.revision, self.held.len() as u64)
     }
 
-    /// Starts a member on `data`, where every grant must be as it was acknowledged; or tells why it does not start, and nothing was
-    /// changed then.
+    /// Starts a member on `data`, and checks that it has every acknowledged grant. If it refuses to
+    /// start, checks that no file changed and returns the error.
     pub(crate) fn started(&self, data: &Data) -> Result<(), String> {
         incarnation(self.start_and_look(data))
     }
@@ -174,14 +175,14 @@ impl Truth {
     }
 }
 
-/// The file that an error names, and the byte in it where it has one.
+/// The file that an error names, and its offset if any.
 pub(crate) fn place(error: &StartError) -> (String, Option<u64>) {
     match error {
         StartError::Log(error) => place_in_log(error),
         StartError::Snapshot(SnapshotError::Damaged { path, offset, .. }) => (path.clone(), Some(*offset)),
         StartError::Snapshot(SnapshotError::NoSnapshot { path }) => (path.clone(), Some(0)),
         StartError::Gap { path, .. } => (path.clone(), None),
-        error => panic!("no damage is said so: {error}"),
+        error => panic!("unexpected error: {error}"),
     }
 }
 
@@ -192,6 +193,6 @@ pub(crate) fn place_in_log(error: &OpenError) -> (String, Option<u64>) {
         OpenError::WrongLength { file, found, .. } => (file.clone(), Some(*found)),
         OpenError::MissingSegment { file, .. } => (file.clone(), None),
         OpenError::NoLog { folder } => (folder.clone(), None),
-        error => panic!("no damage is said so: {error}"),
+        error => panic!("unexpected error: {error}"),
     }
 }

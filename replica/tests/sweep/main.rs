@@ -1,8 +1,10 @@
-//! A data folder of a real member, damaged: every byte of every file, and every file lost or put back from an older copy. Opening it
-//! refuses, and names the file and where it can the byte; or everything that was acknowledged is there. Nothing is lost in silence,
-//! but where docs/contract.md says so.
+//! Damages a real member's data folder: corrupts every byte, deletes every file, and replaces every
+//! file with an older copy.
+//!
+//! Opening the folder must either keep all acknowledged data, or fail and name the file and, if
+//! possible, the offset. docs/contract.md lists the exceptions.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on must stop")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests may panic")]
 
 #[path = "../common/mod.rs"]
 mod common;

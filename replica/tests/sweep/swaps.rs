@@ -1,4 +1,4 @@
-//! Every file lost, and every file put back from an older copy beside newer ones.
+//! Deletes each file of a data folder, or replaces it with an older copy.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,16 +8,18 @@ use replica::Options;
 use crate::common::*;
 use crate::folder::{Data, Truth, incarnation};
 
-/// Entries that stay in the log behind a snapshot, with room to spare.
+/// More entries than the log retains after a snapshot.
 const ENTRIES: usize = 550;
 
-/// A member that was stopped several times, and its folder as it was each time. It has made snapshots and given back segments.
+/// Runs a member several times, so that it takes snapshots and purges segments. Copies its folder
+/// after each stop.
 fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
     let options = Options { segment_bytes: Some(8 * 1024), snapshot_log_bytes: 24 * 1024, ..options() };
     let mut data = Data { root: parent.join("data"), options };
     let (mut copies, mut held) = (Vec::new(), Vec::new());
     let mut seq = 0;
-    // A little and much in turn, so that a segment and a snapshot are there before and after.
+    // Alternate short and long runs, so that some segments and snapshots appear in consecutive
+    // copies.
     for more in [2, 350, 3, ENTRIES, 3, 300, 3].into_iter().chain(std::iter::repeat(3)) {
         let before = if data.root.exists() { newest_snapshot(&data) } else { None };
         incarnation(async {
@@ -30,14 +32,14 @@ fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
                 held.retain(|(other, _)| *other != name);
                 held.push((name, granted));
             }
-            // What was begun is to be there, so that the copies differ by a whole snapshot.
+            // Wait for the snapshot in progress, so that the copies differ by a complete snapshot.
             while more > 300 && newest_snapshot(&data) == before {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
             member.stop().await;
         });
         data.options.begun = true;
-        // Until there is an older copy of the last segment too.
+        // Stop once an older copy of the tail segment exists.
         if copies.len() >= 7 && copies.last().is_some_and(|copy: &Data| copy.tail() == data.tail()) {
             break;
         }
@@ -47,7 +49,8 @@ fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
     (data, copies, truth)
 }
 
-/// Whether it is refused, and in which words: with the path of a file of that room. Panics where something is lost in silence.
+/// Returns the startup error, if any, which must name a path in the damaged subfolder. Panics on
+/// silent data loss.
 fn judge(data: &Data, truth: &Truth, name: &str, what: &str) -> Option<String> {
     let error = truth.started(data).err()?;
     let room = name.split('/').next().unwrap();
@@ -56,7 +59,7 @@ fn judge(data: &Data, truth: &Truth, name: &str, what: &str) -> Option<String> {
 }
 
 #[test]
-fn a_file_that_is_missing_is_refused_by_name_or_harmless() {
+fn missing_file_is_reported_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
     let (data, _, truth) = grown(parent.path());
     let mut files = data.files();
@@ -67,13 +70,13 @@ fn a_file_that_is_missing_is_refused_by_name_or_harmless() {
         copy.remove(name);
         match judge(&copy, &truth, name, name) {
             None => harmless.push(name.as_str()),
-            // Of a snapshot nothing but its absence is known.
+            // The error cannot know the name of a missing snapshot.
             Some(error) => {
                 assert!(error.contains(name) || error.contains("there is no snapshot"), "{name}: {error}")
             }
         }
     }
-    // Only what was made ahead of time holds nothing.
+    // Only the spare may be lost without harm.
     let tail = data.tail();
     assert!(
         harmless.iter().all(|name| *name > tail.as_str() && name.starts_with("log/")),
@@ -83,7 +86,7 @@ fn a_file_that_is_missing_is_refused_by_name_or_harmless() {
 }
 
 #[test]
-fn an_older_copy_of_a_file_is_refused_or_harmless_but_for_that_of_the_last_segment() {
+fn older_file_is_rejected_or_harmless_except_the_tail() {
     let parent = tempfile::tempdir().unwrap();
     let (data, copies, truth) = grown(parent.path());
     let files = data.files();
@@ -112,10 +115,11 @@ fn an_older_copy_of_a_file_is_refused_or_harmless_but_for_that_of_the_last_segme
     assert!(classes.values().sum::<usize>() >= 10, "{classes:?}");
 }
 
-/// What the log cannot see, and docs/contract.md says so: its last segment as it was. No other file says how far it had come.
+/// The exception in docs/contract.md: an older copy of the tail segment is undetectable, because no
+/// other file records its length.
 fn assert_is_an_earlier_end(mixed: &Data, truth: &Truth, what: &str) {
     let found = mixed.log().unwrap_or_else(|error| panic!("{what}: {error}"));
-    assert!(truth.begins_with(&found), "{what}: what is there is not what was");
+    assert!(truth.begins_with(&found), "{what}: the log is not a prefix of the original");
 }
 
 #[test]
@@ -132,16 +136,17 @@ fn older_snapshots_are_never_taken_for_the_newest() {
     let (mut gaps, mut harmless) = (0, 0);
     for (number, (name, bytes)) in older.iter().enumerate() {
         let at = |what: &str| parent.path().join(format!("{what}-{number}"));
-        // Under the newest one's name.
+        // The older snapshot has the newest one's name.
         let renamed = data.copy(&at("renamed"));
         renamed.put(&newest, bytes);
-        let error = judge(&renamed, &truth, &newest, name).expect("another's name is refused");
+        let error = judge(&renamed, &truth, &newest, name).expect("a wrong name is rejected");
         let own = name.rsplit('/').next().unwrap();
         assert!(
             error.contains(&newest) && error.contains(&format!("its header is that of {own}")),
             "{error}"
         );
-        // In its place, under its own name: refused where the log has given back what follows it.
+        // The older snapshot replaces the newest, under its own name. This fails if the entries
+        // after it are purged.
         let replaced = data.copy(&at("replaced"));
         replaced.remove(&newest);
         replaced.put(name, bytes);
@@ -152,7 +157,7 @@ fn older_snapshots_are_never_taken_for_the_newest() {
             }
             None => harmless += 1,
         }
-        // Beside it: the newer one counts, and the older one goes.
+        // Both exist. The newest is used, and the older one is deleted.
         let beside = data.copy(&at("beside"));
         beside.put(name, bytes);
         assert_eq!(judge(&beside, &truth, name, name), None);
@@ -166,13 +171,13 @@ fn newest_snapshot(data: &Data) -> Option<String> {
     data.files().into_iter().map(|(name, _)| name).rfind(|name| is_snapshot(name))
 }
 
-/// What one that is being written leaves is none.
+/// Whether `name` is a complete snapshot.
 fn is_snapshot(name: &str) -> bool {
     name.starts_with("snapshots/") && !name.ends_with(".tmp")
 }
 
 #[test]
-fn the_last_segment_from_an_older_copy_is_a_log_that_ends_there() {
+fn older_tail_segment_reads_as_a_shorter_log() {
     let parent = tempfile::tempdir().unwrap();
     let mut data = Data { root: parent.path().join("data"), options: options() };
     let (mut held, mut older) = (Vec::new(), Vec::new());

@@ -1,6 +1,6 @@
-//! Records and segments of any bytes, and what stands under checksums that are right.
+//! Tests the record and segment parsers with arbitrary input, with and without valid checksums.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -14,7 +14,7 @@ fn planned(kind: u8, flags: u8, term: u8, index: u8, body: &[u8]) -> Vec<u8> {
     [&[kind, flags, term, index, body.len() as u8], body].concat()
 }
 
-/// The plan of a sound segment: a checkpoint, then records that follow each other.
+/// The plan of a valid segment: a checkpoint and a consistent sequence of records.
 fn sound() -> Vec<u8> {
     let checkpoint = Checkpoint { next: 3, ..Checkpoint::default() }.encode();
     [
@@ -32,7 +32,7 @@ fn sound() -> Vec<u8> {
     .concat()
 }
 
-/// Records that are likely to be understood, in any order.
+/// Plausible records in random order.
 fn plan() -> impl Strategy<Value = Vec<u8>> {
     let small = || prop_oneof![0_u8..6, Just(255)];
     let flags = prop_oneof![4 => 0_u8..4, 1 => Just(128_u8), 1 => any::<u8>()];
@@ -47,7 +47,7 @@ fn plan() -> impl Strategy<Value = Vec<u8>> {
         .prop_map(|records| records.concat())
 }
 
-/// A record of these fields, under checksums that are right.
+/// A record with these fields and valid checksums.
 fn sealed_record(kind: u8, flags: u8, term: u64, index: u64, body: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
     put(&Head { kind, flags, term, index }, 0, &mut bytes, |into| into.extend_from_slice(body)).unwrap();
@@ -56,37 +56,37 @@ fn sealed_record(kind: u8, flags: u8, term: u64, index: u64, body: &[u8]) -> Vec
 
 proptest! {
     #[test]
-    fn bytes_of_any_kind_are_the_record_that_they_say_or_none(bytes in vec(any::<u8>(), 0..200)) {
+    fn random_bytes_are_rejected_or_round_trip(bytes in vec(any::<u8>(), 0..200)) {
         within_bounds(&bytes, record);
         within_bounds(&bytes, segment);
     }
 
     #[test]
-    fn a_sealed_record_is_what_its_fields_say_or_none(
+    fn random_record_is_rejected_or_round_trips(
         kind in 0_u8..9, flags in 0_u8..5, term in any::<u64>(), index in any::<u64>(), body in vec(0_u8..16, 0..70),
     ) {
         record(&sealed_record(kind, flags, term, index, &body));
     }
 
     #[test]
-    fn sealed_records_in_any_order_are_a_log_or_refused(plan in plan()) {
+    fn random_record_order_is_rejected_or_consistent(plan in plan()) {
         let segment = sealed(&plan);
         within_bounds(&segment, self::segment);
     }
 
     #[test]
-    fn a_sound_segment_that_was_changed_before_it_was_sealed_is_a_log_or_refused(edits in edits()) {
+    fn mutated_plan_is_rejected_or_consistent(edits in edits()) {
         let segment = sealed(&edited(sound(), &edits));
         within_bounds(&segment, self::segment);
     }
 
     #[test]
-    fn a_segment_that_was_changed_behind_its_header_is_never_another(at in any::<prop::sample::Index>(), by in 1_u8..) {
+    fn corrupt_segment_yields_only_a_prefix(at in any::<prop::sample::Index>(), by in 1_u8..) {
         let bytes = sealed(&sound());
         let mut changed = bytes.clone();
         let at = SEGMENT_HEADER_BYTES + at.index(bytes.len() - SEGMENT_HEADER_BYTES);
         changed[at] ^= by;
-        // What is read is the same up to somewhere, and nothing else.
+        // The parsed records must be a prefix of the original ones.
         let (whole, found) = (entries(&bytes), entries(&changed));
         assert!(whole.starts_with(&found), "byte {at} by {by}: {found:?}");
     }
@@ -104,7 +104,7 @@ fn entries(segment: &[u8]) -> Vec<(Found, Vec<u8>)> {
 }
 
 #[test]
-fn what_is_sound_is_accepted() {
+fn valid_segment_is_accepted() {
     assert!(segment(&sealed(&sound())));
     assert_eq!(entries(&sealed(&sound())).len(), 10);
     for (kind, flags, term, index) in [(1, 0, 9, 9), (2, 0, 9, 9), (2, 1, 9, 9), (3, 0, 9, 9), (4, 0, 0, 0)] {
@@ -112,33 +112,33 @@ fn what_is_sound_is_accepted() {
     }
 }
 
-/// What it is; then kind, flags, term, index and body.
+/// Description, kind, flags, term, index and body.
 type Case<'a> = (&'a str, u8, u8, u64, u64, &'a [u8]);
 
 #[test]
-fn what_no_version_yet_has_written_is_refused_and_not_overlooked() {
+fn unknown_flags_and_fields_are_rejected() {
     let zeros = [0; 64];
     let none_committed = [&[4], &zeros[1..]].concat();
     let told_without_its_flag = [&[0], &zeros[1..24], &[1], &zeros[25..]].concat();
     let cases: [Case<'_>; 9] = [
         ("an entry with a flag", 1, 1, 5, 5, b"x"),
         ("a vote with a body", 2, 0, 5, 5, b"x"),
-        ("a vote with a flag of tomorrow", 2, 2, 5, 5, &[]),
-        ("a truncate that keeps nothing up to 7", 4, 0, 0, 7, &[]),
+        ("a vote with an unknown flag", 2, 2, 5, 5, &[]),
+        ("a truncate with an index but no flag", 4, 0, 0, 7, &[]),
         ("a truncate with a term", 4, 2, 5, 7, &[]),
         ("a checkpoint with an index", 6, 0, 0, 7, &zeros),
         ("a checkpoint that is short", 6, 0, 0, 0, &zeros[1..]),
-        ("a checkpoint with a mark that it says it has not", 6, 0, 0, 0, &told_without_its_flag),
+        ("a checkpoint with a commit mark but no flag", 6, 0, 0, 0, &told_without_its_flag),
         ("a closing mark with a term", 7, 0, 5, 7, &[]),
     ];
     for (what, kind, flags, term, index, body) in cases {
         assert!(!record(&sealed_record(kind, flags, term, index, body)), "{what}");
     }
-    assert!(record(&sealed_record(6, 0, 0, 0, &none_committed)), "and what it has written is accepted");
+    assert!(record(&sealed_record(6, 0, 0, 0, &none_committed)), "a valid checkpoint is accepted");
 }
 
 #[test]
-fn a_segment_header_of_no_version_or_with_more_in_it_is_none() {
+fn header_with_version_zero_or_reserved_bits_is_rejected() {
     let identity = Identity { cluster: 7, node: 1, group: 0 };
     let with = |version, zero| {
         let mut bytes = SegmentHeader { version, identity, number: 1, bytes: 4096 }.encode();
@@ -149,11 +149,11 @@ fn a_segment_header_of_no_version_or_with_more_in_it_is_none() {
     };
     assert!(with(FORMAT_VERSION, 0));
     assert!(!with(FORMAT_VERSION, 1) && !with(0, 0));
-    assert!(with(FORMAT_VERSION + 1, 1), "a newer version is told as that, whatever else it has");
+    assert!(with(FORMAT_VERSION + 1, 1), "a newer version may use the reserved bytes");
 }
 
 #[test]
-fn lengths_and_counts_that_promise_gigabytes_take_no_memory() {
+fn huge_lengths_and_counts_do_not_allocate() {
     let mut long = sealed_record(1, 0, 1, 1, b"");
     long[..4].fill(0xff);
     let crc = crc32c::crc32c(&long[..28]);
@@ -172,7 +172,7 @@ fn lengths_and_counts_that_promise_gigabytes_take_no_memory() {
 }
 
 #[test]
-fn numbers_at_their_ends_are_refused_and_do_not_wrap() {
+fn index_overflow_is_rejected() {
     let checkpoint = Checkpoint { next: u64::MAX, ..Checkpoint::default() }.encode();
     let last = [planned(6, 128, 0, 0, &checkpoint), planned(1, 0, 1, 255, b"")].concat();
     assert!(!records(&last), "no index follows the last one");
