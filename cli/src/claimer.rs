@@ -17,10 +17,10 @@ use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
 use loadtest::{LinesTo, Run, RunError, Style};
 
 use crate::connect::ENDPOINTS_DEFAULT;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, end_of};
 use crate::output::{json_line, say, write_out};
 use crate::parse::{self, Endpoints};
-use crate::signals::{Held, end_of};
+use crate::signals::Held;
 use crate::trust::Trust;
 use crate::usage::is_given;
 

@@ -18,10 +18,8 @@ use std::process::ExitCode;
 
 use api::Kind;
 use api::rules::{Quoted, Shown};
-use nix::sys::signal::Signal;
+use nix::sys::signal::{SigSet, Signal, raise};
 use serde_json::json;
-
-use crate::output::json_line;
 
 /// How the process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +50,7 @@ impl Exit {
             Exit::Unavailable => 3,
             Exit::Unknown => 4,
             Exit::Command(code) => code,
-            Exit::Signal(signal) => crate::signals::end_of(signal),
+            Exit::Signal(signal) => end_of(signal),
         }
     }
 }
@@ -121,12 +119,12 @@ impl Failure {
 
     /// The output for `--json`: the HTTP error body if a server sent the problem, otherwise the
     /// code and message.
-    pub(crate) fn body(&self) -> std::io::Result<String> {
+    pub(crate) fn body(&self) -> serde_json::Result<String> {
         match &self.problem {
-            Some(problem) => json_line(&api::ErrorBody { error: api::Problem::clone(problem) }),
+            Some(problem) => serde_json::to_string(&api::ErrorBody { error: api::Problem::clone(problem) }),
             None => {
                 let message = input::secret::hidden(&self.message);
-                json_line(&json!({ "error": { "code": self.code, "message": message } }))
+                serde_json::to_string(&json!({ "error": { "code": self.code, "message": message } }))
             }
         }
     }
@@ -163,6 +161,16 @@ pub(crate) fn quoted(value: &str) -> String {
 /// Escapes control characters except newlines, so that the text cannot control the terminal.
 pub(crate) fn escaped(text: &str) -> String {
     text.split('\n').map(|line| Shown(line).to_string()).collect::<Vec<_>>().join("\n")
+}
+
+/// Terminates the process with `signal`.
+pub(crate) fn end_of(signal: Signal) -> ! {
+    let mut alone = SigSet::empty();
+    alone.add(signal);
+    let _ = alone.thread_unblock();
+    let _ = raise(signal);
+    // The signal is ignored, as in a script's background job. Use the shell's code for it.
+    std::process::exit(128 + signal as i32)
 }
 
 #[cfg(test)]

@@ -241,9 +241,9 @@ fn end(result: Result<Exit, Failure>, json: bool) -> ExitCode {
         Ok(exit) => exit.into(),
         Err(failure) => {
             say(&failure);
-            if json {
+            if json && let Ok(body) = failure.body() {
                 // Ignore a write error: the failure is already on stderr.
-                let _ = failure.body().and_then(|line| write_out(line.as_bytes()));
+                let _ = write_out((body + "\n").as_bytes());
             }
             failure.exit.into()
         }

@@ -16,8 +16,6 @@ use client::Endpoint;
 use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
 
-use crate::run::TTL_MIN as RUN_TTL_MIN;
-
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;
 
@@ -145,12 +143,12 @@ fn ttl_note(min: Duration) -> String {
     )
 }
 
-/// A ttl under which a command can be ended in time, which is longer than any namespace must allow.
-pub(crate) fn run_ttl() -> impl TypedValueParser<Value = Duration> {
+/// The ttl of `tenure run`, which has a higher minimum than other commands.
+pub(crate) fn run_ttl(min: Duration) -> impl TypedValueParser<Value = Duration> {
     let max = Duration::from_nanos(TTL_MAX.as_nanos());
     text(move |value| {
         let why = "a shorter lease leaves too little time to stop the command";
-        duration(value, "bad_ttl", RUN_TTL_MIN, max, &format!(" ({}: {why})", GoDuration::from(RUN_TTL_MIN)))
+        duration(value, "bad_ttl", min, max, &format!(" ({}: {why})", GoDuration::from(min)))
     })
 }
 

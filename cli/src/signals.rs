@@ -5,7 +5,7 @@
 
 use std::future::Future;
 
-use nix::sys::signal::{SigSet, Signal, raise};
+use nix::sys::signal::{SigSet, Signal};
 use tokio::sync::oneshot;
 
 use crate::connect::runtime;
@@ -60,16 +60,6 @@ pub(crate) fn unless_ended<T>(
             Ok(signal) = signal => ended(signal),
         }
     })
-}
-
-/// Terminates the process with `signal`.
-pub(crate) fn end_of(signal: Signal) -> ! {
-    let mut alone = SigSet::empty();
-    alone.add(signal);
-    let _ = alone.thread_unblock();
-    let _ = raise(signal);
-    // The signal is ignored, as in a script's background job. Use the shell's code for it.
-    std::process::exit(128 + signal as i32)
 }
 
 fn both() -> SigSet {

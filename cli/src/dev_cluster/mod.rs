@@ -15,6 +15,7 @@
 mod member;
 mod observers;
 mod plan;
+mod process;
 mod secured;
 
 use std::io;
@@ -27,8 +28,8 @@ use nix::unistd::Pid;
 
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, Next, print, print_line, say};
-use member::Running;
 use plan::{Plan, Wanted};
+use process::Running;
 
 /// The default of `--data`.
 const FOLDER: &str = "tenure-cluster";
@@ -89,7 +90,7 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
         load_test_any_holder: args.load_test_any_holder,
     };
     let plan = Plan::open(&args.data, wanted)?;
-    let mut cluster = Cluster { args, program: member::program()?, plan, running: Vec::new() };
+    let mut cluster = Cluster { args, program: process::program()?, plan, running: Vec::new() };
     cluster.start()?;
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);

@@ -6,7 +6,8 @@ use std::time::Duration;
 use api::{Call, ChangeMembers, MemberChange, Reply};
 use client::{Endpoint, Options, Session};
 
-use super::plan::{Member, Plan};
+use super::member::Member;
+use super::plan::Plan;
 use crate::connect::{misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::say;

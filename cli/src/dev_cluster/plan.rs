@@ -10,6 +10,7 @@ use client::Tls;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpSocket;
 
+use super::member::Member;
 use super::secured;
 use crate::exit::{Failure, quoted};
 
@@ -55,20 +56,6 @@ struct Kept {
     /// Whether clients and peers use TLS.
     #[serde(default)]
     tls: bool,
-}
-
-/// A member's entry in `cluster.json`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Member {
-    pub(super) id: u64,
-    /// Where clients connect.
-    pub(super) clients: SocketAddr,
-    /// Where the other members connect.
-    pub(super) peers: SocketAddr,
-    /// An observer is added once the voters are running. It has no vote until an operator promotes
-    /// it.
-    #[serde(default)]
-    pub(super) observer: bool,
 }
 
 impl Wanted {

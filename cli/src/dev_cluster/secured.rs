@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use client::{OwnFiles, Tls, TlsFiles};
 use server::{Further, Host, Init};
 
-use super::plan::Member;
+use super::member::Member;
 use crate::exit::Failure;
 
 /// The subfolder for certificates.

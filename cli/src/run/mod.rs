@@ -61,7 +61,6 @@ use crate::connect::{Reach, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::parse;
-pub(crate) use schedule::TTL_MIN;
 
 use guarded::Guarded;
 use keep::Keep;
@@ -105,7 +104,7 @@ pub(crate) struct Run {
     holder: Option<String>,
     /// How long the grant lasts after each extend, at least 1s. If tenure dies, the command is
     /// terminated within this time.
-    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl())]
+    #[arg(long, default_value = "15s", allow_hyphen_values = true, value_parser = parse::run_ttl(schedule::TTL_MIN))]
     ttl: Duration,
     /// A value that readers of the lease can see, such as the holder's address.
     #[arg(long, value_parser = parse::value())]
