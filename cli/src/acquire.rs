@@ -14,7 +14,7 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::hold::{millis, show_grant};
 use crate::output::JsonFlag;
 use crate::parse;
-use crate::pinned::with_pins;
+use crate::pinned::explain_timeout;
 use crate::signals::unless_ended;
 use crate::wanted::Wanted;
 
@@ -70,16 +70,15 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
     let lease = (&session, args.reach.namespace.as_str(), wanted.name.as_str());
     let (reply, _) = announce::waiting(call, lease, Some(&by.holder), in_line).await;
     let reply = match reply {
-        Err(failure) => Err(not_acquired(failure, lease).await),
-        Ok(reply) => Ok(reply),
-    };
-    let reply = match reply {
         // The session confirms only grants for its own instance. A grant for `--instance` must be
         // confirmed here, before the confirmation timeout.
         Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &by, &grant).await,
         reply => reply,
     };
-    reply.map_err(|failure| doubt::with_remedy(failure, &args.reach, &wanted.name, &by))
+    match reply.map_err(|error| doubt::with_remedy(error, &args.reach, &wanted.name, &by)) {
+        Ok(reply) => Ok(reply),
+        Err(failure) => Err(explain_timeout(failure, lease, "acquired").await),
+    }
 }
 
 /// Confirms a grant from the queue: with a claim if there is a value to set, otherwise with an
@@ -89,7 +88,7 @@ async fn confirm(
     session: &Session,
     by: &Signature,
     grant: &api::Grant,
-) -> Result<Reply, Failure> {
+) -> Result<Reply, client::Failure> {
     let wanted = &args.wanted;
     let (namespace, name) = (grant.namespace.clone(), grant.name.clone());
     let call = match &wanted.value {
@@ -112,27 +111,7 @@ async fn confirm(
             deadline_ms: None,
         }),
     };
-    Ok(session.call(call, args.reach.patience).await?)
-}
-
-/// Why a lease was not acquired, also by `run`: the server names the field of its own call, where we name the flag, and who
-/// has the lease.
-pub(crate) async fn not_acquired(
-    failure: client::Failure,
-    (session, namespace, name): (&Session, &str, &str),
-) -> Failure {
-    let failure = Failure::from(failure);
-    let Some(problem) = failure.problem.as_ref().filter(|problem| problem.code == api::Code::StillHeld)
-    else {
-        return failure;
-    };
-    let by = problem.holder.as_ref().map(|holder| format!("; it is held by {}", quoted(holder)));
-    let message = format!(
-        "it was not this call's turn for lease {} within its --timeout{}: try again, or allow more time",
-        quoted(name),
-        by.unwrap_or_default()
-    );
-    with_pins(failure.saying(message), session, namespace, name).await
+    session.call(call, args.reach.patience).await
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

@@ -18,9 +18,8 @@ use crate::trust::Trust;
 /// The address of `tenure serve --dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
 
-/// What to do about a call that may have happened, where nothing more is known of it.
-pub(crate) const UNKNOWN_REMEDY: &str = ": repeat it, or look with get";
-
+/// The default advice after an unknown outcome.
+const UNKNOWN_REMEDY: &str = ". Retry it, or check with `tenure get`";
 /// The default timeout of a request, including the time to connect.
 pub(crate) const PATIENCE_DEFAULT: &str = "5s";
 
@@ -79,9 +78,14 @@ impl Way {
 
     /// Opens a session and makes one call.
     pub(crate) fn call(&self, call: Call) -> Result<Reply, Failure> {
+        self.call_with_remedy(call, UNKNOWN_REMEDY)
+    }
+
+    /// Like [`Self::call`], but appends `remedy` to the message if the outcome is unknown.
+    pub(crate) fn call_with_remedy(&self, call: Call, remedy: &str) -> Result<Reply, Failure> {
         runtime()?.block_on(async {
             let session = self.connect().await?;
-            Ok(session.call(call, self.patience).await?)
+            session.call(call, self.patience).await.map_err(|error| Failure::of_call(error, remedy))
         })
     }
 
@@ -127,6 +131,13 @@ impl Way {
 
 impl From<client::Failure> for Failure {
     fn from(failure: client::Failure) -> Failure {
+        Failure::of_call(failure, UNKNOWN_REMEDY)
+    }
+}
+
+impl Failure {
+    /// Converts a client error, and appends `remedy` to the message if the outcome is unknown.
+    pub(crate) fn of_call(failure: client::Failure, remedy: &str) -> Failure {
         match failure {
             client::Failure::Refused(problem) => problem.into(),
             client::Failure::Unavailable(Unavailable::Answered(problem)) => problem.into(),
@@ -142,7 +153,7 @@ impl From<client::Failure> for Failure {
             client::Failure::Unknown(doubt) => Failure {
                 exit: Exit::Unknown,
                 code: "unknown".to_owned(),
-                message: unknown(&doubt),
+                message: unknown(&doubt) + remedy,
                 problem: None,
             },
         }
@@ -161,7 +172,7 @@ fn unknown(doubt: &Unknown) -> String {
         times => format!("the request was sent {times} times but got no response"),
     };
     let last = doubt.last.as_ref().map(|problem| format!(" (a later response was: {problem})"));
-    format!("{sent}{}; it may have happened or may yet{UNKNOWN_REMEDY}", last.unwrap_or_default())
+    format!("{sent}{}; it may have taken effect, or may do so later", last.unwrap_or_default())
 }
 
 /// A unique holder name, `host:pid:random`. With a fixed default, two runs would be the same

@@ -3,7 +3,7 @@
 
 use server::shell_quoted as word;
 
-use crate::connect::{Reach, UNKNOWN_REMEDY};
+use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 
 /// The fields by which the cluster recognises a retry of a claim.
@@ -14,7 +14,8 @@ pub(crate) struct Signature {
 }
 
 /// Converts a failure, and adds the advice if the outcome is unknown.
-pub(crate) fn with_remedy(failure: Failure, reach: &Reach, name: &str, by: &Signature) -> Failure {
+pub(crate) fn with_remedy(error: client::Failure, reach: &Reach, name: &str, by: &Signature) -> Failure {
+    let failure = Failure::of_call(error, "");
     if failure.exit != Exit::Unknown {
         return failure;
     }
@@ -24,10 +25,11 @@ pub(crate) fn with_remedy(failure: Failure, reach: &Reach, name: &str, by: &Sign
         namespace => format!(" --namespace {}", word(namespace)),
     };
     let message = format!(
-        "lease {} at {}: {}: `tenure get {}{namespace}` shows it; to repeat it, add --holder {} --instance {instance} --seq {seq}",
+        "lease {} at {}: {}. Check with `tenure get {}{namespace}`; to retry safely, add \
+         --holder {} --instance {instance} --seq {seq}",
         quoted(name),
         reach.endpoints(),
-        failure.message.replace(UNKNOWN_REMEDY, ""),
+        failure.message,
         word(name),
         word(holder),
     );

@@ -89,7 +89,7 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
         match session.call(Call::Claim(claim), args.reach.patience).await {
             Ok(reply) => Ok(reply),
             Err(failure) => {
-                let failure = doubt::with_remedy(failure.into(), &args.reach, &wanted.name, &by);
+                let failure = doubt::with_remedy(failure, &args.reach, &wanted.name, &by);
                 Err(with_pins(failure, &session, &args.reach.namespace, &wanted.name).await)
             }
         }

@@ -7,7 +7,7 @@ use api::{Call, ChangeMembers, MemberChange, Reply};
 use clap::{Args, Subcommand};
 use input::duration::GoDuration;
 
-use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};
+use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
 use crate::invite;
 use crate::output::print;
@@ -165,10 +165,9 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     }
     let stale = matches!(args.verb, Verb::List { stale: true, .. });
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });
-    let done = reached.way.call(call).map_err(|mut failure| {
-        // A lease is not what was asked about.
-        failure.message = failure.message.replace(UNKNOWN_REMEDY, ": look with `tenure members list`");
-        if failure.code == "no_leader" && matches!(args.verb, Verb::List { .. }) {
+    let done = reached.way.call_with_remedy(call, ". Check with `tenure members list`");
+    let done = done.map_err(|mut failure| {
+        if failure.code == api::Code::NoLeader.as_str() && matches!(args.verb, Verb::List { .. }) {
             failure.message.push_str("; or use --stale for one member's local view");
         }
         failure

@@ -6,7 +6,7 @@ use api::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
 use clap::{Args, Subcommand};
 use input::duration::GoDuration;
 
-use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};
+use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print};
 use crate::parse;
@@ -79,11 +79,7 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
         }
     };
     let call = Call::Namespaces(ChangeNamespaces { change, deadline_ms: None });
-    let answer = reached.way.call(call).map_err(|mut failure| {
-        // A lease is not what was asked about.
-        failure.message = failure.message.replace(UNKNOWN_REMEDY, ": look with `tenure namespace list`");
-        failure
-    })?;
+    let answer = reached.way.call_with_remedy(call, ". Check with `tenure namespace list`")?;
     let Reply::Namespaces(namespaces) = answer else { return Err(misfit()) };
     show(&namespaces, reached.json)
 }

@@ -109,7 +109,7 @@ pub(crate) fn print_done(
         Err(error) => Err(Failure {
             exit: Exit::Unknown,
             code: "unknown".to_owned(),
-            message: format!("{deed}; its result could not be written: {}", cause(&error)),
+            message: format!("{deed}; its result could not be written: {error}"),
             problem: None,
         }),
     }
@@ -121,12 +121,6 @@ fn text(format: Format, titles: &[&str], rows: &[Vec<String>], json: &impl Seria
         Format::Plain => plain(rows),
         Format::Json => json_line(json)?,
     })
-}
-
-/// What the system said, without its number.
-fn cause(error: &io::Error) -> String {
-    let text = error.to_string();
-    text.split_once(" (os error").map_or(text.as_str(), |(cause, _)| cause).to_owned()
 }
 
 /// One JSON document on a line.

@@ -26,3 +26,24 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
     );
     failure.saying(message)
 }
+
+/// Rebuilds the message of a `still_held` failure from its fields, so that it names `--timeout`
+/// instead of the API's `timeout_ms`. `goal` is the state that was not reached, such as "free".
+pub(crate) async fn explain_timeout(
+    failure: Failure,
+    (session, namespace, name): (&Session, &str, &str),
+    goal: &str,
+) -> Failure {
+    let Some(problem) = failure.problem.as_ref().filter(|problem| problem.code == api::Code::StillHeld)
+    else {
+        return failure;
+    };
+    let held_by = problem.holder.as_ref().map(|holder| format!("; it is held by {}", quoted(holder)));
+    let message = format!(
+        "lease {} in namespace {} was not {goal} within --timeout{}. Retry, or allow more time",
+        quoted(name),
+        quoted(namespace),
+        held_by.unwrap_or_default()
+    );
+    with_pins(failure.saying(message), session, namespace, name).await
+}

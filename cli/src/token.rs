@@ -13,7 +13,7 @@ use clap::{Args, Subcommand};
 use input::duration::GoDuration;
 use server::Secret;
 
-use crate::connect::{Reached, UNKNOWN_REMEDY, misfit};
+use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 use crate::parse;
@@ -184,11 +184,7 @@ fn keep(path: &Path, secret: &Secret) -> Result<(), Failure> {
 
 fn ask(reached: &Reached, change: Option<TokenChange>) -> Result<Tokens, Failure> {
     let call = Call::Tokens(ChangeTokens { change, deadline_ms: None });
-    let answer = reached.way.call(call).map_err(|mut failure| {
-        // A lease is not what was asked about.
-        failure.message = failure.message.replace(UNKNOWN_REMEDY, ": look with `tenure token list`");
-        failure
-    })?;
+    let answer = reached.way.call_with_remedy(call, ". Check with `tenure token list`")?;
     match answer {
         Reply::Tokens(tokens) => Ok(tokens),
         _ => Err(misfit()),

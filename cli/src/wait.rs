@@ -11,7 +11,7 @@ use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, Of, print};
 use crate::parse;
-use crate::pinned::with_pins;
+use crate::pinned::explain_timeout;
 use crate::signals::unless_ended;
 
 /// Wait until a lease is free, without claiming it.
@@ -49,13 +49,10 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
     let free = session.wait(&args.reach.namespace, &args.name, args.after, args.timeout);
     let lease = (&session, args.reach.namespace.as_str(), args.name.as_str());
     let (free, _) = announce::waiting(free, lease, None, |_| waiting).await;
-    let failure = match free.into_result() {
-        Ok(free) => return Ok(free),
-        Err(failure) => Failure::from(failure),
-    };
-    // The server names the field of its own call.
-    let message = failure.message.replace("the wait's timeout_ms", "--timeout");
-    Err(with_pins(failure.saying(message), &session, &args.reach.namespace, &args.name).await)
+    match free.into_result() {
+        Ok(free) => Ok(free),
+        Err(error) => Err(explain_timeout(error.into(), lease, "free").await),
+    }
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

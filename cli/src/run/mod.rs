@@ -55,12 +55,12 @@ use input::duration::GoDuration;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
 
-use crate::acquire::not_acquired;
 use crate::announce::{self, Told};
 use crate::connect::{Reach, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::parse;
+use crate::pinned::explain_timeout;
 
 use guarded::Guarded;
 use keep::Keep;
@@ -236,7 +236,7 @@ async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
     let (guard, told) = announce::waiting(session.hold(acquire), lease, Some(&holder), in_line).await;
     let guard = match guard.into_result() {
         Ok(guard) => guard,
-        Err(failure) => return Err(not_acquired(failure, lease).await),
+        Err(failure) => return Err(explain_timeout(failure.into(), lease, "acquired").await),
     };
     if told == Told::Yes {
         say(format!("holding {} under token {}", quoted(&args.name), guard.token()));
