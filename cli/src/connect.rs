@@ -142,20 +142,10 @@ impl Failure {
             client::Failure::Refused(problem) => problem.into(),
             client::Failure::Unavailable(Unavailable::Answered(problem)) => problem.into(),
             client::Failure::Unavailable(Unavailable::Unreachable(tries)) if are_strangers(&tries) => {
-                Failure {
-                    exit: Exit::Refused,
-                    code: "unauthenticated".to_owned(),
-                    message: Unavailable::Unreachable(tries).to_string(),
-                    problem: None,
-                }
+                Failure::new(Exit::Refused, "unauthenticated", Unavailable::Unreachable(tries).to_string())
             }
             client::Failure::Unavailable(cause) => Failure::unavailable(cause.to_string()),
-            client::Failure::Unknown(doubt) => Failure {
-                exit: Exit::Unknown,
-                code: "unknown".to_owned(),
-                message: unknown(&doubt) + remedy,
-                problem: None,
-            },
+            client::Failure::Unknown(doubt) => Failure::unknown(unknown(&doubt) + remedy),
         }
     }
 }
@@ -198,14 +188,9 @@ pub(crate) fn runtime() -> Result<Runtime, Failure> {
 
 /// The failure for a reply of the wrong type, which suggests a different API version.
 pub(crate) fn misfit() -> Failure {
-    Failure {
-        exit: Exit::Unknown,
-        code: "unknown".to_owned(),
-        message: format!(
-            "unexpected response from the server (this client uses API version {}). The request may \
+    Failure::unknown(format!(
+        "unexpected response from the server (this client uses API version {}). The request may \
              have taken effect; check with `tenure get`",
-            api::VERSION
-        ),
-        problem: None,
-    }
+        api::VERSION
+    ))
 }

@@ -20,6 +20,7 @@ use api::Kind;
 use api::rules::{Quoted, Shown};
 use nix::sys::signal::{SigSet, Signal, raise};
 use serde_json::json;
+use server::ExitKind;
 
 /// How the process exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,28 +87,40 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
+    /// A failure that did not come from a server's problem.
+    pub(crate) fn new(exit: Exit, code: &str, message: impl Into<String>) -> Failure {
+        Failure { exit, code: code.to_owned(), message: message.into(), problem: None }
+    }
+
+    /// An error of the `server` crate.
+    pub(crate) fn of_kind(kind: ExitKind, error: impl fmt::Display) -> Failure {
+        match kind {
+            ExitKind::Refused => Failure::new(Exit::Refused, "refused", error.to_string()),
+            ExitKind::Usage => Failure::usage(error.to_string()),
+            ExitKind::Unavailable => Failure::unavailable(error.to_string()),
+        }
+    }
+
+    /// A request that may have taken effect.
+    pub(crate) fn unknown(message: impl Into<String>) -> Failure {
+        Failure::new(Exit::Unknown, "unknown", message)
+    }
+
     /// An invalid command line.
     pub(crate) fn usage(message: impl Into<String>) -> Failure {
-        Failure { exit: Exit::Usage, code: "usage".to_owned(), message: message.into(), problem: None }
+        Failure::new(Exit::Usage, "usage", message)
     }
 
     /// An interruption by a signal.
     pub(crate) fn interrupted(signal: Signal, message: String) -> Failure {
-        Failure { exit: Exit::Signal(signal), code: "interrupted".to_owned(), message, problem: None }
+        Failure::new(Exit::Signal(signal), "interrupted", message)
     }
 
     /// An unreachable cluster, or a local system error.
     pub(crate) fn unavailable(message: impl Into<String>) -> Failure {
-        Failure {
-            exit: Exit::Unavailable,
-            code: "unavailable".to_owned(),
-            message: message.into(),
-            problem: None,
-        }
+        Failure::new(Exit::Unavailable, "unavailable", message)
     }
-}
 
-impl Failure {
     /// Replaces the message, both on stderr and in JSON.
     pub(crate) fn saying(mut self, message: impl Into<String>) -> Failure {
         self.message = message.into();

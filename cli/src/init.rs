@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{ExitKind, FOLDER_DEFAULT, Further, Host, Init as Making, InitError, Made, Renew, shell_quoted};
+use server::{FOLDER_DEFAULT, Further, Host, Init as Making, InitError, Made, Renew, shell_quoted};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
@@ -213,11 +213,6 @@ fn sourced(folder: &Path) -> String {
 
 impl From<InitError> for Failure {
     fn from(error: InitError) -> Failure {
-        let (exit, code) = match error.exit_kind() {
-            ExitKind::Refused => (Exit::Refused, "refused"),
-            ExitKind::Usage => (Exit::Usage, "usage"),
-            ExitKind::Unavailable => (Exit::Unavailable, "unavailable"),
-        };
-        Failure { exit, code: code.to_owned(), message: error.to_string(), problem: None }
+        Failure::of_kind(error.exit_kind(), error)
     }
 }

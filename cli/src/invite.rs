@@ -64,5 +64,5 @@ fn check(id: u64, members: &Members) -> Result<(), Failure> {
 }
 
 fn refused(message: String) -> Failure {
-    Failure { exit: Exit::Refused, code: "members".to_owned(), message, problem: None }
+    Failure::new(Exit::Refused, "members", message)
 }

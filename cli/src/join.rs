@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use server::{Config, ExitKind, Flags, JoinError, Joined, ServeError, shell_quoted};
+use server::{Config, Flags, JoinError, Joined, ServeError, shell_quoted};
 
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
@@ -119,12 +119,9 @@ impl Join {
 
 impl From<JoinError> for Failure {
     fn from(error: JoinError) -> Failure {
-        let (exit, code) = match error.exit_kind() {
-            Some(ExitKind::Refused) => (Exit::Refused, "refused"),
-            Some(ExitKind::Usage) => (Exit::Usage, "usage"),
-            Some(ExitKind::Unavailable) => (Exit::Unavailable, "unavailable"),
-            None => (Exit::Unknown, "unknown"),
-        };
-        Failure { exit, code: code.to_owned(), message: error.to_string(), problem: None }
+        match error.exit_kind() {
+            Some(kind) => Failure::of_kind(kind, error),
+            None => Failure::unknown(error.to_string()),
+        }
     }
 }

@@ -172,12 +172,11 @@ fn present(args: &Revoke) -> Result<u64, Failure> {
             say(format!("revoking the grant of {}, token {}", quoted(&held.holder), held.token));
             Ok(held.token)
         }
-        None => Err(Failure {
-            exit: Exit::Refused,
-            code: "lost".to_owned(),
-            message: format!("{} is not held, so there is nothing to revoke", quoted(&args.name)),
-            problem: None,
-        }),
+        None => Err(Failure::new(
+            Exit::Refused,
+            "lost",
+            format!("{} is not held, so there is nothing to revoke", quoted(&args.name)),
+        )),
     }
 }
 

@@ -106,12 +106,7 @@ pub(crate) fn print_done(
             say(format!("{}; stdout was closed before the result was written", crate::exit::escaped(deed)));
             Ok(())
         }
-        Err(error) => Err(Failure {
-            exit: Exit::Unknown,
-            code: "unknown".to_owned(),
-            message: format!("{deed}; its result could not be written: {error}"),
-            problem: None,
-        }),
+        Err(error) => Err(Failure::unknown(format!("{deed}; its result could not be written: {error}"))),
     }
 }
 

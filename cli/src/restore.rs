@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use server::{ExitKind, RestoreError};
+use server::RestoreError;
 
 use crate::beginning::{Target, settings_of};
 use crate::exit::{Exit, Failure};
@@ -108,11 +108,6 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
 
 impl From<RestoreError> for Failure {
     fn from(error: RestoreError) -> Failure {
-        let (exit, code) = match error.exit_kind() {
-            ExitKind::Refused => (Exit::Refused, "refused"),
-            ExitKind::Usage => (Exit::Usage, "usage"),
-            ExitKind::Unavailable => (Exit::Unavailable, "unavailable"),
-        };
-        Failure { exit, code: code.to_owned(), message: error.to_string(), problem: None }
+        Failure::of_kind(error.exit_kind(), error)
     }
 }

@@ -289,12 +289,7 @@ fn ended(name: &str, why: &Why) -> Failure {
             format!("gave up lease {name}: the guardian process died or was suspended"),
         ),
     };
-    Failure {
-        exit,
-        code: code.to_owned(),
-        message: format!("{why}; the command was terminated"),
-        problem: None,
-    }
+    Failure::new(exit, code, format!("{why}; the command was terminated"))
 }
 
 /// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
@@ -310,7 +305,7 @@ fn stuck(what: &str) -> Failure {
         "{what}. The lease will expire after its ttl; after that, only the fencing token protects the \
          resource from surviving processes"
     );
-    Failure { code: "stuck".to_owned(), ..Failure::unavailable(message) }
+    Failure::new(Exit::Unavailable, "stuck", message)
 }
 
 /// Expiry counts as unavailable, and any other loss as refused.

@@ -206,7 +206,7 @@ fn check(args: &Run) -> Result<(), Failure> {
             "--health-every is {every}, but --ttl is {ttl}, so the lease would be extended without a \
              health check; use {ttl} or less"
         );
-        return Err(Failure { code: "bad_duration".to_owned(), ..Failure::usage(message) });
+        return Err(Failure::new(Exit::Usage, "bad_duration", message));
     }
     program::check(&args.command[0])
 }
