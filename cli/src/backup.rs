@@ -11,15 +11,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use client::{Fetched, fetch};
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::connect::{ENDPOINTS_DEFAULT, PATIENCE_DEFAULT, runtime};
+use crate::connect::{Way, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, print, say};
-use crate::parse::{self, Endpoints};
-use crate::trust::Trust;
 
 /// The download fails if the member sends nothing for this long.
 const SILENT_MAX: Duration = Duration::from_secs(30);
@@ -42,14 +39,8 @@ pub(crate) struct Backup {
     /// Verify FILE and print its summary, without contacting a cluster.
     #[arg(long, visible_alias = "verify")]
     check: bool,
-    /// Where the members are: HOST:PORT, with commas between, tried in this order; https://HOST:PORT by TLS.
-    #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
-    endpoints: Endpoints,
-    /// How long to try before giving up on a member that gives it.
-    #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
-    patience: Duration,
     #[command(flatten)]
-    trust: Trust,
+    cluster: Way,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -128,10 +119,7 @@ fn keep_on_stdout(args: &Backup) -> Result<Exit, Failure> {
 /// Downloads a backup into a file.
 fn take(args: &Backup, into: &mut File) -> Result<(), Failure> {
     runtime()?.block_on(async {
-        let (endpoints, patience) = (&args.endpoints.0, args.patience);
-        let (tls, token) = (args.trust.load(endpoints)?, args.trust.token(endpoints)?);
-        let who = (tls.as_ref(), token.as_ref());
-        let mut fetched: Fetched = fetch(endpoints, who, "/v1/backup", patience).await?;
+        let mut fetched = args.cluster.fetch("/v1/backup").await?;
         let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
         while let Some(piece) = fetched.piece(SILENT_MAX).await.map_err(broken)? {
             into.write_all(&piece).map_err(|error| unwritten(&args.file, &error))?;

@@ -21,7 +21,7 @@ pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
 /// The default advice after an unknown outcome.
 const UNKNOWN_REMEDY: &str = ". Retry it, or check with `tenure get`";
 /// The default timeout of a request, including the time to connect.
-pub(crate) const PATIENCE_DEFAULT: &str = "5s";
+const PATIENCE_DEFAULT: &str = "5s";
 
 /// The connection flags and `--namespace`, for commands on leases.
 #[derive(Clone, Debug, Args)]
@@ -87,6 +87,13 @@ impl Way {
             let session = self.connect().await?;
             session.call(call, self.patience).await.map_err(|error| Failure::of_call(error, remedy))
         })
+    }
+
+    /// Starts an HTTP download from the first member that responds.
+    pub(crate) async fn fetch(&self, path: &str) -> Result<client::Fetched, Failure> {
+        let endpoints = &self.endpoints.0;
+        let (tls, token) = (self.trust.load(endpoints)?, self.trust.token(endpoints)?);
+        Ok(client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
     }
 
     /// Opens a session.

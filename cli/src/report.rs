@@ -3,13 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::fetch;
 
-use crate::connect::{ENDPOINTS_DEFAULT, PATIENCE_DEFAULT, runtime};
+use crate::connect::{Way, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
-use crate::parse::{self, Endpoints};
-use crate::trust::Trust;
 
 /// The download fails if the member sends nothing for this long.
 const SILENT_MAX: Duration = Duration::from_secs(10);
@@ -24,14 +21,8 @@ const REPORT_BYTES_MAX: usize = 1024 * 1024;
 /// be stopped.
 #[derive(Debug, Args)]
 pub(crate) struct Report {
-    /// Where the members are: HOST:PORT, with commas between, tried in this order; https://HOST:PORT by TLS.
-    #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
-    endpoints: Endpoints,
-    /// How long to try before giving up.
-    #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
-    patience: Duration,
     #[command(flatten)]
-    trust: Trust,
+    cluster: Way,
 }
 
 pub(crate) fn report(args: &Report) -> Result<Exit, Failure> {
@@ -41,9 +32,7 @@ pub(crate) fn report(args: &Report) -> Result<Exit, Failure> {
 }
 
 async fn take(args: &Report) -> Result<Vec<u8>, Failure> {
-    let endpoints = &args.endpoints.0;
-    let (tls, token) = (args.trust.load(endpoints)?, args.trust.token(endpoints)?);
-    let mut fetched = fetch(endpoints, (tls.as_ref(), token.as_ref()), "/depengine", args.patience).await?;
+    let mut fetched = args.cluster.fetch("/depengine").await?;
     let mut text = Vec::new();
     let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
     while let Some(piece) = fetched.piece(SILENT_MAX).await.map_err(broken)? {
