@@ -10,11 +10,12 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use server::{Beginning, Flags, HasCa, NewCluster, Replacement, shell_quoted};
+use server::{Beginning, Flags, HasCa, NewCluster, Replacement};
 
 use crate::exit::Failure;
 use crate::output::say;
 use crate::serve;
+use crate::shell::quoted_path;
 
 /// The name of the configuration file in a member's folder.
 const SETTINGS: &str = "tenure.toml";
@@ -75,21 +76,21 @@ impl Target {
     pub(crate) fn to_start(&self, beginning: &Beginning) -> String {
         let config = beginning.whole.as_ref().map(|whole| whole.folder.join(SETTINGS));
         match self.config.as_ref().or(config.as_ref()) {
-            Some(config) => format!("tenure serve --config {}", quoted(config)),
-            None => format!("tenure serve --data {}", quoted(&beginning.data)),
+            Some(config) => format!("tenure serve --config {}", quoted_path(config)),
+            None => format!("tenure serve --data {}", quoted_path(&beginning.data)),
         }
     }
 
     /// Prints the steps that remain before other members can join.
     pub(crate) fn say_what_others_need(&self, beginning: &Beginning, made: &NewCluster) {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
-            let further = format!("tenure init --node N --join --host HOST --from {}", quoted(folder));
+            let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {
                 HasCa::Yes => say(format!("create folders for more members with `{further}`")),
                 HasCa::No => say(format!(
                     "adding members requires the key of the client CA, which this member does not \
                      have: copy ca/client.key to {}, then run `{further}`",
-                    quoted(&folder.join("ca/client.key"))
+                    quoted_path(&folder.join("ca/client.key"))
                 )),
                 HasCa::NotNeeded => {}
             }
@@ -141,8 +142,4 @@ fn beside(settings: &Path, done: &str) -> PathBuf {
     let mut name = own.file_name().unwrap_or_default().to_owned();
     name.push(format!("-{done}"));
     own.with_file_name(name)
-}
-
-fn quoted(path: &Path) -> String {
-    shell_quoted(&path.display().to_string())
 }

@@ -1,13 +1,14 @@
 //! `tenure ca`: rotates the CAs of a running cluster in three steps. The `server` crate changes the
 //! files; this module prints what to copy where, and the next step.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use server::{FOLDER_DEFAULT, add_authorities, retire_authorities, shell_quoted, switch_authorities};
+use server::{FOLDER_DEFAULT, add_authorities, retire_authorities, switch_authorities};
 
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
+use crate::shell::quoted_path;
 
 /// Rotate the CAs of a running cluster: add, switch, retire.
 ///
@@ -41,7 +42,7 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
     match &args.verb {
         Verb::Add(Folder { folder }) => {
             add_authorities(folder)?;
-            let dir = quoted(folder);
+            let dir = quoted_path(folder);
             say(format!(
                 "{dir}/ca/client.crt and {dir}/ca/peer.crt now contain the old and the new CAs. \
                  Replace both files on every member, and client.crt on every client (TENURE_CA). Wait \
@@ -51,7 +52,7 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         }
         Verb::Switch(Folder { folder }) => {
             switch_authorities(folder)?;
-            let dir = quoted(folder);
+            let dir = quoted_path(folder);
             say("The new CAs now sign certificates. Replace the certificates of every member and \
                  operator, using the first two commands below. A member reloads them within a minute, \
                  or at once on SIGHUP. When no old certificate is in use, run the third command:");
@@ -65,7 +66,7 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         }
         Verb::Retire(Folder { folder }) => {
             retire_authorities(folder)?;
-            let dir = quoted(folder);
+            let dir = quoted_path(folder);
             say(format!(
                 "{dir}/ca/client.crt and {dir}/ca/peer.crt now contain only the new CAs. Replace both \
                  files on every member, and client.crt on every client. New connections with an old \
@@ -74,8 +75,4 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
         }
     }
     Ok(Exit::Done)
-}
-
-fn quoted(folder: &Path) -> String {
-    shell_quoted(&folder.display().to_string())
 }

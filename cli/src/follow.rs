@@ -1,14 +1,11 @@
 //! `tenure watch`, `history` and `check`: lease events, past grants, and token validation.
 
-use std::time::Duration;
-
 use api::{Call, Event, Reply, What};
 use clap::Args;
-use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit};
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{Format, JsonFlag, Next, print, print_line, say};
+use crate::output::{Format, JsonFlag, Next, format_millis, print, print_line, say};
 use crate::parse;
 use crate::signals::unless_ended;
 
@@ -148,7 +145,6 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
         limit: Some(args.limit),
     };
     let Reply::Ends(ends) = args.reach.call(Call::History(call))? else { return Err(misfit()) };
-    let span = |millis| GoDuration::from(Duration::from_millis(millis)).to_string();
     let rows: Vec<Vec<String>> = ends
         .ends
         .iter()
@@ -161,9 +157,9 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
                 end.holder.clone(),
                 end.why.clone(),
                 reason.unwrap_or_else(|| "-".to_owned()),
-                span(end.ago_ms),
+                format_millis(end.ago_ms),
                 // The suffix distinguishes this duration from the previous column.
-                format!("{} left", span(end.remained_ms)),
+                format!("{} left", format_millis(end.remained_ms)),
             ]
         })
         .collect();
@@ -179,7 +175,7 @@ pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
     };
     let call = api::Check { namespace: args.reach.namespace.clone(), name: args.name.clone(), token };
     let Reply::Checked(checked) = args.reach.call(Call::Check(call))? else { return Err(misfit()) };
-    let remaining = GoDuration::from(Duration::from_millis(checked.remaining_ms)).to_string();
+    let remaining = format_millis(checked.remaining_ms);
     let row = vec![checked.token.to_string(), args.name.clone(), checked.holder.clone(), remaining];
     print(args.json.format(), &["TOKEN", "NAME", "HOLDER", "REMAINING"], &[row], &checked)?;
     Ok(Exit::Done)

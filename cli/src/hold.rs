@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
 use clap::Args;
-use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit, runtime};
 use crate::doubt;
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, Of, print_done, say};
+use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
 use crate::pinned::with_pins;
 use crate::wanted::Wanted;
@@ -161,9 +160,12 @@ pub(crate) fn show_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Exi
 }
 
 fn row(grant: &Grant) -> Vec<String> {
-    let [ttl, hold] =
-        [grant.ttl_ms, grant.hold_ms].map(|millis| GoDuration::from(Duration::from_millis(millis)));
-    vec![grant.token.to_string(), grant.name.clone(), ttl.to_string(), hold.to_string()]
+    vec![
+        grant.token.to_string(),
+        grant.name.clone(),
+        format_millis(grant.ttl_ms),
+        format_millis(grant.hold_ms),
+    ]
 }
 
 pub(crate) fn millis(length: Duration) -> u64 {

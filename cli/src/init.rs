@@ -6,12 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{FOLDER_DEFAULT, Further, Host, Init as Making, InitError, Made, Renew, shell_quoted};
+use server::{FOLDER_DEFAULT, Further, Host, Init as Making, InitError, Made, Renew};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::parse::{self, Voters};
+use crate::shell::{quoted_path, source_path};
 
 /// The default of `--operator`.
 const OPERATOR_DEFAULT: &str = "admin";
@@ -127,15 +128,15 @@ fn cluster(made: &Made) -> Result<Exit, Failure> {
     if !others.is_empty() {
         say("Create a folder for each of the other voters, and copy it to that voter's machine:");
         for id in others {
-            say(format!("  tenure init --node {id} --from {} --host HOST", quoted(&made.folder)));
+            say(format!("  tenure init --node {id} --from {} --host HOST", quoted_path(&made.folder)));
         }
     }
     say("Now run these commands, the last two in another terminal:");
     write_out(
         format!(
             "  tenure serve --config {}\n  . {}\n  tenure claim db/primary --holder me\n",
-            quoted(&made.folder.join("tenure.toml")),
-            sourced(&made.folder)
+            quoted_path(&made.folder.join("tenure.toml")),
+            source_path(&made.folder.join("operator.env"))
         )
         .as_bytes(),
     )?;
@@ -152,7 +153,8 @@ fn member(made: &Made, further: Further) -> Result<Exit, Failure> {
                 made.cluster
             ));
             write_out(
-                format!("  tenure serve --config {}\n", quoted(&made.folder.join("tenure.toml"))).as_bytes(),
+                format!("  tenure serve --config {}\n", quoted_path(&made.folder.join("tenure.toml")))
+                    .as_bytes(),
             )?;
         }
         Further::Joins => {
@@ -163,7 +165,7 @@ fn member(made: &Made, further: Further) -> Result<Exit, Failure> {
                  other two on the new machine:",
                 made.cluster
             ));
-            let config = quoted(&made.folder.join("tenure.toml"));
+            let config = quoted_path(&made.folder.join("tenure.toml"));
             write_out(
                 format!(
                     "  tenure members invite {member}\n  tenure join --config {config} --address HOST:PORT --token TOKEN\n  tenure \
@@ -195,20 +197,8 @@ fn operator(folder: &Path, name: &str) -> Result<Exit, Failure> {
          check the paths in operator.env, and run there:",
         folder.display()
     ));
-    write_out(format!("  . {}\n", sourced(folder)).as_bytes())?;
+    write_out(format!("  . {}\n", source_path(&folder.join("operator.env"))).as_bytes())?;
     Ok(Exit::Done)
-}
-
-fn quoted(path: &Path) -> String {
-    shell_quoted(&path.display().to_string())
-}
-
-/// A shell looks for a file without a slash in its PATH.
-fn sourced(folder: &Path) -> String {
-    match folder.is_absolute() {
-        true => quoted(&folder.join("operator.env")),
-        false => quoted(&Path::new(".").join(folder).join("operator.env")),
-    }
 }
 
 impl From<InitError> for Failure {

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use server::{Config, Flags, JoinError, Joined, ServeError, shell_quoted};
+use server::{Config, Flags, JoinError, Joined, ServeError};
 
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
-use crate::parse::{self, Token};
+use crate::parse;
+use crate::shell::quoted_path;
 
 const TITLES: &[&str] = &["MEMBER", "CLUSTER", "DATA"];
 
@@ -29,7 +30,7 @@ const TITLES: &[&str] = &["MEMBER", "CLUSTER", "DATA"];
 pub(crate) struct Join {
     /// The join token from `tenure members invite`.
     #[arg(long, value_parser = parse::join_token())]
-    token: Token,
+    token: server::JoinToken,
     /// The address at which other members will reach this member's peer.listen.
     #[arg(long, value_name = "HOST:PORT")]
     address: String,
@@ -71,7 +72,7 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     let config = Config::load(&flags).map_err(ServeError::from)?;
     let listen = config.peer_listen;
     let Joined { cluster, member, data, is_served, is_passed_on } = server::join(server::Join {
-        token: args.token.0.clone(),
+        token: args.token.clone(),
         address: args.address.clone(),
         config,
         patience: args.patience,
@@ -104,10 +105,11 @@ impl Join {
     /// The command line that starts the new member.
     fn serve(&self, listens: bool) -> String {
         let mut line = "tenure serve".to_owned();
-        let quoted = |path: &PathBuf| shell_quoted(&path.display().to_string());
         line += if self.dev { " --dev" } else { "" };
-        line += &self.config.as_ref().map_or(String::new(), |file| format!(" --config {}", quoted(file)));
-        line += &self.data.as_ref().map_or(String::new(), |folder| format!(" --data {}", quoted(folder)));
+        line +=
+            &self.config.as_ref().map_or(String::new(), |file| format!(" --config {}", quoted_path(file)));
+        line +=
+            &self.data.as_ref().map_or(String::new(), |folder| format!(" --data {}", quoted_path(folder)));
         if !listens {
             let is_literal = self.address.parse::<SocketAddr>().is_ok();
             line += " --peer-listen ";

@@ -58,6 +58,7 @@ mod report;
 mod restore;
 mod run;
 mod serve;
+mod shell;
 mod signals;
 mod token;
 mod trust;

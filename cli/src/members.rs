@@ -5,12 +5,11 @@ use std::time::Duration;
 use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
 use api::{Call, ChangeMembers, MemberChange, Reply};
 use clap::{Args, Subcommand};
-use input::duration::GoDuration;
 
 use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
 use crate::invite;
-use crate::output::print;
+use crate::output::{format_millis, print};
 use crate::parse;
 use crate::read::say_stale;
 
@@ -183,14 +182,13 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
                 (false, true) => "voter",
                 (false, false) => "observer",
             };
-            let heard = |millis| GoDuration::from(Duration::from_millis(millis)).to_string();
             let draining = if member.draining { ", draining" } else { "" };
             vec![
                 member.id.to_string(),
                 format!("{part}{draining}"),
                 if member.address.is_empty() { dash() } else { member.address.clone() },
                 member.lacks.map_or_else(dash, |lacks| lacks.to_string()),
-                member.heard_ago_ms.map_or_else(dash, heard),
+                member.heard_ago_ms.map_or_else(dash, format_millis),
             ]
         })
         .collect();

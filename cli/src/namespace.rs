@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use api::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
 use clap::{Args, Subcommand};
-use input::duration::GoDuration;
 
 use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print};
+use crate::output::{JsonFlag, format_millis, print};
 use crate::parse;
 
 /// List and change the limits of namespaces.
@@ -85,16 +84,15 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
 }
 
 fn show(namespaces: &Namespaces, json: JsonFlag) -> Result<Exit, Failure> {
-    let time = |millis| GoDuration::from(Duration::from_millis(millis)).to_string();
     let rows: Vec<Vec<String>> = namespaces
         .namespaces
         .iter()
         .map(|it| {
             vec![
                 it.namespace.clone(),
-                time(it.ttl_ms_min),
-                time(it.ttl_ms_max),
-                time(it.cooldown_ms),
+                format_millis(it.ttl_ms_min),
+                format_millis(it.ttl_ms_max),
+                format_millis(it.cooldown_ms),
                 it.leases_max.to_string(),
                 it.history_max.to_string(),
             ]

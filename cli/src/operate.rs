@@ -4,14 +4,13 @@ use std::time::Duration;
 
 use api::{Call, Reply};
 use clap::Args;
-use input::duration::GoDuration;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::connect::{Reach, host, misfit, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::hold::millis;
-use crate::output::{JsonFlag, Of, print_done, say};
+use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
 
 const ENTITY_REMEDY: &str = "give the pin's owner with --entity, or omit the flag to use the host name";
@@ -139,9 +138,12 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
             ended((&args.reach.namespace, &args.name), released.token, &revoked, args.json, "revoked")
         }
         Reply::Ending(ending) => {
-            let remaining = GoDuration::from(Duration::from_millis(ending.remaining_ms));
-            let row =
-                vec![ending.token.to_string(), args.name.clone(), "ending".to_owned(), remaining.to_string()];
+            let row = vec![
+                ending.token.to_string(),
+                args.name.clone(),
+                "ending".to_owned(),
+                format_millis(ending.remaining_ms),
+            ];
             let deed = format!("lease {} was revoked, token {}", args.name, ending.token);
             let revoked = Revoked { ending: true, reply: &ending };
             let of = Of { namespace: &args.reach.namespace, name: &args.name, reply: &revoked };

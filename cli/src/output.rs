@@ -4,8 +4,10 @@
 //! instead, and the exit code is never 3 ("nothing was done").
 
 use std::io::{self, IsTerminal, Write};
+use std::time::Duration;
 
 use api::rules::Shown;
+use input::duration::GoDuration;
 use serde::Serialize;
 
 use crate::exit::{Exit, Failure};
@@ -163,6 +165,11 @@ fn table(titles: &[&str], rows: &[Vec<String>]) -> String {
 fn line(row: &[String], widths: &[usize]) -> String {
     let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}"));
     cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+}
+
+/// Formats milliseconds from the API as a duration, such as `1m30s`.
+pub(crate) fn format_millis(millis: u64) -> String {
+    GoDuration::from(Duration::from_millis(millis)).to_string()
 }
 
 #[cfg(test)]

@@ -254,15 +254,9 @@ pub(crate) fn voters() -> impl TypedValueParser<Value = Voters> {
     })
 }
 
-/// The token by which a new member joins.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Token(pub(crate) JoinToken);
-
 /// A join token, as printed by `members invite`.
-pub(crate) fn join_token() -> impl TypedValueParser<Value = Token> {
-    text(|value| {
-        value.parse().map(Token).map_err(|error: InvalidToken| bad("bad_join_token", error.to_string()))
-    })
+pub(crate) fn join_token() -> impl TypedValueParser<Value = JoinToken> {
+    text(|value| value.parse().map_err(|error: InvalidToken| bad("bad_join_token", error.to_string())))
 }
 
 /// The lifetime of a join token, from 1 s to 7 days.

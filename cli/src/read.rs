@@ -1,15 +1,12 @@
 //! `tenure get`, `list` and `count`.
 
-use std::time::Duration;
-
 use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale};
 use clap::Args;
 use client::Session;
-use input::duration::GoDuration;
 
 use crate::connect::{Reach, misfit, runtime};
 use crate::exit::{Exit, Failure};
-use crate::output::{Format, JsonFlag, print, say};
+use crate::output::{Format, JsonFlag, format_millis, print, say};
 use crate::parse;
 use crate::usage::is_given;
 
@@ -168,7 +165,7 @@ pub(crate) fn say_stale(stale: Option<Stale>) {
         Some(millis) => {
             format!(
                 "stale read from member {member}, which last had contact with a quorum {} ago",
-                remaining(millis)
+                format_millis(millis)
             )
         }
         None => format!(
@@ -205,7 +202,7 @@ fn listed(lease: &Lease, with_namespace: bool) -> Vec<String> {
 fn row(lease: &Lease) -> Vec<String> {
     let dash = || "-".to_owned();
     let Some(held) = &lease.held else {
-        let remaining = lease.cooldown.as_ref().map(|cooldown| remaining(cooldown.remaining_ms));
+        let remaining = lease.cooldown.as_ref().map(|cooldown| format_millis(cooldown.remaining_ms));
         let admitted = lease.cooldown.as_ref().and_then(|cooldown| cooldown.admitted.clone());
         let state = if lease.cooldown.is_some() { "cooldown" } else { "free" };
         let holder = admitted.unwrap_or_else(dash);
@@ -227,7 +224,7 @@ fn row(lease: &Lease) -> Vec<String> {
         lease.name.clone(),
         held.token.to_string(),
         held.holder.clone(),
-        remaining(held.remaining_ms),
+        format_millis(held.remaining_ms),
         with_pins(state, lease),
         held.value.clone().filter(|value| !value.is_empty()).unwrap_or_else(dash),
     ]
@@ -241,10 +238,6 @@ fn with_pins(state: &str, lease: &Lease) -> String {
     let by = lease.pins.iter().map(|pin| pin.entity.as_str()).collect::<Vec<_>>().join(", ");
     let state = if state == "held" { String::new() } else { format!("{state}, ") };
     format!("{state}pinned by {by}")
-}
-
-fn remaining(millis: u64) -> String {
-    GoDuration::from(Duration::from_millis(millis)).to_string()
 }
 
 #[cfg(test)]

@@ -10,12 +10,11 @@ use std::time::Duration;
 
 use api::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens};
 use clap::{Args, Subcommand};
-use input::duration::GoDuration;
 use server::Secret;
 
 use crate::connect::{Reached, misfit};
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, print, say};
+use crate::output::{JsonFlag, format_millis, print, say};
 use crate::parse;
 
 /// The values of `--role`.
@@ -196,7 +195,7 @@ fn show(tokens: &Tokens, json: JsonFlag) -> Result<Exit, Failure> {
     let good = |token: &TokenView| match (token.revoked, token.expires_in_ms) {
         (true, _) => "revoked".to_owned(),
         (false, Some(0)) => "expired".to_owned(),
-        (false, Some(millis)) => GoDuration::from(Duration::from_millis(millis)).to_string(),
+        (false, Some(millis)) => format_millis(millis),
         (false, None) => "always".to_owned(),
     };
     let rows: Vec<Vec<String>> = tokens

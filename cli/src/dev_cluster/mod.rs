@@ -19,7 +19,7 @@ mod process;
 mod secured;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -27,7 +27,8 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, Next, print, print_line, say};
+use crate::output::{JsonFlag, print, print_line, say};
+use crate::shell::{current_exe, source_path};
 use plan::{Plan, Wanted};
 use process::Running;
 
@@ -90,7 +91,7 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
         load_test_any_holder: args.load_test_any_holder,
     };
     let plan = Plan::open(&args.data, wanted)?;
-    let mut cluster = Cluster { args, program: process::program()?, plan, running: Vec::new() };
+    let mut cluster = Cluster { args, program: current_exe()?, plan, running: Vec::new() };
     cluster.start()?;
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
@@ -159,7 +160,7 @@ impl Cluster<'_> {
             _ => "In another terminal, claim a lease through each member and list the leases:",
         });
         if let Some(environment) = self.plan.environment_shown() {
-            say(format!("  . {}", sourced(&environment)));
+            say(format!("  . {}", source_path(&environment)));
         }
         for (number, endpoint) in endpoints.iter().enumerate() {
             say(format!("  {tenure} claim try/{} --holder me --ttl 10m --endpoints {endpoint}", number + 1));
@@ -199,11 +200,8 @@ impl Cluster<'_> {
 
     fn start_again(&mut self, ended: &Running) -> Result<(), Failure> {
         let again = Running::start(&self.program, &self.plan, ended.member())?;
-        let row = print_line(self.args.json.format(), &again.row(&self.plan), &again.shown(&self.plan))?;
-        debug_assert!(
-            matches!(row, Next::More | Next::Enough),
-            "whether it is read or not, the cluster goes on"
-        );
+        // The cluster keeps running even if stdout is closed.
+        print_line(self.args.json.format(), &again.row(&self.plan), &again.shown(&self.plan))?;
         self.running.push(again);
         Ok(())
     }
@@ -229,10 +227,4 @@ impl Cluster<'_> {
             running.kill();
         }
     }
-}
-
-/// As a shell takes it: a file without a slash it looks for in its PATH.
-fn sourced(file: &Path) -> String {
-    let shown = if file.is_absolute() { file.to_owned() } else { Path::new(".").join(file) };
-    server::shell_quoted(&shown.display().to_string())
 }

@@ -21,12 +21,6 @@ const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 /// The number of log lines shown when a member fails to start.
 const LOG_LINES_SHOWN: usize = 10;
 
-/// This program's own file.
-pub(super) fn program() -> Result<PathBuf, Failure> {
-    std::env::current_exe()
-        .map_err(|error| Failure::unavailable(format!("this program's own file cannot be found: {error}")))
-}
-
 /// A member's process.
 pub(super) struct Running {
     member: Member,
@@ -148,7 +142,7 @@ fn spawn(program: &Path, settings: &Path, log: File) -> io::Result<(Child, Child
     }
     let mut child = command
         .env_remove("TENURE_CONFIG")
-        .args(["serve", "--dev", loadtest::TIED_FLAG, "--config"])
+        .args(["serve", "--dev", "--until-stdin-ends", "--config"])
         .arg(settings)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -3,15 +3,12 @@
 //! Without the watch, `revoke --now` would be noticed at the next extend, up to a third of the ttl
 //! later. A normal revoke would be reported only when the command is stopped.
 
-use std::time::Duration;
-
 use api::What;
 use client::{Grant, LostWhy, Session};
-use input::duration::GoDuration;
 
 use crate::exit::{escaped, quoted};
 use crate::hold::millis;
-use crate::output::say;
+use crate::output::{format_millis, say};
 
 /// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and
 /// the next extend detects the end.
@@ -57,6 +54,6 @@ async fn watched(session: &Session, grant: &Grant) -> Option<api::End> {
 fn revoked(grant: &Grant, reason: &str) -> String {
     let why = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason)) };
     // Round down to tenths of a second, for readability.
-    let left = Duration::from_millis(millis(grant.remaining()) / 100 * 100);
-    format!("{} was revoked{why}; ends in {}", quoted(grant.name()), GoDuration::from(left))
+    let left = format_millis(millis(grant.remaining()) / 100 * 100);
+    format!("{} was revoked{why}; ends in {}", quoted(grant.name()), left)
 }
