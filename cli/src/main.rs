@@ -31,9 +31,7 @@ mod acquire;
 mod announce;
 mod backup;
 mod beginning;
-mod bench;
 mod ca;
-mod claimer;
 mod config;
 mod connect;
 mod dev_cluster;
@@ -46,6 +44,7 @@ mod init;
 mod invite;
 mod join;
 mod juju;
+mod load;
 mod members;
 mod namespace;
 mod operate;
@@ -72,6 +71,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::exit::{Exit, Failure, quoted};
+use crate::load::{bench, claimer};
 use crate::output::{say, write_out};
 use crate::usage::Parsed;
 

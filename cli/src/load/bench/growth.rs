@@ -55,7 +55,9 @@ impl Growth {
         };
         self.common.run(|program| {
             let report = growth::measure(growth, program)?;
-            self.charts.iter().try_for_each(|folder| draw(&report, folder))?;
+            if let Some(folder) = &self.charts {
+                draw(&report, folder)?;
+            }
             Ok(report)
         })
     }

@@ -5,8 +5,6 @@ mod crowds;
 mod growth;
 
 use std::fmt::Display;
-use std::fs::File;
-use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -16,13 +14,13 @@ use loadtest::bench::failover::{self, Failover, Fault};
 use loadtest::bench::handover::{self, Handover};
 use loadtest::bench::{At, Door, Report};
 use loadtest::credential::Credential;
-use loadtest::workload;
 use serde::Serialize;
 
-use crate::claimer::Wire;
+use super::{JsonOutput, Wire, tls_files};
 use crate::exit::{Exit, Failure};
-use crate::output::{json_line, say, write_out};
+use crate::output::{say, write_out};
 use crate::parse::{self, Endpoints};
+use crate::shell::current_exe;
 use crate::trust::Trust;
 
 /// The default number of handovers. It is lower for long queues, which take long to fill.
@@ -73,9 +71,7 @@ impl Where {
             // Credentials in the environment are meant for other servers.
             return Ok(At { tls: self.tls, ..At::default() });
         };
-        let trust = self.trust.load(endpoints)?.and(self.trust.files(endpoints)?);
-        let trust = trust
-            .map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) });
+        let trust = tls_files(&self.trust, endpoints)?;
         let token = self.trust.secret(endpoints)?.map(Credential);
         Ok(At { endpoints: endpoints.clone(), trust, token, ..At::default() })
     }
@@ -225,31 +221,13 @@ impl Common {
         &self,
         measure: impl FnOnce(&std::path::Path) -> Result<Report<P>, RunError>,
     ) -> Result<Exit, Failure> {
-        let on_stdout = self.json.as_deref().is_some_and(|path| path.as_os_str() == "-");
-        // Opened before the run: a long measurement must not end at a folder that is missing.
-        let file = match &self.json {
-            Some(path) if !on_stdout => Some(File::create(path).map_err(|error| {
-                Failure::usage(format!(
-                    "--json {} cannot be written: {error}; name another file",
-                    path.display()
-                ))
-            })?),
-            _ => None,
-        };
-        let program = std::env::current_exe().map_err(|error| {
-            Failure::unavailable(format!("this program's own file cannot be found: {error}"))
-        })?;
-        let report = measure(&program).map_err(failed)?;
-        match (file, on_stdout) {
-            (Some(mut file), _) => {
-                file.write_all(json_line(&report)?.as_bytes())?;
-                write_out(format!("{report}\n").as_bytes())?;
-            }
-            (None, true) => {
-                say(&report);
-                write_out(json_line(&report)?.as_bytes())?;
-            }
-            (None, false) => write_out(format!("{report}\n").as_bytes())?,
+        let mut json = JsonOutput::open(self.json.as_deref())?;
+        let report = measure(&current_exe()?).map_err(failed)?;
+        json.write(&report)?;
+        if json.is_stdout() {
+            say(&report);
+        } else {
+            write_out(format!("{report}\n").as_bytes())?;
         }
         Ok(Exit::Done)
     }

@@ -2,24 +2,23 @@
 
 mod juju;
 
-use std::fs::File;
-use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use client::Endpoint;
 use loadtest::credential::Credential;
-use loadtest::report::Report;
 use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
 use loadtest::{LinesTo, Run, RunError, Style};
 
+use super::{JsonOutput, Wire, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::exit::{Exit, Failure, end_of};
-use crate::output::{json_line, say, write_out};
+use crate::output::say;
 use crate::parse::{self, Endpoints};
+use crate::shell::current_exe;
 use crate::signals::Held;
 use crate::trust::Trust;
 use crate::usage::is_given;
@@ -111,15 +110,6 @@ pub(crate) struct Claimer {
     child: bool,
 }
 
-/// The protocol of a load test.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Wire {
-    /// Tenure's session protocol.
-    Tenure,
-    /// The protocol of Juju's agents.
-    Juju,
-}
-
 fn scale(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(scale) if (0.001..=1_000.0).contains(&scale) => Ok(scale),
@@ -132,23 +122,14 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         return loadtest::child().map(|()| Exit::Done).map_err(Failure::unavailable);
     }
     args.check_place()?;
-    let json_on_stdout = args.json.as_deref().is_some_and(|path| path.as_os_str() == "-");
-    // Opened before the run: two minutes of measuring must not end at a folder that is missing.
-    let json_file = match &args.json {
-        Some(path) if !json_on_stdout => Some(File::create(path).map_err(|error| {
-            Failure::usage(format!("--json {} cannot be written: {error}; name another file", path.display()))
-        })?),
-        _ => None,
-    };
+    let mut json = JsonOutput::open(args.json.as_deref())?;
     let run = Run {
         workload: workload(args)?,
         processes: args.processes,
         embedded: args.embedded,
         style: if args.quiet { Style::Quiet } else { Style::Verbose },
-        lines_to: if json_on_stdout { LinesTo::Stderr } else { LinesTo::Stdout },
-        program: std::env::current_exe().map_err(|error| {
-            Failure::unavailable(format!("this program's own file cannot be found: {error}"))
-        })?,
+        lines_to: if json.is_stdout() { LinesTo::Stderr } else { LinesTo::Stdout },
+        program: current_exe()?,
         stop: stop_on_signal(),
     };
     let report = match loadtest::run(run) {
@@ -158,8 +139,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         Err(RunError::Broken(why)) => return Err(Failure::unavailable(why)),
     };
     say(&report);
-    write_json(&report, json_file, json_on_stdout)
-        .map_err(|error| Failure::unavailable(format!("cannot write the results: {error}")))?;
+    json.write(&report)?;
     Ok(if report.verdict.is_clean() { Exit::Done } else { Exit::Refused })
 }
 
@@ -205,10 +185,11 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
                 "--no-tls requires --target juju; with --target tenure, only https:// endpoints use TLS",
             ));
         }
+        Wire::Tenure if args.embedded => (endpoints(args)?, None, None, None),
         Wire::Tenure => {
             let endpoints = endpoints(args)?;
-            let trust = trust(args, &endpoints)?;
-            let token = token(args, &endpoints)?;
+            let trust = tls_files(&args.trust, &endpoints)?;
+            let token = args.trust.secret(&endpoints)?.map(Credential);
             (endpoints, trust, token, None)
         }
         Wire::Juju => {
@@ -219,22 +200,6 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
     };
     let endpoints = endpoints.iter().map(ToString::to_string).collect();
     Ok(Workload { endpoints, trust, token, juju, namespace: args.namespace.clone(), holders, pace })
-}
-
-fn trust(args: &Claimer, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
-    let files = match args.embedded {
-        true => None,
-        // Load the files now, so that a bad file is one usage error instead of an error per holder.
-        false => args.trust.load(endpoints)?.and(args.trust.files(endpoints)?),
-    };
-    Ok(files.map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) }))
-}
-
-fn token(args: &Claimer, endpoints: &[Endpoint]) -> Result<Option<Credential>, Failure> {
-    match args.embedded {
-        true => Ok(None),
-        false => Ok(args.trust.secret(endpoints)?.map(Credential)),
-    }
 }
 
 fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {
@@ -253,14 +218,6 @@ fn at_port(hosts: &str, scheme: &str, port: u16) -> String {
 
 fn parse_hosts(list: &str) -> Result<Vec<Endpoint>, Failure> {
     Endpoint::parse_list(list).map_err(|error| Failure::usage(format!("--hosts: {error}")))
-}
-
-fn write_json(report: &Report, file: Option<File>, on_stdout: bool) -> std::io::Result<()> {
-    match (file, on_stdout) {
-        (Some(mut file), _) => file.write_all(json_line(report)?.as_bytes()),
-        (None, true) => write_out(json_line(report)?.as_bytes()),
-        (None, false) => Ok(()),
-    }
 }
 
 /// Returns a flag that the first SIGINT or SIGTERM sets, for a graceful stop. A second signal

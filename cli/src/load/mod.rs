@@ -1,0 +1,66 @@
+//! `tenure claimer` and `tenure bench`, and the flags that they share. Only these commands use the
+//! crate `loadtest`.
+
+pub(crate) mod bench;
+pub(crate) mod claimer;
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+
+use clap::ValueEnum;
+use client::Endpoint;
+use loadtest::workload;
+use serde::Serialize;
+
+use crate::exit::Failure;
+use crate::output::{json_line, write_out};
+use crate::trust::Trust;
+
+/// The protocol of a load test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Wire {
+    /// Tenure's session protocol.
+    Tenure,
+    /// The protocol of Juju's agents.
+    Juju,
+}
+
+/// The destination of `--json FILE`.
+enum JsonOutput {
+    Disabled,
+    Stdout,
+    File(File),
+}
+
+impl JsonOutput {
+    /// Call this before the run, so that a bad path does not waste a long measurement.
+    fn open(path: Option<&Path>) -> Result<JsonOutput, Failure> {
+        match path {
+            None => Ok(JsonOutput::Disabled),
+            Some(path) if path.as_os_str() == "-" => Ok(JsonOutput::Stdout),
+            Some(path) => File::create(path).map(JsonOutput::File).map_err(|error| {
+                Failure::usage(format!("cannot write --json {}: {error}; use another file", path.display()))
+            }),
+        }
+    }
+
+    fn is_stdout(&self) -> bool {
+        matches!(self, JsonOutput::Stdout)
+    }
+
+    fn write(&mut self, report: &impl Serialize) -> io::Result<()> {
+        match self {
+            JsonOutput::Disabled => Ok(()),
+            JsonOutput::Stdout => write_out(json_line(report)?.as_bytes()),
+            JsonOutput::File(file) => file.write_all(json_line(report)?.as_bytes()),
+        }
+    }
+}
+
+/// The TLS files for the workers. They are also loaded here, so that a bad file is one usage error
+/// instead of an error per holder.
+fn tls_files(flags: &Trust, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
+    let files = flags.load(endpoints)?.and(flags.files(endpoints)?);
+    Ok(files.map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) }))
+}
