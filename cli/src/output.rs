@@ -10,7 +10,7 @@ use api::rules::Shown;
 use input::duration::GoDuration;
 use serde::Serialize;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) 
 /// `lease a was claimed, token 43`.
 ///
 /// # Errors
-/// [`Exit::Unknown`] if stdout cannot be written, because a script has then missed the result.
+/// Exit code 4 (unknown) if stdout cannot be written, because a script has then missed the result.
 pub(crate) fn print_done(
     format: Format,
     titles: &[&str],

@@ -1,6 +1,6 @@
-//! `tenure backup` and `tenure restore` with real processes: a cluster is kept in a file, and another begins with it.
+//! `tenure backup` and `tenure restore`, with real processes.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 
@@ -17,13 +17,13 @@ fn columns(line: &str) -> Vec<&str> {
     line.trim_end().split('\t').collect()
 }
 
-/// The token that a claim printed.
+/// Claims a lease and returns its token.
 fn claimed(node: &Node, args: &[&str]) -> u64 {
     let line = node.done(&[&["claim"], args].concat());
     columns(&line)[0].parse().expect("a token comes first")
 }
 
-/// A verb that reaches no cluster.
+/// Runs a command that needs no cluster.
 fn tenure(args: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
     command.env_remove("TENURE_ENDPOINTS").stdin(Stdio::null());
@@ -50,7 +50,7 @@ fn restored(file: &str, data: &str, more: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).expect("a document")
 }
 
-/// A node with some grants, kept in `backup` of the folder, and dead.
+/// Backs up a temporary node with two grants. Returns the file and the token of `db/primary`.
 fn kept(folder: &TempDir, ttl: &str) -> (String, u64) {
     let node = Node::start();
     claimed(&node, &["first", "--holder", "h1", "--ttl", "1h"]);
@@ -60,19 +60,15 @@ fn kept(folder: &TempDir, ttl: &str) -> (String, u64) {
     let told = node.done(&["backup", &file]);
     let [name, cluster, revision, held, bytes] = columns(&told)[..] else { panic!("{told:?}") };
     assert_eq!((name, cluster.len(), revision, held), (file.as_str(), 32, "3", "2"));
-    assert_eq!(bytes.parse(), Ok(fs::metadata(&file).expect("it is there").len()));
+    assert_eq!(bytes.parse(), Ok(fs::metadata(&file).expect("it exists").len()));
     (file, token)
 }
 
 #[test]
-fn a_new_cluster_begins_with_a_backup_and_keeps_its_keys_from_everyone_for_their_ttl() {
+fn restored_leases_are_unclaimable_for_their_ttl() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, old) = kept(&folder, "4s");
-    assert_eq!(
-        fs::metadata(&file).expect("it is there").permissions().mode() & 0o777,
-        0o600,
-        "it is a secret"
-    );
+    assert_eq!(fs::metadata(&file).expect("it exists").permissions().mode() & 0o777, 0o600, "it is a secret");
 
     let home = TempDir::new().expect("a temporary folder");
     let made = restored(&file, &path(&home, "data"), &[]);
@@ -100,17 +96,17 @@ fn a_new_cluster_begins_with_a_backup_and_keeps_its_keys_from_everyone_for_their
 }
 
 #[test]
-fn of_one_backup_restored_twice_the_second_has_the_higher_tokens_or_discards_its_grants() {
+fn later_restore_has_higher_tokens_and_can_discard_grants() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, _) = kept(&folder, "1h");
     let first = restored(&file, &path(&folder, "first"), &["--member", "3"]);
     let token = |made: &Value| made["next_token"].as_str().and_then(|token| token.parse::<u64>().ok());
-    // The next second of the wall clock gives higher tokens; a restore within the same one gives the same.
+    // The token epoch comes from the wall clock, so it rises only once a second.
     let mut second = Value::Null;
     node::until("a later restore has higher tokens", || {
         let data = TempDir::new_in(folder.path()).expect("a temporary folder");
         second = restored(&file, &path(&data, "data"), &["--discard-grants"]);
-        assert!(token(&second) >= token(&first), "never lower ones");
+        assert!(token(&second) >= token(&first), "tokens never decrease");
         token(&second) > token(&first)
     });
     assert_ne!(first["cluster"], second["cluster"]);
@@ -118,39 +114,39 @@ fn of_one_backup_restored_twice_the_second_has_the_higher_tokens_or_discards_its
     assert_eq!((&second["ended"], &second["unclaimable"]), (&2.into(), &0.into()));
 }
 
-/// Row 60: what is there is kept. What is aside stands in the same folder, so that no device lies between the two.
+/// The temporary file is in the target folder, so the rename never crosses file systems.
 #[test]
-fn a_backup_is_checked_and_never_written_over_another_file() {
+fn backup_is_verified_and_never_overwrites() {
     let folder = TempDir::new().expect("a temporary folder");
     let node = Node::start();
     claimed(&node, &["a", "--holder", "h1"]);
     let file = path(&folder, "backup");
     node.done(&["backup", &file]);
-    let before = fs::read(&file).expect("it is there");
+    let before = fs::read(&file).expect("it exists");
     let said = node.fails(&["backup", &file], 2);
-    assert!(said.contains("already; nothing was changed: give another name"), "{said}");
-    assert_eq!(fs::read(&file).expect("it is there"), before);
-    assert_eq!(files(folder.path()), [PathBuf::from("backup")], "nothing is left aside");
+    assert!(said.contains("nothing was changed"), "{said}");
+    assert_eq!(fs::read(&file).expect("it exists"), before);
+    assert_eq!(files(folder.path()), [PathBuf::from("backup")], "no temporary file remains");
 
     let checked = tenure(&["backup", "--check", &file, "--json"]);
     let held: Value = serde_json::from_slice(&checked.stdout).expect("a document");
     assert_eq!((&held["held"], &held["voters"]), (&1.into(), &serde_json::json!(["1"])));
 
-    // On stdout it is the same, but for what ticks have done since.
+    // A backup on stdout has the same content, apart from later ticks.
     let streamed = node.tenure(&["backup", "-"]);
     let copy = path(&folder, "copy");
-    fs::write(&copy, &streamed.stdout).expect("there is room");
+    fs::write(&copy, &streamed.stdout).expect("the file is writable");
     assert!(tenure(&["backup", "--check", &copy]).status.success());
     let said = String::from_utf8_lossy(&streamed.stderr).into_owned();
     assert_eq!(columns(&said)[3], "1", "{said}");
 
     let said = node.fails(&["backup", &path(&folder, "no/such/folder")], 2);
-    assert!(said.contains("cannot be written"), "{said}");
+    assert!(said.contains("no/such/folder"), "{said}");
 }
 
-/// Row 60: no room in the middle of it, as the limit on a file's size has it; what was written aside is gone.
+/// A file size limit simulates a disk that fills up during the download.
 #[test]
-fn a_backup_that_finds_no_room_leaves_nothing_behind() {
+fn backup_to_a_full_disk_leaves_no_file() {
     let folder = TempDir::new().expect("a temporary folder");
     let node = Node::start();
     let value = "v".repeat(1_000);
@@ -162,13 +158,13 @@ fn a_backup_that_finds_no_room_leaves_nothing_behind() {
     let mut shell = Command::new("sh");
     shell.args(["-c", script, env!("CARGO_BIN_EXE_tenure"), &file, &node.address]);
     let said = refused(&shell.output().expect("a shell"), 3);
-    assert!(said.contains("cannot be written") && said.contains("name a place with room"), "{said}");
+    assert!(said.contains("cannot write") && said.contains("enough space"), "{said}");
     assert!(files(folder.path()).is_empty(), "{:?}", files(folder.path()));
     node.done(&["backup", &file]);
 }
 
 #[test]
-fn without_a_member_there_is_no_backup_and_no_file() {
+fn backup_without_a_server_leaves_no_file() {
     let folder = TempDir::new().expect("a temporary folder");
     let mut node = Node::start();
     node.kill();
@@ -178,10 +174,10 @@ fn without_a_member_there_is_no_backup_and_no_file() {
 }
 
 #[test]
-fn what_is_damaged_or_no_backup_is_refused_and_makes_no_folder() {
+fn invalid_backup_is_rejected_and_creates_no_folder() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, _) = kept(&folder, "1h");
-    let bytes = fs::read(&file).expect("it is there");
+    let bytes = fs::read(&file).expect("it exists");
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 4;
     let cases = [
@@ -191,7 +187,7 @@ fn what_is_damaged_or_no_backup_is_refused_and_makes_no_folder() {
     ];
     for (name, bytes, words) in cases {
         let (bad, data) = (path(&folder, name), path(&folder, "data"));
-        fs::write(&bad, bytes).expect("there is room");
+        fs::write(&bad, bytes).expect("the file is writable");
         let said = refused(&restore(&bad, &data, &[]), 1);
         assert!(said.contains(&bad) && said.contains(words), "{said}");
         assert!(!Path::new(&data).exists(), "{name}: no folder is made");
@@ -202,7 +198,7 @@ fn what_is_damaged_or_no_backup_is_refused_and_makes_no_folder() {
 }
 
 #[test]
-fn a_folder_that_is_not_empty_is_left_as_it_is() {
+fn restore_leaves_a_non_empty_folder_unchanged() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, _) = kept(&folder, "1h");
     let data = path(&folder, "data");
@@ -213,22 +209,22 @@ fn a_folder_that_is_not_empty_is_left_as_it_is() {
     assert_eq!(files(Path::new(&data)), before);
     let said = refused(&restore(&file, &file, &[]), 2);
     assert!(said.contains("is no folder"), "{said}");
-    // A running node's folder is as little empty.
+    // The folder of a running node is rejected too.
     let node = Node::start_in(TempDir::new().expect("a temporary folder"));
     assert!(refused(&restore(&file, &node.data(), &[]), 2).contains("is not empty"));
     claimed(&node, &["still", "--holder", "h1"]);
 }
 
 fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).expect("it is there");
+    let entries = fs::read_dir(folder).expect("it exists");
     let mut names: Vec<PathBuf> =
-        entries.map(|entry| PathBuf::from(entry.expect("it is there").file_name())).collect();
+        entries.map(|entry| PathBuf::from(entry.expect("it exists").file_name())).collect();
     names.sort();
     names
 }
 
 #[test]
-fn with_tls_a_new_cluster_is_made_first_and_the_backup_goes_into_its_folder() {
+fn restore_fills_a_folder_from_init() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, _) = kept(&folder, "1h");
     let new = path(&folder, "new");
@@ -240,7 +236,7 @@ fn with_tls_a_new_cluster_is_made_first_and_the_backup_goes_into_its_folder() {
     };
     refused(&into(&config, &["--member", "2"]), 2);
 
-    // A file that is damaged changes nothing, also not the identity that was there.
+    // A damaged backup leaves the existing identity unchanged.
     let damaged = path(&folder, "damaged");
     fs::write(&damaged, b"TENURESN").expect("it can be written");
     refused(&tenure(&["restore", &damaged, "--config", &config, "--allow-volatile-data"]), 1);
@@ -251,12 +247,12 @@ fn with_tls_a_new_cluster_is_made_first_and_the_backup_goes_into_its_folder() {
     assert!(output.status.success() && said.contains(&format!("tenure serve --config {config}")), "{said}");
     let made: Value = serde_json::from_slice(&output.stdout).expect("a document");
     let cluster = made["cluster"].as_str().expect("an id").to_owned();
-    assert!(identity.contains(&cluster), "the id is that of the certificates");
+    assert!(identity.contains(&cluster), "the cluster id matches the certificates");
     assert!(refused(&into(&config, &[]), 2).contains("is not empty"), "once only");
 
-    // What names the old cluster, or more than one member, is no new cluster's.
+    // A configuration is rejected if it has the old cluster's id or expects other members.
     let old = cluster_of(&file);
-    let text = fs::read_to_string(&config).expect("it is there");
+    let text = fs::read_to_string(&config).expect("it exists");
     let other = |name: &str, text: &str| {
         let path = format!("{new}/{name}.toml");
         fs::write(&path, text.replace("data = \"data\"", &format!("data = \"{name}\"")))
@@ -270,7 +266,7 @@ fn with_tls_a_new_cluster_is_made_first_and_the_backup_goes_into_its_folder() {
     assert!(said.contains("peer.join"), "{said}");
 }
 
-/// The cluster of a backup.
+/// The cluster id in a backup.
 fn cluster_of(file: &str) -> String {
     let output = tenure(&["backup", "--check", file, "--json"]);
     let held: Value = serde_json::from_slice(&output.stdout).expect("a document");

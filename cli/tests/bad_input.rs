@@ -1,7 +1,7 @@
-//! What is wrong on the command line is said before anything is sent: with the value, the limit and the remedy, on
-//! stderr, with exit code 2. With the real binary, and no server.
+//! Invalid command lines, with the real binary and no server. Each must exit with code 2, and name
+//! the value, the limit and the remedy on stderr.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -15,7 +15,7 @@ fn tenure<S: AsRef<OsStr>>(args: &[S]) -> Output {
     command.args(args).stdin(Stdio::null()).output().expect("the binary runs")
 }
 
-/// Runs, expects this exit code and an empty stdout, and gives what was said.
+/// Runs a command, checks its exit code and that stdout is empty, and returns stderr.
 fn fails<S: AsRef<OsStr>>(args: &[S], code: i32) -> String {
     let output = tenure(args);
     let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
@@ -32,12 +32,12 @@ fn assert_says(said: &str, parts: &[&str]) {
 }
 
 #[test]
-fn no_verb_lists_the_verbs() {
+fn missing_command_prints_help() {
     assert_says(&fails::<&str>(&[], 2), &["claim", "extend", "release", "wait", "serve", "Usage"]);
 }
 
 #[test]
-fn an_unknown_verb_gets_the_nearest_one() {
+fn unknown_command_suggests_the_closest() {
     assert_says(&fails(&["exten"], 2), &["error[usage]: ", "'exten'", "'extend'"]);
     let said = fails(&["clam"], 2);
     assert!(
@@ -45,51 +45,48 @@ fn an_unknown_verb_gets_the_nearest_one() {
         "the nearest first: {said}"
     );
     let long = "x".repeat(500);
-    assert!(fails(&[long.as_str()], 2).len() < 400, "a long verb is not echoed whole");
+    assert!(fails(&[long.as_str()], 2).len() < 400, "a long command is truncated");
 }
 
 #[test]
-fn a_verb_of_another_service_gets_ours() {
+fn synonym_suggests_our_command() {
     let said = fails(&["renew", "db/primary"], 2);
     assert!(said.contains("`tenure extend`") && !said.contains("revoke"), "{said}");
     assert_says(&fails(&["unlock", "a"], 2), &["`tenure release`"]);
 }
 
 #[test]
-fn an_unknown_flag_is_named_with_the_nearest_one() {
+fn unknown_flag_suggests_the_closest() {
     assert_says(&fails(&["claim", "a", "--hodler", "h"], 2), &["error[usage]: ", "--hodler", "--holder"]);
 }
 
 #[test]
-fn what_was_meant_is_said_where_its_spelling_does_not_tell() {
+fn common_mistakes_get_a_remedy() {
     for verb in ["revoke", "pin"] {
         let said = fails(&[verb, "a", "--reason=drill"], 2);
         assert_eq!(said, "error[usage]: unknown flag --reason; give the reason with --why\n");
     }
     let said = fails(&["run", "x", "echo", "hi"], 2);
-    let remedy = "give the command after --, as in `tenure run NAME -- COMMAND`";
+    let remedy = "`tenure run NAME -- COMMAND`";
     assert_eq!(said, format!("error[usage]: \"echo\" stands where no more is expected; {remedy}\n"));
     let said = fails(&["run", "x", "--jsn", "--", "true"], 2);
     assert_says(&said, &["unknown flag '--jsn'"]);
 }
 
 #[test]
-fn a_load_tests_freedom_is_refused_without_dev() {
+fn load_test_any_holder_requires_dev() {
     let said = fails(&["serve", "--juju", "--load-test-any-holder", "--data", "none"], 2);
-    assert_says(
-        &said,
-        &["juju.load_test_any_holder needs --dev", "(--load-test-any-holder)", "--dev is not given"],
-    );
+    assert_says(&said, &["juju.load_test_any_holder", "(--load-test-any-holder)", "--dev"]);
 }
 
 #[test]
-fn a_flag_with_two_values_is_refused_naming_both() {
+fn conflicting_flag_values_are_both_named() {
     let said = fails(&["claim", "a", "--ttl", "5s", "--ttl=6s"], 2);
     assert_says(&said, &["error[usage]: ", "--ttl", "\"5s\"", "\"6s\"", "once"]);
 }
 
 #[test]
-fn a_flag_given_twice_with_one_value_is_taken_once() {
+fn repeated_flag_with_equal_values_is_accepted() {
     let args = ["claim", "a", "--ttl", "5s", "--json", "--ttl=5s", "--json", "--endpoints", "127.0.0.1:1"];
     let output = tenure(&args);
     assert_eq!(output.status.code(), Some(3), "{output:?}");
@@ -98,7 +95,7 @@ fn a_flag_given_twice_with_one_value_is_taken_once() {
 }
 
 #[test]
-fn with_json_a_program_reads_why_on_stdout_too() {
+fn json_flag_prints_failures_on_stdout() {
     let output = tenure(&["get", "a", "--json", "--endpoints", "127.0.0.1:1"]);
     assert_eq!(output.status.code(), Some(3));
     let body: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -108,7 +105,7 @@ fn with_json_a_program_reads_why_on_stdout_too() {
 }
 
 #[test]
-fn with_json_a_usage_error_is_on_stdout_too() {
+fn json_flag_prints_usage_errors_on_stdout() {
     for (args, code) in [
         (&["claim", "a", "--ttl", "5", "--json"][..], "bad_ttl"),
         (&["get", "--json"][..], "usage"),
@@ -122,13 +119,13 @@ fn with_json_a_usage_error_is_on_stdout_too() {
         assert_eq!(body["error"]["code"], code, "{args:?}");
         assert!(String::from_utf8_lossy(&output.stderr).starts_with(&format!("error[{code}]: ")));
     }
-    // Of this one it names a file, and what a run is given after `--` is its command's.
+    // For `claimer`, `--json` names a file. For `run`, arguments after `--` belong to the command.
     fails(&["claimer", "--json", "file", "--nonsense"], 2);
     fails(&["run", "--nonsense", "--", "list", "--json"], 2);
 }
 
 #[test]
-fn all_namespaces_and_one_of_them_do_not_go_together() {
+fn all_namespaces_conflicts_with_namespace() {
     for verb in ["list", "count"] {
         let said = fails(&[verb, "--all-namespaces", "--namespace", "x"], 2);
         assert_says(&said, &["error[usage]: ", "--all-namespaces", "cannot be used with", "--namespace"]);
@@ -136,7 +133,7 @@ fn all_namespaces_and_one_of_them_do_not_go_together() {
 }
 
 #[test]
-fn durations_are_refused_with_the_forms_and_both_limits() {
+fn duration_errors_state_forms_and_limits() {
     for wrong in ["5", "-5s", "0s", "0", "1e9h", "NaN", "", "25h", "100ms", "99999999999999999h"] {
         let said = fails(&["claim", "a", "--ttl", wrong], 2);
         assert_says(
@@ -146,7 +143,7 @@ fn durations_are_refused_with_the_forms_and_both_limits() {
                 wrong,
                 "15s, 1m30s or 1500ms",
                 "200ms to 24h0m0s",
-                "1s unless the namespace",
+                "minimum is 1s",
             ],
         );
     }
@@ -157,9 +154,9 @@ fn durations_are_refused_with_the_forms_and_both_limits() {
 }
 
 #[test]
-fn names_are_refused_with_the_reason_and_never_echoed_whole() {
+fn invalid_names_are_explained_and_truncated() {
     for empty in ["", " ", "\t "] {
-        assert_says(&fails(&["claim", empty], 2), &["error[bad_name]: <NAME> is ", "it is empty"]);
+        assert_says(&fails(&["claim", empty], 2), &["error[bad_name]: <NAME> is ", "empty"]);
     }
     let said = fails(&["claim", &"n".repeat(300)], 2);
     assert_says(&said, &["error[bad_name]: ", "it has 300 bytes, and the limit is 256"]);
@@ -169,18 +166,18 @@ fn names_are_refused_with_the_reason_and_never_echoed_whole() {
 }
 
 #[test]
-fn names_with_bytes_that_mislead_are_refused_at_their_offset() {
+fn forbidden_characters_are_reported_with_their_offset() {
     for (name, what) in [
-        ("a\nb", "the character \\u{a} at byte 1"),
-        ("ab\u{7f}", "the character \\u{7f} at byte 2"),
-        ("é\u{202e}x", "the character \\u{202e} at byte 2"),
-        ("a/../b", "the path segment \"..\" at byte 2"),
+        ("a\nb", "\\u{a} at byte 1"),
+        ("ab\u{7f}", "\\u{7f} at byte 2"),
+        ("é\u{202e}x", "\\u{202e} at byte 2"),
+        ("a/../b", "\"..\" at byte 2"),
     ] {
         let said = fails(&["claim", name], 2);
         assert_says(&said, &["error[bad_name]: ", what]);
-        let invisible = "control and invisible characters are not allowed; leave them out";
+        let invisible = "remove control and invisible characters";
         assert_eq!(said.contains(invisible), !name.contains('/'), "{said}");
-        assert_eq!(said.lines().count(), 1, "no line of its own: {said:?}");
+        assert_eq!(said.lines().count(), 1, "the name must not add a line: {said:?}");
         assert!(!said.contains('\u{202e}') && !said.contains('\u{7f}'), "escaped: {said:?}");
     }
     let said = fails(&["claim", "a", "b\nc"], 2);
@@ -188,17 +185,17 @@ fn names_with_bytes_that_mislead_are_refused_at_their_offset() {
     let said = fails(&["claim", "a", "--value", &"v".repeat(5_000)], 2);
     assert_says(&said, &["error[too_large]: --value is ", "5000 bytes, and the limit is 1024"]);
     let broken = [OsStr::new("claim"), OsStr::from_bytes(b"ab\xff")];
-    assert_says(&fails(&broken, 2), &["error[bad_name]: ", "not UTF-8 from byte 2 on; write it in UTF-8"]);
+    assert_says(&fails(&broken, 2), &["error[bad_name]: ", "UTF-8 at byte 2"]);
 }
 
 #[test]
-fn a_holder_that_cannot_be_one_names_the_flag_and_the_variable() {
+fn invalid_holder_names_flag_and_variable() {
     let said = fails(&["claim", "a", "--holder", ""], 2);
-    assert_says(&said, &["--holder", "it is empty", "--holder or TENURE_HOLDER"]);
+    assert_says(&said, &["--holder", "empty", "--holder or TENURE_HOLDER"]);
 }
 
 #[test]
-fn whoever_is_named_by_another_flag_is_refused_with_that_flag() {
+fn invalid_holder_in_another_flag_names_that_flag() {
     for (args, flag) in [
         (&["transfer", "a", "--token", "1", "--instance", "1", "--to", ""][..], "--to"),
         (&["revoke", "a", "--heir", ""][..], "--heir"),
@@ -214,9 +211,9 @@ fn whoever_is_named_by_another_flag_is_refused_with_that_flag() {
 }
 
 #[test]
-fn a_reason_that_is_not_too_large_is_not_called_so() {
+fn invalid_and_oversized_reasons_have_different_codes() {
     let said = fails(&["revoke", "a", "--why", "a\nb"], 2);
-    assert_says(&said, &["error[bad_request]: --why is ", "at byte 1", "write it on one line"]);
+    assert_says(&said, &["error[bad_request]: --why is ", "at byte 1", "use one line"]);
     let long = "x".repeat(257);
     assert_says(&fails(&["pin", "a", "--why", &long], 2), &["error[too_large]: --why", "at most 256 bytes"]);
 }
@@ -230,7 +227,7 @@ fn malformed_endpoints_are_named_with_an_example() {
 }
 
 #[test]
-fn variables_are_named_where_they_are_wrong_or_misspelt() {
+fn invalid_or_misspelt_variables_are_named() {
     let run = |args: &[&str], name: &str, value: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
         command.env_remove("TENURE_ENDPOINTS").env(name, value).stdin(Stdio::null());
@@ -249,7 +246,7 @@ fn variables_are_named_where_they_are_wrong_or_misspelt() {
 }
 
 #[test]
-fn a_usage_line_shows_what_is_required_and_not_what_the_environment_sets() {
+fn usage_line_omits_flags_set_by_variables() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
     command.env("TENURE_ENDPOINTS", "127.0.0.1:1").env("TENURE_NAMESPACE", "n");
     let output = command.args(["release", "a"]).output().expect("the binary runs");
@@ -269,7 +266,7 @@ fn tokens_are_decimal() {
     for verb in ["release", "extend"] {
         assert_says(
             &fails(&[verb, "a", "--token", "0"], 2),
-            &["error[bad_number]: --token is \"0\"", "from 1 to ", "give the one that claim printed"],
+            &["error[bad_number]: --token is \"0\"", "from 1 to ", "`claim` printed"],
         );
     }
     assert_says(
@@ -279,7 +276,7 @@ fn tokens_are_decimal() {
 }
 
 #[test]
-fn a_run_that_cannot_be_is_refused_before_it_waits() {
+fn invalid_run_is_rejected_before_waiting() {
     assert_says(
         &fails(&["run", "j", "--", ""], 2),
         &["error[usage]: the command is empty; nothing was claimed"],
@@ -292,16 +289,13 @@ fn a_run_that_cannot_be_is_refused_before_it_waits() {
     assert_says(&fails(&slow, 2), &["error[bad_duration]: --health-every is 1m0s, and --ttl is 10s: "]);
     for wrong in ["500ms", "5", "25h"] {
         let said = fails(&["run", "j", "--ttl", wrong, "--", "true"], 2);
-        assert_says(
-            &said,
-            &["error[bad_ttl]: --ttl is ", wrong, "from 1s to 24h0m0s (1s: a command can be ended"],
-        );
+        assert_says(&said, &["error[bad_ttl]: --ttl is ", wrong, "from 1s to 24h0m0s (1s: "]);
         assert!(!said.contains("200ms"), "{said}");
     }
 }
 
 #[test]
-fn every_bad_number_is_explained_alike() {
+fn number_errors_state_the_range() {
     for (args, named) in [
         (&["watch", "--after", "-1"][..], "--after is \"-1\": a revision is a whole number from 0 to "),
         (&["wait", "a", "--after", "-1"][..], "--after is \"-1\": a revision is a whole number from 0 to "),
@@ -343,7 +337,7 @@ fn every_bad_number_is_explained_alike() {
 }
 
 #[test]
-fn each_endpoint_that_cannot_be_reached_is_told_with_its_cause() {
+fn each_unreachable_endpoint_is_listed_with_its_cause() {
     let said = fails(&["get", "a", "--endpoints", "127.0.0.1:1,no-such-host.invalid:7400"], 3);
     assert_says(&said, &["error[unavailable]: ", "127.0.0.1:1 (", "no-such-host.invalid:7400 ("]);
 }
@@ -375,14 +369,14 @@ fn completions_and_the_manual_come_from_the_same_definitions() {
     assert!(String::from_utf8_lossy(&page.stdout).contains(".TH"));
     let page = String::from_utf8_lossy(&tenure(&["man", "claim"]).stdout).into_owned();
     assert!(page.contains("TENURE_HOLDER"), "{page}");
-    assert_says(&fails(&["man", "nothing"], 2), &["\"nothing\" is no verb"]);
+    assert_says(&fails(&["man", "nothing"], 2), &["unknown command \"nothing\""]);
     assert_says(&fails(&["completions", "tcsh"], 2), &["bash"]);
 }
 
 #[test]
-fn the_load_tool_refuses_what_cannot_be_run() {
+fn claimer_rejects_invalid_workloads() {
     for (args, parts) in [
-        (vec!["claimer", "nothing"], vec!["\"nothing\" is no holder", "app/N"]),
+        (vec!["claimer", "nothing"], vec!["\"nothing\"", "app/N"]),
         (vec!["claimer", "--leases", "0"], vec!["--leases 0", "1 to 1000000"]),
         (vec!["claimer", "--leases", "2", "a/0"], vec!["--leases", "cannot be used with"]),
         (vec!["claimer", "--leases", "8000", "--processes", "1"], vec!["24000", "20000", "--processes 3"]),
@@ -391,7 +385,7 @@ fn the_load_tool_refuses_what_cannot_be_run() {
         (vec!["claimer", "--hosts", "h h"], vec!["--hosts", "h h"]),
         (
             vec!["claimer", "--json", "/no/such/folder/x.json"],
-            vec!["--json /no/such/folder/x.json", "cannot be written"],
+            vec!["--json /no/such/folder/x.json", "cannot write"],
         ),
     ] {
         assert_says(&fails(&args, 2), &parts);
@@ -410,7 +404,7 @@ fn a_node_prints_its_settings() {
 }
 
 #[test]
-fn a_check_lists_every_mistake_with_its_line() {
+fn config_check_lists_every_mistake_with_its_line() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("tenure.toml");
     let check = |text: &str| {
@@ -426,18 +420,18 @@ fn a_check_lists_every_mistake_with_its_line() {
 }
 
 #[test]
-fn a_node_that_cannot_start_says_why() {
+fn serve_explains_invalid_settings() {
     assert_says(&fails(&["serve"], 2), &["error[usage]: ", "--data"]);
     assert_says(&fails(&["serve", "--dev", "--listen", "0.0.0.0:0"], 2), &["error[usage]: ", "0.0.0.0:0"]);
     assert_says(
         &fails(&["serve", "--dev", "--config", "/no/such/file"], 2),
-        &["error[usage]: ", "/no/such/file", "give --config a file", "`tenure serve --print-config`"],
+        &["error[usage]: ", "/no/such/file", "--config", "`tenure serve --print-config`"],
     );
     assert_says(&fails(&["serve", "--dev", "--log", "xml"], 2), &["error[usage]: ", "xml", "json"]);
 }
 
 #[test]
-fn the_help_of_what_prints_columns_names_them() {
+fn help_names_the_output_columns() {
     for (verb, columns) in [
         ("get", &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"][..]),
         ("list", &["NAMESPACE", "NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"]),

@@ -1,6 +1,6 @@
-//! `tenure bench`, on a node of its own, on a cluster of its own and on a node that it is given: what it prints, not how fast it is.
+//! The output of `tenure bench`, on temporary and on existing servers. Speed is not tested.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 
@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use node::Node;
 use serde_json::Value;
 
-/// What a bench printed, and the figures that it wrote.
+/// Runs a benchmark, and returns its text and JSON output.
 fn measured(args: &[&str]) -> (String, Value) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("figures.json");
@@ -24,12 +24,12 @@ fn measured(args: &[&str]) -> (String, Value) {
     (text, report)
 }
 
-/// Figures of a service, each of which must be there.
+/// Reads required figures of one service.
 fn figures<const N: usize>(report: &Value, service: &str, names: [&str; N]) -> [f64; N] {
     names.map(|name| report["results"][service][name].as_f64().unwrap_or_else(|| panic!("{name}: {report}")))
 }
 
-/// Nothing was lost, nothing failed, and what the servers cost was seen.
+/// Checks that no lease was lost, no request failed, and server memory was measured.
 fn assert_is_sound(report: &Value, service: &str) {
     assert_eq!(figures(report, service, ["lost", "errors"]), [0.0, 0.0], "{report}");
     let each = report["results"][service]["rss_bytes_each"].as_array().expect("a list");
@@ -46,7 +46,7 @@ fn assert_are_times(report: &Value, figures: &[&str]) {
 }
 
 #[test]
-fn a_handover_is_checked_and_told_as_text_and_as_json() {
+fn handover_reports_text_and_json() {
     let (text, report) = measured(&["handover", "--waiters", "120", "--runs", "5"]);
     assert!(text.starts_with("handover: 5 releases with 120 waiters in line; a node of its own; "), "{text}");
     assert!(text.contains("each of 25 releases woke exactly one waiter"), "{text}");
@@ -54,14 +54,14 @@ fn a_handover_is_checked_and_told_as_text_and_as_json() {
 }
 
 #[test]
-fn leases_that_nobody_extends_end_once_and_not_too_early() {
+fn expiry_ends_each_lease_once_and_not_early() {
     let (text, report) = measured(&["expiry", "--leases", "1100", "--runs", "1", "--members", "1"]);
     assert!(text.contains("each of 1100 leases ended once, and by expiry"), "{text}");
     assert_are_times(&report, &["last_told_ms", "lateness_ms"]);
 }
 
 #[test]
-fn a_leaders_death_is_measured_and_loses_nothing() {
+fn failover_loses_no_lease() {
     let (text, report) = measured(&["failover", "--leases", "200", "--runs", "2"]);
     assert!(
         text.starts_with(
@@ -74,38 +74,38 @@ fn a_leaders_death_is_measured_and_loses_nothing() {
 }
 
 #[test]
-fn a_bench_at_a_given_node_leaves_nothing_behind() {
+fn bench_leaves_no_lease_on_an_existing_server() {
     let node = Node::start();
     let json = node.done(&["bench", "handover", "--runs", "2", "--endpoints", &node.address, "--json", "-"]);
     let report: Value = serde_json::from_str(&json).expect("JSON on stdout");
     assert_eq!(report["setting"]["endpoints"][0], node.address.as_str());
     assert_eq!(node.done(&["count"]), "0\n");
     node.done(&["bench", "handover", "--runs", "2", "--waiters", "250", "--endpoints", &node.address]);
-    assert_eq!(node.done(&["count"]), "0\n", "nor do those who stood in line");
+    assert_eq!(node.done(&["count"]), "0\n", "waiters leave no lease either");
     let said = node.fails(&["bench", "handover", "--waiters", "0"], 2);
     assert!(said.contains("--waiters"), "{said}");
 }
 
 #[test]
-fn extends_are_counted_and_every_lease_is_still_its_holders() {
+fn extend_reports_a_rate_and_keeps_all_leases() {
     let (text, report) = measured(&["extend", "--leases", "120", "--holders", "40", "--seconds", "1"]);
     assert!(text.contains("of 120 leases, all but 0 are held as their holders were told"), "{text}");
     assert_is_sound(&report, "tenure");
     let [rate, p50, p99, p999] = figures(&report, "tenure", ["ops_per_s", "p50_ms", "p99_ms", "p999_ms"]);
     assert!(rate > 0.0 && 0.0 < p50 && p50 <= p99 && p99 <= p999, "{report}");
     assert_eq!(report["setting"]["tls"], false);
-    assert!(report["ratio"].is_null(), "it was alone: {report}");
+    assert!(report["ratio"].is_null(), "no ratio without --vs: {report}");
 }
 
 #[test]
-fn claims_end_where_all_leases_are_claimed() {
+fn claim_stops_at_the_lease_limit() {
     let (text, report) = measured(&["claim", "--leases", "300", "--holders", "30", "--seconds", "30"]);
     assert!(text.contains("of 300 leases, all but 0 are held as their holders were told"), "{text}");
     assert_is_sound(&report, "tenure");
 }
 
 #[test]
-fn leases_are_extended_in_frames_of_many() {
+fn bulk_keeps_all_leases() {
     let args = ["bulk", "--leases", "500", "--holders", "3", "--frame", "100", "--seconds", "1"];
     let (text, report) = measured(&args);
     assert!(text.contains("of 500 leases, all but 0 are held as their holders were told"), "{text}");
@@ -113,7 +113,7 @@ fn leases_are_extended_in_frames_of_many() {
 }
 
 #[test]
-fn a_storm_ends_with_every_lease_held_by_one() {
+fn storm_ends_with_one_holder_per_lease() {
     let args = ["storm", "--leases", "300", "--holders", "3", "--ttl", "6", "--seconds", "4"];
     let (text, report) = measured(&args);
     assert!(text.contains("of 300 leases, all but 0 are held as their holders were told"), "{text}");
@@ -125,7 +125,7 @@ fn a_storm_ends_with_every_lease_held_by_one() {
 }
 
 #[test]
-fn observers_take_their_part_of_a_storm() {
+fn storm_uses_observers() {
     let args =
         ["storm", "--leases", "60", "--holders", "3", "--ttl", "6", "--seconds", "4", "--observers", "1"];
     let (text, report) = measured(&args);
@@ -135,16 +135,16 @@ fn observers_take_their_part_of_a_storm() {
 }
 
 #[test]
-fn a_storm_whose_leases_would_not_be_extended_is_refused() {
+fn storm_too_short_for_an_extend_is_rejected() {
     let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
     let refused = bench.args(["bench", "storm", "--seconds", "5"]).output().expect("it runs");
     let said = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(2), "{said}");
-    assert!(said.contains("--seconds 30 or more"), "{said}");
+    assert!(said.contains("--seconds 30"), "{said}");
 }
 
 #[test]
-fn members_with_certificates_are_measured_too() {
+fn bench_works_over_tls() {
     let (text, report) = measured(&["extend", "--holders", "10", "--seconds", "1", "--tls"]);
     assert!(text.contains("a cluster of 3 of its own, by TLS; "), "{text}");
     assert_is_sound(&report, "tenure");
@@ -153,7 +153,7 @@ fn members_with_certificates_are_measured_too() {
 }
 
 #[test]
-fn memory_is_told_of_a_connection_and_of_a_lease() {
+fn memory_is_reported_per_connection_and_lease() {
     let (text, report) = measured(&["memory", "--leases", "20000", "--holders", "200", "--members", "1"]);
     assert!(text.contains("20201 leases are held"), "{text}");
     let names = ["rss_bytes_per_connection", "rss_bytes_per_lease"];
@@ -161,7 +161,7 @@ fn memory_is_told_of_a_connection_and_of_a_lease() {
 }
 
 #[test]
-fn memory_is_told_of_agents_of_juju_by_tls() {
+fn memory_is_reported_for_juju_agents_over_tls() {
     let (text, report) =
         measured(&["memory", "--target", "juju", "--tls", "--leases", "0", "--connections", "150"]);
     assert!(text.contains("each of 350 agents was still logged in at the end"), "{text}");
@@ -171,7 +171,7 @@ fn memory_is_told_of_agents_of_juju_by_tls() {
 }
 
 #[test]
-fn a_storm_of_jujus_agents_ends_with_every_lease_held_by_one() {
+fn juju_storm_ends_with_one_holder_per_lease() {
     let storm = ["storm", "--target", "juju", "--tls"];
     let args = ["--leases", "60", "--holders", "3", "--ttl", "6", "--seconds", "4"];
     let (text, report) = measured(&[&storm[..], &args].concat());
@@ -185,7 +185,7 @@ fn a_storm_of_jujus_agents_ends_with_every_lease_held_by_one() {
 }
 
 #[test]
-fn growth_is_told_at_each_size_and_drawn() {
+fn growth_reports_each_size_and_draws_charts() {
     let charts = tempfile::tempdir().expect("a folder");
     let folder = charts.path().to_str().expect("UTF-8");
     let args = ["growth", "--leases", "1500", "--connections", "100", "--holders", "20", "--seconds", "1"];
@@ -205,7 +205,7 @@ fn growth_is_told_at_each_size_and_drawn() {
 }
 
 #[test]
-fn etcd_is_measured_in_turn_or_its_absence_is_said() {
+fn etcd_is_compared_or_reported_missing() {
     let args = ["extend", "--holders", "10", "--seconds", "1", "--runs", "1", "--vs", "etcd"];
     if Command::new("etcd").arg("--version").output().is_err() {
         let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
@@ -213,7 +213,7 @@ fn etcd_is_measured_in_turn_or_its_absence_is_said() {
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(3), "{said}");
         assert!(
-            said.contains("etcd cannot be run") && said.contains("apt-get install etcd-server"),
+            said.contains("error[unavailable]") && said.contains("apt-get install etcd-server"),
             "{said}"
         );
         return;

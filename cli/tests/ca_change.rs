@@ -1,9 +1,6 @@
-//! `tenure ca` on three members that serve: both CAs are changed while holders extend, members restart in each phase, and no lease is lost.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Rotates both CAs of three running members while holders extend. A member restarts in each phase,
+//! and no lease may be lost.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -16,12 +13,12 @@ use secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-/// Leases of each of the three sessions.
+/// The number of leases in each of the three sessions.
 const LEASES: usize = 10;
-/// So long that a busy machine loses none, and so short that each is extended several times.
+/// Long enough for a busy machine, and short enough for several extends during the test.
 const TTL: Duration = Duration::from_secs(10);
 
-/// Three voters, each in its folder and with ports of its own, and a client with its files.
+/// Three voters with their folders and ports, and a client's certificate files.
 struct Cluster {
     parent: TempDir,
     members: Vec<Option<Member>>,
@@ -66,24 +63,24 @@ impl Cluster {
     }
 
     fn restart(&mut self, id: usize) {
-        // Killed before the next one starts, whose ports are the same.
+        // Kill the old process first, because the new one uses the same ports.
         drop(self.members[id - 1].take());
         self.members[id - 1] = Some(Member::of(&self.folder(id)));
     }
 
-    /// Has each member take what `change` puts into its folder.
+    /// Applies `change` to each member's folder, and waits for the member to reload.
     fn each_takes(&self, change: impl Fn(usize, &Path)) {
         for (id, member) in (1..).zip(self.members.iter().flatten()) {
             const TAKEN: &str = "new certificates: new connections have them";
             let before = member.log().matches(TAKEN).count();
             change(id, &self.folder(id));
             member.hang_up();
-            // Of the client port and of the peer port.
+            // One line for the client port, and one for the peer port.
             member.logged(TAKEN, before + 2);
         }
     }
 
-    /// Runs a step, and gives every member and the client the CAs that it leaves in the first folder.
+    /// Runs a `tenure ca` step, and copies the resulting CAs to all members and the client.
     fn step(&self, verb: &str) {
         self.each_takes(|id, folder| {
             if id == 1 {
@@ -108,7 +105,7 @@ impl Cluster {
             let old = old.to_str().unwrap();
             init(&made, &["--node", &node, "--renew", "--from", from, "--old", old]);
             for name in ["server", "peer"] {
-                // A look between the two files finds a pair that does not fit, and keeps what it has.
+                // A reload between the two copies sees a mismatched pair, and keeps the old one.
                 for end in ["key", "crt"] {
                     let file = format!("node/{name}.{end}");
                     put(&made.join(&file), &folder.join(&file));
@@ -133,7 +130,7 @@ impl Cluster {
     }
 }
 
-/// Copies a file so that whoever reads it meanwhile reads the old one or the new.
+/// Replaces a file atomically.
 fn put(from: &Path, to: &Path) {
     let aside = to.with_extension("aside");
     fs::copy(from, &aside).unwrap();
@@ -151,7 +148,7 @@ async fn extended(guards: &[Guard]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn both_cas_change_under_load_and_no_lease_is_lost() {
+async fn ca_rotation_loses_no_lease() {
     let mut cluster = Cluster::start();
     let mut guards = Vec::new();
     for first in 0..3 {

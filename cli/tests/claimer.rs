@@ -1,6 +1,6 @@
-//! The load tool from end to end: a real node, real processes, and a verdict.
+//! End-to-end tests of `tenure claimer` against a real server.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 
@@ -51,7 +51,7 @@ fn assert_shape(json: &Value) {
 }
 
 #[test]
-fn a_fleet_on_an_embedded_node_is_clean() {
+fn embedded_run_is_clean() {
     let (json, said) = run(&[
         "--embedded",
         "--leases",
@@ -80,21 +80,21 @@ fn a_fleet_on_an_embedded_node_is_clean() {
     let pid = server["pid"].as_u64().expect("a pid");
     assert!(
         !std::path::Path::new(&format!("/proc/{pid}")).exists(),
-        "the embedded node is gone with the run"
+        "the embedded server exits with the run"
     );
     for part in ["claimed leadership of \"a0000\" for \"a0000/", "renewing after 1s", "verdict   clean"] {
         assert!(said.contains(part), "{part:?} not in {said}");
     }
 }
 
-/// What a shell may have set for other servers.
+/// Variables meant for other servers.
 const OTHERS: [(&str, &str); 3] = [
     ("TENURE_ENDPOINTS", "https://others.invalid:1"),
     ("TENURE_CA", "/no/such/ca.crt"),
     ("TENURE_TOKEN_FILE", "/no/such/token"),
 ];
 
-/// Runs to its end, in a shell that has set so many of them.
+/// Runs the claimer with the first `set` of those variables.
 fn beside_others(set: usize, args: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_tenure"))
         .args(["claimer", "a/0", "a/1", "--sleep", "0s", "--duration", "3s"])
@@ -107,7 +107,7 @@ fn beside_others(set: usize, args: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn what_the_shell_has_set_for_other_servers_gives_way_to_what_is_typed() {
+fn flags_override_variables_for_other_servers() {
     let model = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
     for wire in [&["--target", "tenure"][..], &["--target", "juju", "--uuid", model]] {
         let (code, said) = beside_others(OTHERS.len(), &[&["--embedded", "--processes", "2"], wire].concat());
@@ -115,10 +115,7 @@ fn what_the_shell_has_set_for_other_servers_gives_way_to_what_is_typed() {
     }
     let (code, said) = beside_others(1, &["--hosts", "127.0.0.1", "--port", "1"]);
     assert_eq!(code, Some(3), "{said}");
-    assert!(
-        said.contains("no endpoint could be reached: 127.0.0.1:1 (") && !said.contains("others"),
-        "{said}"
-    );
+    assert!(said.contains("127.0.0.1:1 (") && !said.contains("others"), "{said}");
     for place in [&["--embedded"][..], &["--hosts", "127.0.0.1"]] {
         let (code, said) = beside_others(0, &[place, &["--endpoints", "127.0.0.1:1"]].concat());
         assert_eq!(code, Some(2), "{said}");
@@ -127,7 +124,7 @@ fn what_the_shell_has_set_for_other_servers_gives_way_to_what_is_typed() {
 }
 
 #[test]
-fn a_reader_that_has_seen_enough_ends_the_run_quietly() {
+fn closed_stdout_ends_the_run_quietly() {
     let mut claimer = Command::new(env!("CARGO_BIN_EXE_tenure"))
         .args(["claimer", "--embedded", "--leases", "3", "--claimtime", "2s", "--sleep", "0s"])
         .env_remove("TENURE_ENDPOINTS")
@@ -144,7 +141,7 @@ fn a_reader_that_has_seen_enough_ends_the_run_quietly() {
 }
 
 #[test]
-fn several_processes_are_judged_as_one_run_in_scaled_time() {
+fn several_processes_form_one_run_in_scaled_time() {
     let (json, said) = run(&[
         "--embedded",
         "--leases",
@@ -178,11 +175,11 @@ fn several_processes_are_judged_as_one_run_in_scaled_time() {
         pids
     });
     assert_eq!(pids.values().copied().collect::<Vec<_>>(), [15, 15], "two processes, 15 connections each");
-    assert!(said.contains("held for 10s in"), "times are told undivided: {said}");
+    assert!(said.contains("held for 10s in"), "the output shows unscaled durations: {said}");
 }
 
 #[test]
-fn a_node_killed_in_the_middle_loses_nothing() {
+fn server_crash_loses_no_lease() {
     let mut node = Node::start();
     let mut claimer = node
         .command(&[
@@ -220,7 +217,7 @@ fn a_node_killed_in_the_middle_loses_nothing() {
     assert_eq!(before.len(), 12);
     node.kill();
     node.start_again();
-    assert_eq!(tokens(&node), before, "every acknowledged grant is there with its token");
+    assert_eq!(tokens(&node), before, "every acknowledged grant survives with its token");
 
     let said: Vec<String> = lines.collect();
     let output = claimer.wait_with_output().expect("it ends");
@@ -228,7 +225,7 @@ fn a_node_killed_in_the_middle_loses_nothing() {
         serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said:#?}"));
     assert_eq!(json["verdict"], "clean", "{said:#?}");
     assert_eq!((&json["lost"], &json["held"]), (&0.into(), &12.into()), "{json}");
-    assert_eq!(tokens(&node), before, "and still is at the end: the holders extended what they had");
+    assert_eq!(tokens(&node), before, "the holders kept extending the same grants");
 }
 
 fn tokens(node: &Node) -> BTreeMap<String, String> {
@@ -240,7 +237,7 @@ fn tokens(node: &Node) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn without_a_server_it_is_unavailable_and_says_why_once() {
+fn unreachable_server_is_reported_once() {
     let output = Command::new(env!("CARGO_BIN_EXE_tenure"))
         .args(["claimer", "--leases", "2", "--endpoints", "127.0.0.1:1", "--sleep", "0s", "--duration", "2s"])
         .stdin(Stdio::null())

@@ -1,7 +1,7 @@
-//! `init`, `restore`, `recover` and a first start, killed before each of their steps: what is left either works completely, or is
-//! refused with the reason; and the same command then does its work.
+//! Kills `init`, `restore`, `recover` and a first start before each of their steps. The resulting
+//! folder must either work or be rejected with a reason. Repeating the command must then succeed.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 mod steps;
@@ -24,16 +24,17 @@ fn text(path: &Path) -> String {
     path.to_str().expect("UTF-8").to_owned()
 }
 
-/// The exit code of a claim, tried until the server can tell.
+/// The exit code of a claim that waits for the server to become ready.
 fn claim(address: &str, name: &str) -> Option<i32> {
     run(&["claim", name, "--holder", "h2", "--endpoints", address, "--patience", "20s"]).0
 }
 
-/// Sees that a folder is refused as half made; or that its cluster knows of the lease `held`, which nobody may claim. Says which.
+/// Returns true if the server rejects the folder as incomplete. Otherwise checks that the lease
+/// `held` is still protected.
 fn is_refused(data: &str, step: u32) -> bool {
     match Served::start(&["serve", "--data", data]) {
         Served::At(address, _server) => {
-            assert_eq!(claim(&address, "held"), Some(1), "step {step}: an empty cluster began");
+            assert_eq!(claim(&address, "held"), Some(1), "step {step}: the cluster started empty");
             false
         }
         Served::Refused(code, said) => {
@@ -44,16 +45,16 @@ fn is_refused(data: &str, step: u32) -> bool {
     }
 }
 
-/// A node with the lease `held`, which has ended; and a backup of it.
+/// Returns a backup and the data folder of a stopped node with the lease `held`.
 fn ended(folder: &Path) -> (String, String) {
     let mut node = Node::start_in(TempDir::new_in(folder).expect("a temporary folder"));
     node.done(&["claim", "held", "--holder", "h1", "--ttl", "1h"]);
     let backup = text(&folder.join("backup"));
     node.done(&["backup", &backup]);
     node.kill();
-    // The node's own folder goes with it.
+    // Dropping the node deletes its folder.
     let data = folder.join("old");
-    fs::rename(node.data(), &data).expect("it is there");
+    fs::rename(node.data(), &data).expect("it exists");
     (backup, text(&data))
 }
 
@@ -79,19 +80,19 @@ fn is_whole_or_refused(command: impl Fn(&str) -> Vec<String>, was_there: bool) {
             let data = data(step);
             let is_untouched =
                 fs::read_dir(&data).map_or(true, |mut entries| was_there && entries.next().is_none());
-            // As if the command had not been typed.
+            // An untouched folder is the same as if the command had never run.
             let is_half = is_untouched || is_refused(&data, step);
             refused += u32::from(!is_untouched && is_half);
             let (begins, said) = begins(run_on(&data), step % 8 == 0);
             assert_eq!(begins, is_half, "step {step}: {said}");
         },
     );
-    assert!(refused > 20 && steps > refused, "{refused} of {steps} steps left a folder half made");
-    assert!(!is_refused(&data(steps + 1), steps + 1), "it got through");
+    assert!(refused > 20 && steps > refused, "{refused} of {steps} steps left an incomplete folder");
+    assert!(!is_refused(&data(steps + 1), steps + 1), "the last run completed");
 }
 
 #[test]
-fn killed_restore_is_refused_or_whole() {
+fn killed_restore_is_rejected_or_complete() {
     let folder = temporary();
     let (backup, _) = ended(folder.path());
     let words = |data: &str| {
@@ -101,7 +102,7 @@ fn killed_restore_is_refused_or_whole() {
 }
 
 #[test]
-fn killed_recover_is_refused_or_whole() {
+fn killed_recover_is_rejected_or_complete() {
     let folder = temporary();
     let (_, old) = ended(folder.path());
     let words = |data: &str| {
@@ -129,16 +130,16 @@ fn killed_init_leaves_nothing_that_starts() {
             }
             // Only the last sync was missing.
             assert!(matches!(Served::start(&["serve", "--config", &config]), Served::At(..)), "step {step}");
-            fs::remove_dir_all(&target).expect("it is there");
+            fs::remove_dir_all(&target).expect("it exists");
         },
     );
     assert!(steps > 40, "{steps}");
-    let left: Vec<_> = fs::read_dir(folder.path()).expect("it is there").collect();
-    assert_eq!(left.len(), 1, "what was left aside is gone: {left:?}");
+    let left: Vec<_> = fs::read_dir(folder.path()).expect("it exists").collect();
+    assert_eq!(left.len(), 1, "temporary folders are removed: {left:?}");
 }
 
 #[test]
-fn interrupted_first_start_goes_on_without_the_flag() {
+fn interrupted_first_start_resumes_without_the_flag() {
     let folder = temporary();
     for step in 1..1_000 {
         let data = folder.path().join(step.to_string());
@@ -155,7 +156,7 @@ fn interrupted_first_start_goes_on_without_the_flag() {
         let has_identity = data.join("identity.toml").exists();
         match Served::start(&plain) {
             Served::At(address, _server) => {
-                assert!(has_identity, "step {step}: it began without a word");
+                assert!(has_identity, "step {step}: it bootstrapped without --first-start");
                 assert_eq!(claim(&address, "b"), Some(0), "step {step}");
             }
             Served::Refused(_, said) => {
@@ -164,11 +165,11 @@ fn interrupted_first_start_goes_on_without_the_flag() {
             }
         }
     }
-    panic!("it never got through");
+    panic!("the first start never completed");
 }
 
 #[test]
-fn power_loss_leaves_all_of_a_folder_or_its_mark() {
+fn folder_is_synced_before_it_is_marked_complete() {
     let folder = temporary();
     let (backup, old) = ended(folder.path());
     let unmarks = |step: &str, paths: &[&Path]| step == "remove" && paths[0].ends_with("unfinished");

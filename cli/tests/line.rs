@@ -1,6 +1,6 @@
-//! Waiting in line, handing on, taking away, watching and checking, as typed.
+//! `acquire`, `transfer`, `revoke`, `pin`, `watch` and `check` against a real server.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 
@@ -14,10 +14,10 @@ fn columns(line: &str) -> Vec<&str> {
     line.trim_end().split('\t').collect()
 }
 
-/// A verb that goes on, and what it prints.
+/// A background command and its stdout.
 struct Running {
     child: Child,
-    /// None once nobody reads it any more.
+    /// `None` after the test has closed the pipe.
     lines: Option<std::io::Lines<BufReader<ChildStdout>>>,
 }
 
@@ -25,13 +25,17 @@ impl Running {
     fn start(node: &Node, args: &[&str]) -> Running {
         let mut command = node.command(args);
         let mut child =
-            command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the verb starts");
+            command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the command starts");
         let lines = Some(BufReader::new(child.stdout.take().expect("a pipe")).lines());
         Running { child, lines }
     }
 
     fn next(&mut self) -> String {
-        self.lines.as_mut().and_then(Iterator::next).expect("it goes on").expect("its text is read")
+        self.lines
+            .as_mut()
+            .and_then(Iterator::next)
+            .expect("there is another line")
+            .expect("the line is UTF-8")
     }
 }
 
@@ -44,18 +48,18 @@ impl Drop for Running {
 }
 
 #[test]
-fn a_lease_is_acquired_in_turn_and_a_watch_sees_it_all() {
+fn acquire_follows_a_release_and_watch_reports_both() {
     let node = Node::start();
     let mut watch = Running::start(&node, &["watch", "--prefix", "db/", "--after", "0", "--json"]);
     let held = node.done(&["claim", "db/a", "--holder", "h1"]);
     let held = columns(&held)[0].to_owned();
     let mut next = Running::start(&node, &["acquire", "db/a", "--holder", "h2", "--ttl", "1m"]);
-    // In line or not yet: the release is answered, and the line is served, whenever it comes.
+    // The acquire succeeds whether it arrives before or after the release.
     assert_eq!(node.done(&["release", "db/a", "--token", &held]), format!("{held}\tdb/a\treleased\n"));
     let line = next.next();
     let [token, name, ttl, _hold] = columns(&line)[..] else { panic!("{line:?}") };
     assert_eq!((name, ttl), ("db/a", "1m0s"));
-    assert!(node.done(&["get", "db/a"]).contains("\th2\t"), "the grant stands behind the command's end");
+    assert!(node.done(&["get", "db/a"]).contains("\th2\t"), "the grant outlives the command");
     assert!(node.done(&["check", "db/a", token]).contains("\th2\t"));
     assert!(node.done(&["check", "db/a", "--token", token]).contains("\th2\t"));
     let said = node.fails(&["check", "db/a", &held], 1);
@@ -70,15 +74,15 @@ fn a_lease_is_acquired_in_turn_and_a_watch_sees_it_all() {
 }
 
 #[test]
-fn an_acquire_that_lasts_too_long_names_the_holder_and_the_flag() {
+fn acquire_timeout_names_the_flag() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h1"]);
     let said = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "1s"], 1);
-    assert!(said.contains("error[still_held]: ") && said.contains("within its --timeout"), "{said}");
+    assert!(said.contains("error[still_held]: ") && said.contains("--timeout"), "{said}");
 }
 
 #[test]
-fn a_grant_is_handed_on_by_force_and_history_tells_how_it_ended() {
+fn forced_transfer_appears_in_history() {
     let node = Node::start();
     let held = node.done(&["claim", "a", "--holder", "h1", "--instance", "7", "--seq", "1"]);
     let held = columns(&held)[0];
@@ -91,19 +95,19 @@ fn a_grant_is_handed_on_by_force_and_history_tells_how_it_ended() {
     assert!(columns(&taken)[0].parse::<u64>().expect("a token") > held.parse().expect("a token"));
     let history = node.done(&["history", "a"]);
     assert_eq!(columns(&history)[..5], ["a", held, "h1", "transferred", "-"]);
-    assert!(columns(&history)[6].ends_with("s left"), "no time without a word of what it is: {history}");
+    assert!(columns(&history)[6].ends_with("s left"), "the duration has a label: {history}");
 }
 
 #[test]
-fn a_revoke_names_whom_it_hits_and_its_reason_is_kept() {
+fn revoke_names_the_holder_and_records_the_reason() {
     let node = Node::start();
     let said = node.fails(&["revoke", "a"], 1);
-    assert!(said.contains("error[lost]: nobody holds \"a\""), "{said}");
+    assert!(said.contains("error[lost]: \"a\""), "{said}");
     let held = node.done(&["claim", "a", "--holder", "h1"]);
     let held = columns(&held)[0];
     let revoked = node.tenure(&["revoke", "a", "--why", "maintenance"]);
     let told = String::from_utf8_lossy(&revoked.stderr).into_owned();
-    assert!(told.contains(&format!("revoking the grant of \"h1\", token {held}")), "{told}");
+    assert!(told.contains(&format!("\"h1\", token {held}")), "{told}");
     assert!(String::from_utf8_lossy(&revoked.stdout).starts_with(&format!("{held}\ta\tending\t")));
     let json = |args: &[&str]| -> Value {
         serde_json::from_str(&node.done(&[args, &["--json"]].concat())).expect("JSON")
@@ -124,11 +128,14 @@ fn a_revoke_names_whom_it_hits_and_its_reason_is_kept() {
     let ended = json(&["revoke", "b", "--now"]);
     assert!(ended["ending"] == false && ended["token"] == *columns(&held)[0], "{ended}");
     let long = "x".repeat(257);
-    assert!(node.fails(&["revoke", "a", "--why", &long], 2).contains("257 bytes"), "the limit is told");
+    assert!(
+        node.fails(&["revoke", "a", "--why", &long], 2).contains("257 bytes"),
+        "the message states the size"
+    );
 }
 
 #[test]
-fn a_pin_is_set_and_taken_away_by_this_host_unless_another_is_named() {
+fn pin_owner_defaults_to_the_host() {
     let node = Node::start();
     assert!(node.done(&["pin", "a", "--why", "upgrade"]).ends_with("\tpinned\n"));
     assert!(node.done(&["pin", "a", "--entity", "m1"]).starts_with("a\tm1\t"));
@@ -156,19 +163,22 @@ fn a_pin_is_set_and_taken_away_by_this_host_unless_another_is_named() {
         let done = node.done(&["unpin", "a", "--entity", "m3", "--json"]);
         let body: Value = serde_json::from_str(&done).expect("JSON");
         assert_eq!((&body["was_pinned"], &body["state"]), (&was_pinned.into(), &"unpinned".into()), "{body}");
-        assert_eq!(body["pins"], serde_json::json!(["m1"]), "those that remain");
+        assert_eq!(body["pins"], serde_json::json!(["m1"]), "the remaining pins");
     }
 }
 
 #[test]
-fn whoever_is_refused_because_of_a_pin_is_told_whose_it_is() {
+fn refusal_names_the_pin_that_prevents_expiry() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h1", "--ttl", "1s"]);
     node.done(&["pin", "a", "--entity", "m1"]);
     let early = node.fails(&["claim", "a", "--holder", "h2"], 1);
-    assert!(early.contains("error[held]: ") && !early.contains("pinned"), "its time is not over: {early}");
-    // Held for longer than its ttl, as only a pin can.
-    until("its time is over", || columns(&node.done(&["get", "a"]))[3] == "0s");
+    assert!(
+        early.contains("error[held]: ") && !early.contains("pinned"),
+        "the deadline has not passed: {early}"
+    );
+    // Only a pin can keep a lease held past its deadline.
+    until("the deadline has passed", || columns(&node.done(&["get", "a"]))[3] == "0s");
     for (args, code) in [
         (&["claim", "a", "--holder", "h2"][..], "held"),
         (&["acquire", "a", "--holder", "h2", "--timeout", "300ms"], "still_held"),
@@ -176,14 +186,13 @@ fn whoever_is_refused_because_of_a_pin_is_told_whose_it_is() {
         (&["run", "a", "--timeout", "300ms", "--", "true"], "still_held"),
     ] {
         let said = node.fails(args, 1);
-        let pinned =
-            "; its deadline has passed, and it is pinned by \"m1\": it may expire once `tenure unpin`";
+        let pinned = "pinned by \"m1\"; use `tenure unpin`";
         assert!(said.contains(&format!("error[{code}]: ")) && said.contains(pinned), "{args:?}: {said}");
     }
 }
 
 #[test]
-fn a_watch_of_what_is_yet_to_come_or_of_two_things_is_refused() {
+fn watch_rejects_a_future_revision_and_conflicting_filters() {
     let node = Node::start();
     let said = node.fails(&["watch", "--after", "99"], 2);
     assert!(said.contains("error[index_ahead]: "), "{said}");
@@ -191,7 +200,7 @@ fn a_watch_of_what_is_yet_to_come_or_of_two_things_is_refused() {
 }
 
 #[test]
-fn a_watch_ends_quietly_when_nobody_reads_it_any_more() {
+fn closed_stdout_ends_a_watch_quietly() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["claim", "b", "--holder", "h1"]);
@@ -203,7 +212,7 @@ fn a_watch_ends_quietly_when_nobody_reads_it_any_more() {
 }
 
 #[test]
-fn what_was_acquired_under_an_instance_is_confirmed_and_can_be_handed_on() {
+fn acquire_with_an_instance_is_confirmed_and_transferable() {
     let node = Node::start();
     let held = node.done(&["claim", "a", "--holder", "h1"]);
     let flags = ["--holder", "h2", "--instance", "9", "--seq", "3", "--value", "there", "--ttl", "1m"];
@@ -219,7 +228,7 @@ fn what_was_acquired_under_an_instance_is_confirmed_and_can_be_handed_on() {
 }
 
 #[test]
-fn each_answer_in_json_says_of_which_lease_it_is() {
+fn json_results_name_their_lease() {
     let node = Node::start();
     let claim = |seq| {
         let flags = ["--holder", "h", "--instance", "7", "--seq", seq, "--namespace", "n"];
@@ -242,7 +251,7 @@ fn each_answer_in_json_says_of_which_lease_it_is() {
 }
 
 #[test]
-fn a_watch_has_a_dash_where_there_is_nothing_to_say() {
+fn watch_prints_a_dash_for_an_empty_detail() {
     let node = Node::start();
     let held = node.done(&["claim", "a", "--holder", "h1", "--ttl", "1m"]);
     node.done(&["revoke", "a"]);
@@ -252,13 +261,13 @@ fn a_watch_has_a_dash_where_there_is_nothing_to_say() {
 }
 
 #[test]
-fn a_watch_says_what_it_watches_and_from_where() {
+fn watch_announces_its_filter_and_revision() {
     let node = Node::start();
     let lease: Value = serde_json::from_str(&node.done(&["get", "a", "--json"])).expect("JSON");
     let now = lease["revision"].as_str().expect("a revision").to_owned();
     for (args, what, from) in [
         (&["watch", "a", "--after", "0"][..], "lease \"a\"", "0"),
-        (&["watch", "--prefix", "b/"][..], "every lease whose name starts with \"b/\"", &now),
+        (&["watch", "--prefix", "b/"][..], "every lease with prefix \"b/\"", &now),
         (&["watch"][..], "every lease", &now),
     ] {
         let mut watch = node.command(args);

@@ -1,9 +1,5 @@
-//! Members that know each other by certificate: three processes, each in the folder that `init` made for it.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Mutual TLS between three member processes, with folders from `tenure init`.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -17,7 +13,7 @@ use secured::{Member, hold, init, said, serve};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-/// The folders of three voters, and their ports for each other, which nobody else is given meanwhile.
+/// The folders and reserved peer ports of three voters.
 struct Folders {
     parent: TempDir,
     _held: Vec<TcpSocket>,
@@ -41,7 +37,7 @@ impl Folders {
         self.parent.path().join(id.to_string())
     }
 
-    /// The cluster's id, as its configuration has it.
+    /// The cluster id from the configuration.
     fn cluster(&self) -> String {
         let toml = fs::read_to_string(self.folder(1).join("tenure.toml")).unwrap();
         toml.split("cluster = \"").nth(1).unwrap()[..32].to_owned()
@@ -57,7 +53,7 @@ fn claim(members: &[&Member], name: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-fn three_members_with_certificates_are_a_cluster_and_go_on_without_one() {
+fn tls_cluster_survives_the_loss_of_one_member() {
     let folders = Folders::make();
     let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
     let (code, said) = claim(&[&one, &two, &three], "a");
@@ -78,7 +74,7 @@ fn three_members_with_certificates_are_a_cluster_and_go_on_without_one() {
 }
 
 #[test]
-fn a_new_member_joins_by_a_token_and_the_certificate_that_was_made_for_it_and_not_without() {
+fn join_requires_a_token_and_a_matching_certificate() {
     let folders = Folders::make();
     let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
     assert_eq!(claim(&[&one, &two, &three], "a").0, Some(0));
@@ -96,7 +92,7 @@ fn a_new_member_joins_by_a_token_and_the_certificate_that_was_made_for_it_and_no
         said(secured::tenure(&["join", "--dev", "--address", &at, "--token", &token, "--data"]).arg(&dev));
     assert!(code == Some(2) && said.contains("tenure init --node 4 --join --from tenure"), "{said}");
 
-    // Of another cluster's CA; then of ours.
+    // First with a certificate from another cluster's CA, then from ours.
     let theirs = Folders::make();
     let make = |from: &Folders, name: &str| {
         let from = from.folder(1);
@@ -139,7 +135,8 @@ fn a_member_with_another_clusters_certificate_does_not_start() {
     }
 }
 
-/// Gives a member a certificate with its right name, of a CA that has the right name too and is nobody's.
+/// Gives a member a certificate with the correct subject, from an untrusted CA with the correct
+/// name.
 fn forge(folder: &Path, cluster: &str, id: u64) {
     let mut ca = CertificateParams::default();
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -154,16 +151,16 @@ fn forge(folder: &Path, cluster: &str, id: u64) {
     fs::write(folder.join("node/peer.crt"), cert.pem()).unwrap();
     fs::write(folder.join("node/peer.key"), key.serialize_pem()).unwrap();
     fs::set_permissions(folder.join("node/peer.key"), fs::Permissions::from_mode(0o600)).unwrap();
-    // It believes the others, and itself.
+    // This member trusts both the real CA and the forged one.
     let real = fs::read_to_string(folder.join("ca/peer.crt")).unwrap();
     fs::write(folder.join("ca/peer.crt"), real + &ca_pem).unwrap();
 }
 
 #[test]
-fn a_member_with_a_forged_certificate_is_refused_by_name_and_the_others_go_on() {
+fn forged_peer_certificate_is_rejected_and_logged() {
     let folders = Folders::make();
     let [one, two, three] = [1, 2, 3].map(|id| Member::of(&folders.folder(id)));
-    // A cluster begins once all its first voters are there.
+    // Bootstrap needs all initial voters.
     let (code, said) = claim(&[&one, &two, &three], "a");
     assert_eq!(code, Some(0), "{said}");
     drop(three);

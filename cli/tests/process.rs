@@ -1,5 +1,5 @@
-//! `tenure serve` as a process: its one line, its signals, its end, and what it finds at its next start.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! `tenure serve` as a process: startup output, signals, exit codes and restarts.
+#![allow(clippy::unwrap_used, reason = "tests panic on unexpected errors")]
 
 #[path = "../../server/tests/support/mod.rs"]
 mod support;
@@ -51,14 +51,14 @@ impl Process {
         kill(Pid::from_raw(self.child.id() as i32), signal).unwrap();
     }
 
-    /// Its exit and what it said.
+    /// Waits for the exit, and returns the status and stderr.
     fn end(mut self) -> (ExitStatus, String) {
         let mut said = String::new();
         self.child.stderr.take().unwrap().read_to_string(&mut said).unwrap();
         (self.child.wait().unwrap(), said)
     }
 
-    /// As a power cut would, but for what the kernel still writes.
+    /// Kills the process. Unlike a power loss, this keeps unsynced writes.
     fn kill(self) {
         drop(self);
     }
@@ -86,7 +86,7 @@ impl Drop for Process {
     }
 }
 
-/// How it ends where it cannot start: its exit code, and what it said.
+/// Runs a server that must fail to start, and returns its exit code and stderr.
 fn refused(command: &mut Command) -> (Option<i32>, String) {
     let mut process =
         Process { child: command.spawn().unwrap(), address: SocketAddr::from(([0, 0, 0, 0], 0)) };
@@ -107,7 +107,7 @@ fn segments(data: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn a_signal_stops_it_in_order_and_what_it_granted_is_there_at_its_next_start() {
+fn signal_stops_gracefully_and_grants_survive() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     for signal in [Signal::SIGTERM, Signal::SIGINT] {
@@ -128,7 +128,7 @@ fn a_signal_stops_it_in_order_and_what_it_granted_is_there_at_its_next_start() {
 }
 
 #[test]
-fn what_was_granted_survives_kill_9() {
+fn grants_survive_sigkill() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     let mut tokens = Vec::new();
@@ -153,19 +153,19 @@ fn a_folder_in_use_names_the_process() {
     let process = Process::start(&mut command(&data));
     let (code, said) = refused(&mut command(&data));
     assert_eq!(code, Some(3));
-    assert!(said.contains(&format!("the process with pid {}", process.child.id())), "{said}");
+    assert!(said.contains(&format!("pid {}", process.child.id())), "{said}");
     process.claim("still-serves");
     process.kill();
 }
 
 #[test]
-fn a_port_that_is_taken_leaves_no_folder_behind() {
+fn port_in_use_creates_no_folder() {
     let parent = tempfile::tempdir().unwrap();
     let process = Process::start(&mut command(&parent.path().join("data")));
     let other = parent.path().join("other");
     let (code, said) = refused(command(&other).env("TENURE_LISTEN", process.address.to_string()));
     assert_eq!(code, Some(3), "{said}");
-    assert!(said.contains("another process has it") && !other.exists(), "{said}");
+    assert!(said.contains("another process") && !other.exists(), "{said}");
     process.kill();
 }
 
@@ -180,9 +180,9 @@ fn a_bad_file_at_sighup_changes_nothing_and_is_logged() {
     assert!(line.contains("leader=none") || line.contains("leader=1"), "{line}");
     let began = Instant::now();
     let mut wait_for = |text: &str| loop {
-        let line = lines.next().unwrap_or_else(|| panic!("never said: {text}")).unwrap();
-        // A server that says much at `debug` would be read for ever.
-        assert!(began.elapsed() < PATIENCE, "not said: {text}");
+        let line = lines.next().unwrap_or_else(|| panic!("the log ended without: {text}")).unwrap();
+        // At level `debug`, the log may never pause.
+        assert!(began.elapsed() < PATIENCE, "not logged: {text}");
         if line.contains(text) {
             break line;
         }
@@ -203,7 +203,7 @@ fn a_bad_file_at_sighup_changes_nothing_and_is_logged() {
 }
 
 #[test]
-fn a_flipped_bit_in_the_log_is_refused_with_file_and_offset_and_left_alone() {
+fn corrupt_log_is_reported_and_left_unchanged() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     let process = Process::start(&mut command(&data));
@@ -214,7 +214,7 @@ fn a_flipped_bit_in_the_log_is_refused_with_file_and_offset_and_left_alone() {
     let segment = segments(&data).remove(0);
     let file = fs::OpenOptions::new().read(true).write(true).open(&segment).unwrap();
     let mut byte = [0];
-    // In the first batch, far below what is synced.
+    // This offset is in the first batch, well inside the synced part.
     file.read_exact_at(&mut byte, 600).unwrap();
     file.write_all_at(&[byte[0] ^ 1], 600).unwrap();
     let before = fs::read(&segment).unwrap();
@@ -225,14 +225,14 @@ fn a_flipped_bit_in_the_log_is_refused_with_file_and_offset_and_left_alone() {
 }
 
 #[test]
-fn a_torn_last_record_is_cut_with_a_line_and_the_start_goes_on() {
+fn torn_last_record_is_truncated_and_logged() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     let process = Process::start(&mut command(&data));
     process.claim("a");
     process.kill();
-    // As after a write that stopped short: the last bytes are zeros. What they said is lost here, synced or not; of a
-    // write that did stop short, nobody was told anything.
+    // Zero the last bytes to simulate a torn write. This loses a synced record, whereas a real torn
+    // write would never have been acknowledged.
     let segment = segments(&data).remove(0);
     let bytes = fs::read(&segment).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
@@ -246,7 +246,7 @@ fn a_torn_last_record_is_cut_with_a_line_and_the_start_goes_on() {
 }
 
 #[test]
-fn a_member_whose_log_is_gone_does_not_begin_anew() {
+fn member_without_its_log_refuses_to_start() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     let process = Process::start(&mut command(&data));
@@ -261,13 +261,13 @@ fn a_member_whose_log_is_gone_does_not_begin_anew() {
 }
 
 #[test]
-fn strangers_cannot_fill_the_log() {
+fn invalid_connections_cannot_flood_the_log() {
     let parent = tempfile::tempdir().unwrap();
     let process = Process::start(&mut command(&parent.path().join("data")));
     for _ in 0..50 {
         let mut stream = support::connect(process.address);
         stream.write_all(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n").unwrap();
-        // It ends, by a close or a reset.
+        // The server may close or reset the connection.
         let _ = stream.read_to_end(&mut Vec::new());
     }
     process.signal(Signal::SIGTERM);
@@ -283,5 +283,5 @@ fn a_wrong_configuration_is_a_usage_error() {
     let (code, said) = refused(command(&parent.path().join("data")).env("TENURE_LISTEN", "0.0.0.0:0"));
     assert_eq!(code, Some(2));
     assert!(said.contains("--insecure-plain-listener"), "{said}");
-    assert!(!parent.path().join("data").exists(), "nothing was made");
+    assert!(!parent.path().join("data").exists(), "nothing was created");
 }

@@ -1,11 +1,7 @@
-//! A cluster that is reached by TLS begins anew from its last member, or from a backup, by one command; its clients go on with the CA,
-//! the certificates and the tokens that they have.
+//! Recovery and restore of a TLS cluster with one command. Clients keep their CA, certificates and
+//! bearer tokens.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -18,7 +14,6 @@ use secured::{Member, PATIENCE, init, said, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-/// A free port. A listener that takes its address too is let in while this one does not listen.
 fn hold() -> TcpSocket {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_reuseaddr(true).unwrap();
@@ -26,7 +21,7 @@ fn hold() -> TcpSocket {
     socket
 }
 
-/// An old cluster whose members have ended; and what its clients have.
+/// A stopped cluster, and its clients' credentials.
 struct Old {
     parent: TempDir,
     peers: Vec<TcpSocket>,
@@ -35,7 +30,7 @@ struct Old {
 }
 
 impl Old {
-    /// Three members, a unit that comes by a token, and a backup.
+    /// Creates three members, a unit with a bearer token, and a backup.
     fn make() -> Old {
         let parent = TempDir::new().unwrap();
         let peers: Vec<TcpSocket> = (0..3).map(|_| hold()).collect();
@@ -56,7 +51,7 @@ impl Old {
             done(&mut old.as_unit(&members[0], &["claim", "db", "--holder", "db/0", "--ttl", "1h"]));
         old.grant = claimed.split('\t').next().unwrap().to_owned();
         done(members[0].operator(&["backup"]).arg(old.parent.path().join("backup")));
-        // All have what the first one has acknowledged.
+        // Wait until every member has the grant.
         for member in &members {
             done(&mut old.as_unit(member, &["check", "db", &old.grant]));
         }
@@ -71,7 +66,7 @@ impl Old {
         self.folder("unit.token")
     }
 
-    /// A verb at a member, as the unit: with its token, and the CA that the old cluster began with.
+    /// Builds a command with the unit's token and the old cluster's CA.
     fn as_unit(&self, member: &Member, args: &[&str]) -> Command {
         let mut command = tenure(args);
         command.env("TENURE_ENDPOINTS", member.endpoint()).env("TENURE_CA", self.folder("1/ca/client.crt"));
@@ -79,7 +74,7 @@ impl Old {
         command
     }
 
-    /// A verb at a member, by the certificate of the old cluster's operator.
+    /// Builds a command with the certificate of the old cluster's operator.
     fn as_operator(&self, member: &Member, args: &[&str]) -> Command {
         let mut command = tenure(args);
         command.env("TENURE_ENDPOINTS", member.endpoint()).env("TENURE_CA", self.folder("1/ca/client.crt"));
@@ -89,7 +84,7 @@ impl Old {
     }
 }
 
-/// What a verb prints, which has to be done.
+/// Runs a command that must succeed, and returns its stdout.
 #[track_caller]
 fn done(command: &mut Command) -> String {
     let output = command.output().unwrap();
@@ -97,7 +92,7 @@ fn done(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Has a member of this id join, whose folder the new cluster's first one vouches for.
+/// Adds member `id`, with certificates issued from the folder of `first`.
 fn joins(old: &Old, first: &Member, id: &str) {
     let held = hold();
     let at = held.local_addr().unwrap().to_string();
@@ -111,7 +106,7 @@ fn joins(old: &Old, first: &Member, id: &str) {
     let words = ["join", "--allow-volatile-data", "--address", &at, "--token", token.trim_end(), "--config"];
     done(tenure(&words).arg(&config));
     let member = Member::of(&folder);
-    // It may take the state in before it says what its cluster is.
+    // The member may need to catch up before it serves.
     let began = Instant::now();
     while !old.as_operator(&member, &["count"]).output().unwrap().status.success() {
         assert!(began.elapsed() < PATIENCE, "member {id} does not serve: {}", member.log());
@@ -119,20 +114,20 @@ fn joins(old: &Old, first: &Member, id: &str) {
 }
 
 #[test]
-fn one_command_recovers_a_cluster_and_its_clients_keep_what_they_have() {
+fn recovery_keeps_client_credentials() {
     let old = Old::make();
     let recover =
         |folder: &Path| done(tenure(&["recover", "--allow-volatile-data", "--sole-survivor"]).arg(folder));
-    // A member without the CAs' keys, as all but the first are.
+    // Only member 1 has the CA keys, so this survivor has none.
     recover(&old.folder("2"));
     let first = Member::of(&old.folder("2-recovered"));
     let extend = ["extend", "db", "--token", &old.grant, "--ttl", "1h", "--patience", "20s"];
     done(&mut old.as_unit(&first, &extend));
     let list = done(&mut old.as_operator(&first, &["members", "list"]));
     let address = old.peers[1].local_addr().unwrap();
-    assert!(list.starts_with(&format!("2\tleader\t{address}\t")), "others reach it where they did: {list}");
+    assert!(list.starts_with(&format!("2\tleader\t{address}\t")), "the peer address is unchanged: {list}");
 
-    // The one file that is kept elsewhere, and then others join.
+    // With the client CA's key, new members can join.
     fs::copy(old.folder("1/ca/client.key"), first.folder.join("ca/client.key")).unwrap();
     joins(&old, &first, "4");
     let folder = first.folder.clone();
@@ -142,7 +137,7 @@ fn one_command_recovers_a_cluster_and_its_clients_keep_what_they_have() {
 }
 
 #[test]
-fn one_command_restores_a_cluster_and_its_clients_keep_what_they_have() {
+fn restore_keeps_certificates_and_optionally_tokens() {
     let old = Old::make();
     let backup = old.folder("backup");
     let restore = |folder: &str, more: &[&str]| {
@@ -154,15 +149,15 @@ fn one_command_restores_a_cluster_and_its_clients_keep_what_they_have() {
     let first = restore("kept", &["--keep-tokens"]);
     let claim = ["claim", "db", "--holder", "db/0", "--patience", "20s"];
     let (code, told) = said(&mut old.as_unit(&first, &claim));
-    assert!(code == Some(1) && told.contains("error[cooldown]"), "known, and its grant has ended: {told}");
+    assert!(
+        code == Some(1) && told.contains("error[cooldown]"),
+        "the token is valid, and the grant has ended: {told}"
+    );
     joins(&old, &first, "4");
     drop(first);
 
     let first = restore("forgotten", &[]);
     let (_, told) = said(&mut old.as_unit(&first, &claim));
-    assert!(
-        told.contains("error[unauthenticated]"),
-        "one that was revoked since would be good again: {told}"
-    );
+    assert!(told.contains("error[unauthenticated]"), "bearer tokens are not restored by default: {told}");
     done(&mut old.as_operator(&first, &["token", "list", "--patience", "20s"]));
 }

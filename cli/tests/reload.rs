@@ -1,9 +1,6 @@
-//! New certificates in a running member: new connections have them, open ones go on, and bad files change nothing.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Certificate reload: new connections get the new certificate, open ones continue, and invalid
+//! files are ignored.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -18,7 +15,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use secured::{Member, PATIENCE, init};
 
-/// The certificate that a new connection is shown.
+/// The certificate that the member presents to a new connection.
 fn presented(member: &Member) -> CertificateDer<'static> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(member.path("ca/client.crt")).unwrap()).unwrap();
@@ -37,7 +34,7 @@ fn presented(member: &Member) -> CertificateDer<'static> {
 }
 
 #[tokio::test]
-async fn a_new_certificate_is_for_new_connections_and_a_bad_one_for_none() {
+async fn reload_applies_only_valid_certificates_to_new_connections() {
     let member = Member::start();
     let endpoints: Vec<Endpoint> = vec![member.endpoint().parse().unwrap()];
     let own = OwnFiles {

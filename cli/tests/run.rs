@@ -1,7 +1,7 @@
-//! `tenure run`: real processes on a real node. The command and all that came from it are gone before another's starts,
-//! whatever becomes of `tenure`.
+//! `tenure run` against a real server. A command's process tree must be gone before the next
+//! holder's command starts, even if `tenure` fails.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 mod runs;
@@ -15,17 +15,17 @@ fn sh(script: &str) -> Vec<&str> {
     vec!["sh", "-c", script]
 }
 
-/// Two runs of a script; the first has begun, the other waits in line.
+/// Starts two runs of a script: one holds the lease, and the other waits.
 fn two(node: &Node, diary: &Diary, script: &str) -> (Running, Running) {
     let first = Running::start(node, &[], &sh(script));
     until("the first runs", || !diary.tokens().is_empty());
     let other = Running::start(node, &[], &sh(script));
-    until("the other waits", || other.said().contains("waiting in line for \"job\""));
+    until("the other waits", || other.said().contains("waiting in the queue for \"job\""));
     (first, other)
 }
 
 #[test]
-fn the_command_has_its_token_its_stdin_and_its_exit_code() {
+fn run_passes_environment_stdin_and_exit_code() {
     let node = Node::start();
     let script = "echo $TENURE_LEASE $TENURE_NAMESPACE $TENURE_HOLDER $TENURE_TOKEN; exit 7";
     let ended = Running::start(&node, &["--holder", "mysql/0"], &sh(script)).end();
@@ -36,9 +36,9 @@ fn the_command_has_its_token_its_stdin_and_its_exit_code() {
     let check = format!("{} check $TENURE_LEASE $TENURE_TOKEN", env!("CARGO_BIN_EXE_tenure"));
     let ended = Running::start(&node, &["--holder", "mysql/0"], &sh(&check)).end();
     assert!(ended.printed.contains("mysql/0"), "{}", ended.said);
-    assert!(!ended.said.contains("there is no variable"), "{}", ended.said);
+    assert!(!ended.said.contains("unknown variable"), "{}", ended.said);
 
-    // What only a flag says, the command's own `tenure` is told too.
+    // The command inherits endpoints that were given as a flag.
     let mut elsewhere = node.command(&["run", "job", "--endpoints", &node.address, "--", "sh", "-c", &check]);
     let ended = Running::of(elsewhere.env("TENURE_ENDPOINTS", "127.0.0.1:1")).end();
     assert_eq!(ended.code, Some(0), "{}", ended.said);
@@ -47,11 +47,11 @@ fn the_command_has_its_token_its_stdin_and_its_exit_code() {
     let ended = Running::start(&node, &[], &sh("kill -KILL $$")).end();
     assert_eq!(ended.code, Some(128 + 9), "{}", ended.said);
     let ended = Running::start(&node, &[], &["cat"]).end();
-    assert_eq!(ended.code, Some(0), "its stdin is that of tenure, which has none: {}", ended.said);
+    assert_eq!(ended.code, Some(0), "the command inherits tenure's empty stdin: {}", ended.said);
 }
 
 #[test]
-fn what_a_command_leaves_behind_is_ended_before_the_release() {
+fn descendants_are_killed_before_the_release() {
     let node = Node::start();
     let diary = Diary::new();
     let left = format!("trap '' TERM; setsid sh -c 'trap \"\" TERM; {}' & sleep 0.3", diary.script());
@@ -61,11 +61,11 @@ fn what_a_command_leaves_behind_is_ended_before_the_release() {
     assert!(before > 0 && free.contains("\tfree\t"), "{free}");
     let ended = Running::start(&node, &[], &sh("sleep 0.3")).end();
     assert_eq!(ended.code, Some(0), "{}", ended.said);
-    assert_eq!(diary.entries().len(), before, "nobody writes any more");
+    assert_eq!(diary.entries().len(), before, "no writer survives");
 }
 
 #[test]
-fn of_two_one_runs_and_the_other_takes_over_when_the_firsts_tenure_is_killed() {
+fn waiter_takes_over_when_tenure_is_killed() {
     let node = Node::start();
     let diary = Diary::new();
     let (first, other) = two(&node, &diary, &diary.script());
@@ -82,7 +82,7 @@ fn of_two_one_runs_and_the_other_takes_over_when_the_firsts_tenure_is_killed() {
 }
 
 #[test]
-fn a_command_whose_tenure_is_stopped_is_gone_before_the_others_starts() {
+fn command_of_a_stopped_tenure_ends_before_the_next_starts() {
     let node = Node::start();
     let diary = Diary::new();
     let (first, other) = two(&node, &diary, &diary.script());
@@ -96,16 +96,16 @@ fn a_command_whose_tenure_is_stopped_is_gone_before_the_others_starts() {
     let ended = first.end();
     assert_eq!(ended.code, Some(3), "{}", ended.said);
     assert!(
-        ended.said.contains("error[lost]: ") && ended.said.contains("the command was ended"),
+        ended.said.contains("error[lost]: ") && ended.said.contains("the command was terminated"),
         "{}",
         ended.said
     );
     drop(other);
 }
 
-/// Nothing of ours runs then, so that nothing of ours can end it: between the two, only the token protects.
+/// While both `tenure` and the guardian are stopped, only the fencing token protects the resource.
 #[test]
-fn a_run_that_was_stopped_whole_is_ended_first_thing_by_whichever_goes_on_first() {
+fn first_process_to_resume_kills_an_overdue_command() {
     for guardian_first in [true, false] {
         let node = Node::start();
         let diary = Diary::new();
@@ -118,7 +118,7 @@ fn a_run_that_was_stopped_whole_is_ended_first_thing_by_whichever_goes_on_first(
         until("the other runs", || diary.tokens().len() == 2);
         assert!(is_alive(command));
         if guardian_first {
-            kill(guardian, Signal::SIGCONT).expect("it is there");
+            kill(guardian, Signal::SIGCONT).expect("it exists");
         } else {
             first.signal(Signal::SIGCONT);
         }
@@ -127,13 +127,13 @@ fn a_run_that_was_stopped_whole_is_ended_first_thing_by_whichever_goes_on_first(
         first.signal(Signal::SIGCONT);
         let ended = first.end();
         assert_eq!(ended.code, Some(3));
-        assert!(ended.said.contains("error[lost]: \"job\" "), "{}", ended.said);
+        assert!(ended.said.contains("error[lost]: lease \"job\" "), "{}", ended.said);
         drop(other);
     }
 }
 
 #[test]
-fn a_command_that_ignores_term_and_its_grandchild_in_another_session_are_gone_too() {
+fn ignoring_sigterm_or_calling_setsid_does_not_escape() {
     let node = Node::start();
     let diary = Diary::new();
     let beat = diary.script();
@@ -150,7 +150,7 @@ fn a_command_that_ignores_term_and_its_grandchild_in_another_session_are_gone_to
 }
 
 #[test]
-fn a_command_whose_node_is_gone_is_ended_in_time_and_the_reason_is_told() {
+fn server_outage_terminates_the_command_in_time() {
     let mut node = Node::start();
     let diary = Diary::new();
     let script = format!("trap 'echo asked; exit 0' TERM; {}", diary.script());
@@ -164,7 +164,7 @@ fn a_command_whose_node_is_gone_is_ended_in_time_and_the_reason_is_told() {
 }
 
 #[test]
-fn a_guardian_that_dies_takes_the_command_along_and_the_lease_is_released() {
+fn guardian_death_kills_the_command_and_releases() {
     let node = Node::start();
     let diary = Diary::new();
     let script = format!("setsid sh -c '{}' & sleep 1000", diary.script());
@@ -182,7 +182,7 @@ fn a_guardian_that_dies_takes_the_command_along_and_the_lease_is_released() {
 }
 
 #[test]
-fn a_guardian_that_is_stopped_is_replaced_in_time() {
+fn tenure_takes_over_from_a_stopped_guardian() {
     let node = Node::start();
     let diary = Diary::new();
     let (first, other) = two(&node, &diary, &diary.script());
@@ -197,7 +197,7 @@ fn a_guardian_that_is_stopped_is_replaced_in_time() {
 }
 
 #[test]
-fn a_revoked_lease_ends_its_command_before_its_time_with_the_reason() {
+fn revoke_terminates_the_command_and_reports_the_reason() {
     let node = Node::start();
     let diary = Diary::new();
     let (first, other) = two(&node, &diary, &diary.script());
@@ -211,39 +211,39 @@ fn a_revoked_lease_ends_its_command_before_its_time_with_the_reason() {
 }
 
 #[test]
-fn a_revoke_is_told_at_once_with_its_reason_and_how_long_is_left() {
+fn revoke_is_reported_at_once_with_the_remaining_time() {
     let node = Node::start();
     let diary = Diary::new();
     let run = Running::start(&node, &["--ttl=1m"], &sh(&diary.script()));
     until("it runs", || !diary.tokens().is_empty());
     node.done(&["revoke", "job", "--why", "reboot"]);
-    until("it is told", || run.said().contains("\"job\" is revoked: reboot; ends in 5"));
-    assert!(is_alive(run.command()), "the command goes on meanwhile");
+    until("the revoke is reported", || run.said().contains("revoked: reboot; ends in 5"));
+    assert!(is_alive(run.command()), "the command keeps running");
 }
 
 #[test]
-fn an_outage_is_told_when_it_begins_and_when_it_ends() {
+fn start_and_end_of_an_outage_are_reported() {
     let mut node = Node::start();
     let diary = Diary::new();
     let run = Running::start(&node, &["--ttl=1m"], &sh(&diary.script()));
     until("it runs", || !diary.tokens().is_empty());
     node.kill();
-    let lost = format!("lost {} (", node.address);
-    until("the outage is told", || run.said().contains(&lost) && run.said().contains("): trying again\n"));
+    let lost = format!("lost connection to {} (", node.address);
+    until("the outage is reported", || run.said().contains(&lost) && run.said().contains("retrying\n"));
     node.start_again();
-    until("its end is told", || run.said().contains(&format!("reached {} again\n", node.address)));
+    until("the reconnect is reported", || run.said().contains(&format!("reconnected to {}\n", node.address)));
     run.signal(Signal::SIGTERM);
     let said = run.end().said;
-    assert_eq!(said.matches("lost").count(), 1, "not at the end");
-    assert!(!said.contains("WebSocket"), "a killed member speaks no other protocol: {said}");
+    assert_eq!(said.matches("lost").count(), 1, "a normal exit is not an outage");
+    assert!(!said.contains("WebSocket"), "a crash is not a protocol error: {said}");
 }
 
 #[test]
-fn a_lease_revoked_at_once_ends_its_command_at_once() {
+fn immediate_revoke_kills_the_command_at_once() {
     let node = Node::start();
     let diary = Diary::new();
     let script = format!("trap '' TERM; {}", diary.script());
-    // So long that nothing but the revoke can be the cause.
+    // The long ttl rules out expiry as the cause.
     let run = Running::start(&node, &["--ttl=1h"], &sh(&script));
     until("it runs", || !diary.tokens().is_empty());
     node.done(&["revoke", "job", "--now", "--why", "drill"]);
@@ -253,7 +253,7 @@ fn a_lease_revoked_at_once_ends_its_command_at_once() {
 }
 
 #[test]
-fn a_lease_that_another_released_says_so() {
+fn release_by_another_client_is_reported() {
     let node = Node::start();
     let run = Running::start(&node, &[], &sh("sleep 1000"));
     let token = || {
@@ -272,9 +272,9 @@ fn a_lease_that_another_released_says_so() {
 }
 
 #[test]
-fn a_command_that_is_not_well_is_ended_and_the_lease_given_up() {
+fn failed_health_check_terminates_and_releases() {
     let node = Node::start();
-    for (script, how) in [("exit 9", "failed"), ("sleep 1000", "took longer than its period")] {
+    for (script, how) in [("exit 9", "failed"), ("sleep 1000", "--health-every")] {
         let run = Running::start(&node, &["--health", script, "--health-every", "300ms"], &sh("sleep 1000"));
         let ended = run.end();
         assert_eq!(ended.code, Some(3), "{}", ended.said);
@@ -288,7 +288,7 @@ fn a_command_that_is_not_well_is_ended_and_the_lease_given_up() {
 }
 
 #[test]
-fn a_command_that_is_not_there_is_refused_before_anything_is_claimed() {
+fn missing_command_is_rejected_before_the_claim() {
     let node = Node::start();
     let ended = Running::start(&node, &[], &["/no/such/command"]).end();
     assert_eq!(ended.code, Some(2));
@@ -303,25 +303,25 @@ fn a_command_that_is_not_there_is_refused_before_anything_is_claimed() {
     std::fs::write(&script, "#!/no/such/shell\n").expect("a file");
     assert!(std::process::Command::new("chmod").args(["+x", &script]).status().expect("it runs").success());
     let said = node.fails(&["run", "job", "--", &script], 2);
-    assert!(said.contains("is a script for \"/no/such/shell\", which is not there"), "{said}");
+    assert!(said.contains("\"/no/such/shell\""), "{said}");
     let lease = node.done(&["get", "job", "--json"]);
-    assert!(!lease.contains("last_end"), "nobody ever held it: {lease}");
+    assert!(!lease.contains("last_end"), "the lease was never held: {lease}");
     assert!(node.fails(&["run", "job"], 2).contains("COMMAND"));
     assert!(node.fails(&["run", "job", "--ttl", "500ms", "--", "true"], 2).contains("error[bad_ttl]: "));
 }
 
 #[test]
-fn a_signal_in_line_gives_the_place_up_and_says_so() {
+fn signal_or_timeout_leaves_the_queue() {
     let node = Node::start();
     let held = node.done(&["claim", "job", "--holder", "h", "--ttl", "1h"]);
     let token = held.split('\t').next().expect("a token").to_owned();
     let run = Running::start(&node, &[], &sh("echo ran"));
-    until("it waits", || run.said().contains("waiting in line"));
+    until("it waits", || run.said().contains("waiting in the queue"));
     run.signal(Signal::SIGINT);
     let ended = run.end();
     assert_eq!((ended.signal, ended.printed.as_str()), (Some(Signal::SIGINT as i32), ""), "{}", ended.said);
     assert!(
-        ended.said.contains("error[interrupted]: ") && ended.said.contains("place in line"),
+        ended.said.contains("error[interrupted]: ") && ended.said.contains("left the queue"),
         "{}",
         ended.said
     );
@@ -337,12 +337,16 @@ fn a_signal_in_line_gives_the_place_up_and_says_so() {
 
     node.done(&["release", "job", "--token", &token]);
     let ended = Running::start(&node, &[], &sh("echo ran")).end();
-    assert_eq!((ended.code, ended.printed.as_str()), (Some(0), "ran\n"), "nobody who left is in the way");
+    assert_eq!(
+        (ended.code, ended.printed.as_str()),
+        (Some(0), "ran\n"),
+        "no abandoned waiter blocks the queue"
+    );
 }
 
-/// Each of these ends its parent and goes on, so that whoever looks may find a parent that has ended, and not yet its child.
+/// During a double fork, a scan of `/proc` can see the parent exit and miss the child.
 #[test]
-fn a_command_that_goes_into_the_background_twice_is_ended_before_the_release() {
+fn double_fork_is_killed_before_the_release() {
     let node = Node::start();
     let diary = Diary::new();
     let beat = diary.script();
@@ -350,19 +354,19 @@ fn a_command_that_goes_into_the_background_twice_is_ended_before_the_release() {
     for _ in 0..20 {
         let ended = Running::start(&node, &[], &["sh", "-c", &hop]).end();
         assert_eq!(ended.code, Some(0), "{}", ended.said);
-        assert!(diary.writers().is_empty(), "it lives on after the release");
+        assert!(diary.writers().is_empty(), "a process survived the release");
     }
 }
 
 #[test]
-fn a_command_that_dies_of_a_signal_without_a_name_has_its_exit_code_all_the_same() {
+fn real_time_signal_gives_a_shell_exit_code() {
     let node = Node::start();
     let ended = Running::start(&node, &[], &["sh", "-c", "kill -s 34 $$; sleep 5"]).end();
     assert_eq!(ended.code, Some(128 + 34), "{}", ended.said);
 }
 
 #[test]
-fn what_was_tenures_child_before_is_left_alone_when_its_guardian_is_killed() {
+fn earlier_child_survives_the_guardians_death() {
     let node = Node::start();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let pid = folder.path().join("pid");
@@ -374,7 +378,7 @@ fn what_was_tenures_child_before_is_left_alone_when_its_guardian_is_killed() {
     let first = Running::of(node.program("sh").args(["-c", &script]));
     let sidecar = || std::fs::read_to_string(&pid).ok()?.trim().parse().ok().map(Pid::from_raw);
     until("the sidecar runs", || sidecar().is_some_and(is_alive));
-    let sidecar = sidecar().expect("it has a number");
+    let sidecar = sidecar().expect("the pid was written");
     until("it holds the lease", || node.done(&["get", "job"]).contains("\theld\t"));
     kill(first.guardian_beside(&[sidecar]), Signal::SIGKILL).expect("it runs");
     assert_eq!(first.end().code, Some(3));

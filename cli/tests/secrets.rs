@@ -1,10 +1,6 @@
-//! Damaged keys and tokens, given in every place that takes a file or a value: whatever is said of them, on stdout, on stderr and in a
-//! member's log, holds none of their bytes.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Passes damaged keys and tokens to every flag and setting that takes a file or value. No part of
+//! a secret may appear on stdout, on stderr or in a member's log.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -17,10 +13,10 @@ use std::process::Command;
 use secured::{Member, init, serve, tenure};
 use tempfile::TempDir;
 
-/// So many characters in a row of a secret are a leak.
+/// This many consecutive characters of a secret count as a leak.
 const WINDOW: usize = 12;
 
-/// A secret in a file, and what of it nobody may see.
+/// The content of a key or token file, and its secret part.
 struct Secret {
     text: String,
     hidden: String,
@@ -39,7 +35,7 @@ impl Secret {
         Secret { text, hidden }
     }
 
-    /// The file as it should not be: what is left of it after a bad copy.
+    /// Variants of the file that a bad copy could produce.
     fn damaged(&self) -> Vec<Vec<u8>> {
         let text = &self.text;
         let one_line = text.replace('\n', "");
@@ -62,14 +58,14 @@ impl Secret {
         let hidden = self.hidden.to_lowercase();
         for start in 0..=hidden.len() - WINDOW {
             let part = &hidden[start..start + WINDOW];
-            assert!(!said.contains(part), "{what} says {part:?} of a secret: {said}");
+            assert!(!said.contains(part), "{what} leaks {part:?}: {said}");
         }
-        // As `Debug` has bytes.
+        // Also look for the `Debug` form of a byte slice.
         let bytes = format!("{:?}", &self.hidden.as_bytes()[8..12]);
         assert!(!said.contains(bytes.trim_matches(['[', ']'])), "{what} lists a secret's bytes: {said}");
     }
 
-    /// Runs a command that must fail, and looks at all that it says.
+    /// Runs a command that must fail, and checks its output for leaks.
     fn refused(&self, command: &mut Command) {
         let output = command.output().unwrap();
         let what = format!("{:?}", command.get_args().take(3).collect::<Vec<_>>());
@@ -79,7 +75,7 @@ impl Secret {
     }
 }
 
-/// A folder of `init`, and a file that only its owner may read.
+/// A folder from `tenure init`, and a scratch file with mode 0600.
 struct Place {
     _parent: TempDir,
     folder: PathBuf,
@@ -100,7 +96,7 @@ impl Place {
         self.folder.join(name)
     }
 
-    /// A verb that comes by these files to a member that is not there.
+    /// A `tenure get` with this folder's certificates, against a closed port.
     fn get(&self, flag: &str, value: impl AsRef<OsStr>) -> Command {
         let mut command = tenure(&["get", "a", "--patience", "10ms", "--endpoints", "https://127.0.0.1:1"]);
         command.env("TENURE_CA", self.path("ca/client.crt"));
@@ -137,7 +133,7 @@ fn a_damaged_file_is_never_quoted() {
 }
 
 #[test]
-fn a_secret_in_the_place_of_a_name_is_never_repeated() {
+fn misplaced_secret_is_never_quoted() {
     let place = Place::new();
     let key = Secret::key(&place.path("node/server.key"));
     let token = Secret::token(&place.path("operator/admin.token"));
@@ -190,7 +186,7 @@ fn a_running_member_logs_nothing_of_a_damaged_key() {
         member.logged("the old ones stay", complaints);
     }
     key.check(member.log().as_bytes(), "the log");
-    // What has only lost its line breaks is a key.
+    // A key that has only lost its line breaks is still valid.
     fs::write(&path, key.text.replace('\n', "")).unwrap();
     member.hang_up();
     member.logged("new certificates", 1);

@@ -1,9 +1,6 @@
-//! TLS as real processes speak it: what `init` makes, who is let in, and what is said to those who are not.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Client TLS with real processes: the files from `init`, accepted clients, and the errors for
+//! rejected ones.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 mod secured;
@@ -18,7 +15,7 @@ use client::{Claim, Options, OwnFiles, Session, Tls, TlsFiles};
 use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
 use secured::{Member, PATIENCE, init, said, serve, tenure};
 
-/// What a verb says that cannot be done because of a connection.
+/// Runs a command that must fail to connect, and returns its stderr.
 fn unreachable(command: &mut std::process::Command) -> String {
     let (code, said) = said(command);
     assert_eq!(code, Some(3), "{said}");
@@ -33,11 +30,11 @@ fn has(text: &str, words: &[&str]) {
 }
 
 #[test]
-fn what_init_makes_serves_and_its_operator_claims() {
+fn init_creates_a_working_member_and_operator() {
     let member = Member::start();
     let (code, said) = said(&mut member.operator(&["claim", "db/primary", "--holder", "me"]));
     assert_eq!(code, Some(0), "{said}");
-    // A command that is run under a lease finds the cluster too, though its tenure was told by flags.
+    // A command under `tenure run` inherits the TLS files given as flags.
     let check = r#""$0" check "$TENURE_LEASE" "$TENURE_TOKEN""#;
     let (ca, cert, key) =
         (member.path("ca/client.crt"), member.path("operator/admin.crt"), member.path("operator/admin.key"));
@@ -49,7 +46,7 @@ fn what_init_makes_serves_and_its_operator_claims() {
 }
 
 #[test]
-fn a_session_comes_again_by_the_certificate_that_was_renewed_meanwhile() {
+fn new_session_uses_a_renewed_certificate() {
     let member = Member::start();
     let bob = member.folder.with_file_name("bob");
     init(&bob, &["--from", &member.path(""), "--operator", "bob"]);
@@ -88,7 +85,7 @@ fn a_session_comes_again_by_the_certificate_that_was_renewed_meanwhile() {
 }
 
 #[test]
-fn tls_client_beyond_the_limit_is_told_why_and_an_operator_gets_in() {
+fn connection_limit_is_explained_and_admits_an_operator() {
     let member = Member::start_with(&[("TENURE_LIMITS_CONNECTIONS", "1")]);
     let files = OwnFiles {
         cert: member.path("operator/admin.crt").into(),
@@ -106,9 +103,9 @@ fn tls_client_beyond_the_limit_is_told_why_and_an_operator_gets_in() {
     runtime.block_on(session.close());
 }
 
-/// Rows 56 and 58: of an unknown CA, on either side; and none at all.
+/// Covers a missing certificate, and an unknown CA on either side.
 #[test]
-fn who_presents_no_certificate_or_a_strangers_is_refused_by_name() {
+fn missing_or_untrusted_certificate_is_explained() {
     let member = Member::start();
     let get = ["get", "a", "--patience", "500ms"];
     let (code, said) = said(&mut member.anonymous(&get));
@@ -129,9 +126,8 @@ fn who_presents_no_certificate_or_a_strangers_is_refused_by_name() {
     has(&said, &["the CA in", &other("ca/client.crt"), "did not issue its certificate"]);
 }
 
-/// Row 56: a peer's certificate on the client port.
 #[test]
-fn a_members_certificate_is_no_clients() {
+fn peer_certificate_is_rejected_on_the_client_port() {
     let member = Member::start();
     let peer = member.path("node/peer.crt");
     let mut get = member.anonymous(&["get", "a", "--patience", "500ms"]);
@@ -141,9 +137,8 @@ fn a_members_certificate_is_no_clients() {
     has(&member.log(), &["CN=ca/peer", "no CA of tls.client_ca issued it"]);
 }
 
-/// Row 57, of a host.
 #[test]
-fn a_name_that_the_certificate_has_not_is_said_with_those_that_it_has() {
+fn host_mismatch_lists_the_certificates_names() {
     let parent = tempfile::tempdir().unwrap();
     let args = ["--listen", "127.0.0.1:0", "--host", "lease1.example,10.0.0.7"];
     let member = Member::of(&init(&parent.path().join("tenure"), &args));
@@ -153,7 +148,7 @@ fn a_name_that_the_certificate_has_not_is_said_with_those_that_it_has() {
     has(&said, &["not for 127.0.0.1, but for lease1.example, 10.0.0.7", "tenure init --host"]);
 }
 
-/// A certificate under the client CA of a folder that was valid between two years.
+/// Issues a certificate from the folder's client CA, valid between the given years.
 fn dated(folder: &Path, from: i32, until: i32) {
     let ca = |name: &str| fs::read_to_string(folder.join(name)).unwrap();
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
@@ -166,9 +161,8 @@ fn dated(folder: &Path, from: i32, until: i32) {
     fs::set_permissions(folder.join("dated.key"), fs::Permissions::from_mode(0o600)).unwrap();
 }
 
-/// Row 55, of a client's.
 #[test]
-fn a_client_whose_certificate_is_over_or_to_come_is_told_so() {
+fn expired_or_future_client_certificate_is_explained() {
     let member = Member::start();
     let get = || {
         let mut get = member.anonymous(&["get", "a", "--patience", "500ms"]);
@@ -186,7 +180,7 @@ fn a_client_whose_certificate_is_over_or_to_come_is_told_so() {
 }
 
 #[test]
-fn a_token_is_good_beside_an_expired_certificate() {
+fn token_works_with_an_expired_certificate() {
     let member = Member::start();
     let mut claim = member.anonymous(&["claim", "a", "--holder", "me"]);
     claim.env("TENURE_TOKEN_FILE", member.path("operator/admin.token"));
@@ -194,7 +188,7 @@ fn a_token_is_good_beside_an_expired_certificate() {
     dated(&member.folder, 2001, 2002);
     let (code, told) = said(&mut claim);
     assert_eq!(code, Some(0), "{told}");
-    // It must have been of the client CA, all the same.
+    // The expired certificate must still come from the client CA.
     let parent = tempfile::tempdir().unwrap();
     let other = init(&parent.path().join("other"), &[]);
     dated(&other, 2001, 2002);
@@ -205,7 +199,7 @@ fn a_token_is_good_beside_an_expired_certificate() {
 }
 
 #[test]
-fn a_member_whose_hosts_nobody_named_listens_on_this_machine_alone() {
+fn init_without_hosts_listens_on_loopback() {
     let parent = tempfile::tempdir().unwrap();
     let listens = |name: &str, args: &[&str]| {
         let toml = fs::read_to_string(init(&parent.path().join(name), args).join("tenure.toml")).unwrap();
@@ -216,7 +210,7 @@ fn a_member_whose_hosts_nobody_named_listens_on_this_machine_alone() {
 }
 
 #[test]
-fn a_member_with_files_that_are_wrong_does_not_start() {
+fn invalid_tls_files_prevent_startup() {
     let parent = tempfile::tempdir().unwrap();
     let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
     let refused = |words: &[&str]| {
@@ -226,7 +220,7 @@ fn a_member_with_files_that_are_wrong_does_not_start() {
         assert_eq!(
             fs::read_dir(folder.join("data")).unwrap().count(),
             1,
-            "nothing was made beside what init had made"
+            "the failed start created no files"
         );
     };
     dated(&folder, 2001, 2002);
@@ -242,7 +236,7 @@ fn a_member_with_files_that_are_wrong_does_not_start() {
 }
 
 #[test]
-fn what_is_there_is_not_made_again() {
+fn init_never_overwrites() {
     let parent = tempfile::tempdir().unwrap();
     let folder = init(&parent.path().join("tenure"), &[]);
     let key = fs::read(folder.join("ca/client.key")).unwrap();
@@ -252,9 +246,8 @@ fn what_is_there_is_not_made_again() {
     assert_eq!(fs::read(folder.join("ca/client.key")).unwrap(), key);
 }
 
-/// Row 58: plain text.
 #[test]
-fn plain_to_tls_and_tls_to_plain_are_told_which_is_which() {
+fn tls_and_plaintext_mismatch_is_explained() {
     let member = Member::start();
     let plain = format!("localhost:{}", member.port);
     let said = unreachable(&mut tenure(&["get", "a", "--patience", "500ms", "--endpoints", &plain]));
@@ -268,30 +261,24 @@ fn plain_to_tls_and_tls_to_plain_are_told_which_is_which() {
 }
 
 #[test]
-fn certificates_and_endpoints_that_do_not_go_together_are_a_usage_error() {
+fn inconsistent_tls_flags_are_usage_errors() {
     let member = Member::start();
     let usage = |command: &mut std::process::Command, words: &[&str]| {
         let (code, said) = said(command);
         assert_eq!(code, Some(2), "{said}");
         has(&said, words);
     };
-    usage(
-        &mut tenure(&["get", "a", "--endpoints", "https://a:1"]),
-        &["https://a:1 is reached by TLS", "TENURE_CA"],
-    );
+    usage(&mut tenure(&["get", "a", "--endpoints", "https://a:1"]), &["https://a:1", "TENURE_CA"]);
     usage(
         member.operator(&["get", "a"]).env("TENURE_ENDPOINTS", "a:1"),
-        &["no endpoint is reached by TLS", "https://a:1"],
+        &["no endpoint uses TLS", "https://a:1"],
     );
-    usage(member.operator(&["get", "a"]).env_remove("TENURE_KEY"), &["--cert is given, and --key is not"]);
-    usage(
-        &mut tenure(&["bench", "handover", "--endpoints", "https://a:1"]),
-        &["https://a:1 is reached by TLS", "TENURE_CA"],
-    );
-    usage(&mut member.operator(&["get", "a", "--ca", "/none"]), &["/none: it cannot be read", "--ca"]);
+    usage(member.operator(&["get", "a"]).env_remove("TENURE_KEY"), &["--cert requires --key"]);
+    usage(&mut tenure(&["bench", "handover", "--endpoints", "https://a:1"]), &["https://a:1", "TENURE_CA"]);
+    usage(&mut member.operator(&["get", "a", "--ca", "/none"]), &["/none", "--ca"]);
 }
 
-/// A whole client hello of a version before TLS 1.3, which offers no other.
+/// A ClientHello that offers only one version, older than TLS 1.3.
 fn hello_of(minor: u8) -> Vec<u8> {
     let extensions: &[u8] = &[0, 10, 0, 4, 0, 2, 0, 23, 0, 13, 0, 4, 0, 2, 4, 3, 0, 11, 0, 2, 1, 0];
     let version = [3, minor];
@@ -308,26 +295,25 @@ fn connect(member: &Member) -> TcpStream {
     stream
 }
 
-/// Row 58: what is no TLS at all, and plain HTTP.
 #[test]
-fn what_is_no_tls_is_closed_and_so_is_what_never_comes_to_an_end() {
+fn invalid_or_stalled_handshakes_are_closed() {
     let member = Member::start();
     for bytes in [&b"\x00\x01\x02\x03"[..], b"\x16\x03\x01\x00\x05hello", b"\x80\x2e\x01\x03\x01"] {
         let mut stream = connect(&member);
         stream.write_all(bytes).unwrap();
         let mut answer = Vec::new();
-        // Closed or reset, and not served.
+        // The server may close or reset the connection.
         let _ = stream.read_to_end(&mut answer);
         assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
     }
-    // Whoever offers what is older is told so in its own words: an alert, fatal, protocol version.
+    // An older TLS version gets a fatal `protocol_version` alert.
     for minor in [1, 2, 3] {
         let mut stream = connect(&member);
         stream.write_all(&hello_of(minor)).unwrap();
         let mut answer = [0; 7];
         stream.read_exact(&mut answer).unwrap();
         assert_eq!((answer[0], answer[3..].to_vec()), (21, vec![0, 2, 2, 70]), "TLS 1.{}", minor - 1);
-        assert_eq!(stream.read(&mut answer).unwrap_or(0), 0, "closed behind it");
+        assert_eq!(stream.read(&mut answer).unwrap_or(0), 0, "closed after the alert");
     }
     let mut http = connect(&member);
     http.write_all(b"GET /v1/leases HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
@@ -336,7 +322,8 @@ fn what_is_no_tls_is_closed_and_so_is_what_never_comes_to_an_end() {
     assert!(answer.starts_with("HTTP/1.1 400 Bad Request\r\n"), "{answer}");
     has(&answer, &["this port speaks TLS"]);
 
-    // Two that dawdle: one says nothing, one begins a hello. Both are cut, and meanwhile another is served.
+    // One client sends nothing, and one stalls in its hello. Both time out, and neither blocks a
+    // third.
     let (mut mute, mut slow) = (connect(&member), connect(&member));
     slow.write_all(b"\x16\x03\x01").unwrap();
     let (code, told) = said(&mut member.operator(&["count"]));

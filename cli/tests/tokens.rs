@@ -1,9 +1,5 @@
-//! Tokens as real processes use them: the README's way from an empty folder to the first lease, and what each program may do after it.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Bearer tokens with real processes: the documented setup, and the permissions of each role.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod secured;
 
@@ -16,14 +12,14 @@ use rcgen::string::Ia5String;
 use rcgen::{CertificateParams, Issuer, KeyPair, SanType, date_time_ymd};
 use secured::{Member, said, tenure};
 
-/// A verb as somebody who comes by the token in this file.
+/// Builds a command that authenticates with the token in `file`.
 fn by_token(member: &Member, file: &str, args: &[&str]) -> Command {
     let mut command = member.anonymous(args);
     command.env("TENURE_TOKEN_FILE", file);
     command
 }
 
-/// What a verb prints, which has to be done.
+/// Runs a command that must succeed, and returns its stdout.
 fn done(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
@@ -31,7 +27,7 @@ fn done(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// How a verb ended, and the code that it named.
+/// Runs a command, and returns its exit code and error code.
 fn refused(command: &mut Command) -> (Option<i32>, String) {
     let (code, said) = said(command);
     let named = said.split(['[', ']']).nth(1).unwrap_or(&said).to_owned();
@@ -43,7 +39,8 @@ fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
     let begun = Instant::now();
     let member = Member::start();
     let folder = member.folder.parent().unwrap();
-    // The README's lines, but for the port, which the system picks; and without the certificate, so that the token alone says who it is.
+    // The documented commands, with a free port. The certificate is unset, so that only the token
+    // authenticates.
     let lines = format!(
         ". ./tenure/operator.env && unset TENURE_CERT TENURE_KEY && export TENURE_ENDPOINTS={} && {} claim db/primary --holder me",
         member.endpoint(),
@@ -60,7 +57,7 @@ fn from_an_empty_folder_to_the_first_lease_over_tls_with_a_token() {
 }
 
 #[test]
-fn a_units_token_is_good_for_its_own_leases_until_it_is_revoked() {
+fn unit_token_covers_its_own_leases_until_revoked() {
     let member = Member::start();
     let admin = member.path("operator/admin.token");
     let unit = member.path("unit.token");
@@ -99,7 +96,7 @@ fn a_units_token_is_good_for_its_own_leases_until_it_is_revoked() {
     let begun = Instant::now();
     let get = ["get", "mysql", "--patience", "1s"];
     while refused(&mut by_token(&member, &unit, &get)).1 != "unauthenticated" {
-        assert!(begun.elapsed() < secured::PATIENCE, "it is still good");
+        assert!(begun.elapsed() < secured::PATIENCE, "the token is still valid");
     }
     assert_eq!(refused(&mut by_token(&member, &unit, &get)).0, Some(1));
     let log = fs::read_to_string(member.path("audit.jsonl")).unwrap();
@@ -112,7 +109,7 @@ fn a_units_token_is_good_for_its_own_leases_until_it_is_revoked() {
 }
 
 #[test]
-fn a_token_that_cannot_be_good_is_a_usage_error_that_repeats_nothing_of_it() {
+fn invalid_token_is_a_usage_error_and_is_not_quoted() {
     let member = Member::start();
     let text = fs::read_to_string(member.path("operator/admin.token")).unwrap();
     let file = member.path("bad.token");
@@ -132,7 +129,7 @@ fn a_token_that_cannot_be_good_is_a_usage_error_that_repeats_nothing_of_it() {
         assert!(said.contains(words) && said.contains("bad.token"), "{said}");
         assert!(!said.contains(text.trim()), "{said}");
     }
-    // Under `tenure run` TENURE_TOKEN is a grant's, and no secret.
+    // A numeric TENURE_TOKEN is a fencing token from `tenure run`, and is ignored.
     assert_eq!(
         refused(member.anonymous(&["count", "--patience", "1s"]).env("TENURE_TOKEN", "41")).1,
         "unauthenticated"
@@ -143,11 +140,10 @@ fn a_token_that_cannot_be_good_is_a_usage_error_that_repeats_nothing_of_it() {
     let mut clear = tenure(&["count", "--endpoints", "lease.example:1"]);
     let (code, told) = said(clear.env("TENURE_TOKEN", text.trim()));
     assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("reached without TLS"), "{told}");
+    assert!(told.contains("without TLS"), "{told}");
 }
 
-/// The command's own `tenure` is the same client, wherever its credential stands; TENURE_TOKEN is
-/// the grant's number.
+/// The command inherits the credential from any source, and TENURE_TOKEN holds the fencing token.
 #[test]
 fn command_has_the_credential_of_its_run() {
     let member = Member::start();
@@ -158,13 +154,13 @@ fn command_has_the_credential_of_its_run() {
         let command = ["--", "sh", "-c", script, env!("CARGO_BIN_EXE_tenure")];
         let args = [&["run", "job", "--patience", "20s"], flags, &command].concat();
         let printed = done(member.anonymous(&args).envs(variables.iter().copied()));
-        assert!(printed.trim().parse::<u64>().is_ok(), "no grant's token: {printed}");
+        assert!(printed.trim().parse::<u64>().is_ok(), "not a fencing token: {printed}");
     };
     let (text, file) = (text.trim(), file.as_str());
     run(&[], &[("TENURE_TOKEN", text)]);
     run(&[], &[("TENURE_TOKEN_FILE", file)]);
     run(&[], &[("TENURE_CREDENTIAL", text), ("TENURE_TOKEN_FILE", "/no/such/file"), ("TENURE_TOKEN", "41")]);
-    // What is typed comes before any variable, also for the command.
+    // The flag overrides all variables, for the command too.
     run(&["--token-file", file], &[("TENURE_CREDENTIAL", "nonsense")]);
     let (code, said) = said(member.anonymous(&["count"]).env("TENURE_CREDENTIAL", "nonsense"));
     assert_eq!(code, Some(2), "{said}");
@@ -172,7 +168,7 @@ fn command_has_the_credential_of_its_run() {
 }
 
 #[test]
-fn load_tools_come_by_their_token() {
+fn load_tools_authenticate_with_a_token() {
     let member = Member::start();
     let file = member.path("operator/admin.token");
     for processes in ["1", "2"] {
@@ -185,12 +181,12 @@ fn load_tools_come_by_their_token() {
     done(&mut member.anonymous(&bench));
 }
 
-/// A certificate of the client CA for this URI.
+/// Issues a client certificate for this URI.
 fn certify(member: &Member, uri: &str) {
     certify_until(member, uri, server::wall_seconds() + 3_600);
 }
 
-/// The same, which is good until then.
+/// Issues a client certificate that expires at the Unix time `until`.
 fn certify_until(member: &Member, uri: &str, until: u64) {
     let ca = |name: &str| fs::read_to_string(member.path(name)).unwrap();
     let issuer_key = KeyPair::from_pem(&ca("ca/client.key")).unwrap();
@@ -210,12 +206,12 @@ fn cluster_of(member: &Member) -> String {
     id.trim_end_matches('"').to_owned()
 }
 
-/// A session that waits, and asks nothing more.
+/// The session only waits, so no new request triggers the check.
 #[test]
-fn who_came_by_a_certificate_goes_when_its_time_is_over() {
+fn session_closes_when_its_certificate_expires() {
     let member = Member::start();
     done(&mut member.operator(&["claim", "mysql", "--holder", "me", "--ttl", "1h", "--patience", "20s"]));
-    // Long enough for the session to begin, of which there is a line in the audit log once it acquires.
+    // Long enough to open the session and send the acquire, which the audit log records.
     let until = server::wall_seconds() + 8;
     certify_until(&member, &format!("tenure://{}/unit/default/mysql/0", cluster_of(&member)), until);
     let mut acquire = member.anonymous(&["acquire", "mysql", "--holder", "mysql/0"]);
@@ -225,20 +221,20 @@ fn who_came_by_a_certificate_goes_when_its_time_is_over() {
         let log = fs::read_to_string(member.path("audit.jsonl")).unwrap();
         log.lines().any(|line| of.iter().all(|word| line.contains(word)))
     };
-    // Given up by the member, whose client had no word of it yet: nobody was told that it was granted, or that it was not.
+    // The member drops the acquire without a response, and audits it as unanswered.
     let begun = Instant::now();
     while !(has_line(&["the certificate's time is over"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])) {
-        assert!(begun.elapsed() < secured::PATIENCE, "it stays for as long as it is let");
+        assert!(begun.elapsed() < secured::PATIENCE, "the session outlived its certificate");
         std::thread::sleep(Duration::from_millis(20));
     }
     acquires.kill().unwrap();
     acquires.wait().unwrap();
-    assert!(server::wall_seconds() > until, "it went before its time");
+    assert!(server::wall_seconds() > until, "the session was closed too early");
 }
 
-/// Row 57: what a certificate is not made for, it does not open; and what it is made for, it opens as a token does.
+/// A certificate gives exactly the permissions of a token with the same role.
 #[test]
-fn a_certificates_uri_says_who_comes_and_one_that_names_nobody_is_not_known() {
+fn certificate_uri_determines_the_identity() {
     let member = Member::start();
     let cluster = cluster_of(&member);
     let by_certificate = |uri: &str, args: &[&str]| {

@@ -1,6 +1,6 @@
-//! The verbs against a real node: what they print, and how they end.
+//! The output and exit codes of the basic commands, against a real server.
 
-#![allow(clippy::expect_used, reason = "a test that cannot go on should stop, and say where")]
+#![allow(clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod node;
 
@@ -17,7 +17,7 @@ fn columns(line: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_lease_is_claimed_extended_seen_and_released() {
+fn lease_is_claimed_extended_read_and_released() {
     let node = Node::start();
     let claimed =
         node.done(&["claim", "db/primary", "--holder", "mysql/0", "--ttl", "1m", "--value", "10.0.0.1:3306"]);
@@ -39,7 +39,7 @@ fn a_lease_is_claimed_extended_seen_and_released() {
 }
 
 #[test]
-fn a_held_lease_is_refused_with_its_holder_and_how_long() {
+fn refused_claim_names_holder_and_remaining_time() {
     let node = Node::start();
     let token = node.done(&["claim", "a", "--holder", "h1"]);
     let said = node.fails(&["claim", "a", "--holder", "h2"], 1);
@@ -53,7 +53,7 @@ fn a_held_lease_is_refused_with_its_holder_and_how_long() {
 }
 
 #[test]
-fn the_release_of_anothers_lease_names_the_present_holder_and_changes_nothing() {
+fn stale_release_names_the_current_holder() {
     let node = Node::start();
     let first = node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["release", "a", "--token", columns(&first)[0]]);
@@ -64,24 +64,24 @@ fn the_release_of_anothers_lease_names_the_present_holder_and_changes_nothing() 
 }
 
 #[test]
-fn without_a_holder_each_claim_is_another_one_and_says_so() {
+fn default_holder_is_unique_and_printed() {
     let node = Node::start();
     let output = node.tenure(&["claim", "a"]);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     let holder =
-        said.strip_prefix("holder ").and_then(|rest| rest.split(' ').next()).expect("the holder is told");
+        said.strip_prefix("holder ").and_then(|rest| rest.split(' ').next()).expect("the holder is printed");
     assert_eq!(holder.split(':').count(), 3, "host:pid:random: {holder}");
     assert!(node.done(&["get", "a"]).contains(holder));
     node.fails(&["claim", "a"], 1);
 }
 
 #[test]
-fn a_claim_is_repeated_under_its_instance_and_seq() {
+fn claim_with_the_same_instance_and_seq_is_idempotent() {
     let node = Node::start();
     let claim = |seq| ["claim", "a", "--holder", "h", "--instance", "7", "--seq", seq];
     let first = node.done(&claim("2"));
     assert_eq!(node.done(&claim("2")), first, "the same grant");
-    assert!(node.fails(&claim("1"), 3).contains("error[late]: "), "an older claim takes effect no more");
+    assert!(node.fails(&claim("1"), 3).contains("error[late]: "), "an older claim is rejected");
     assert!(node.fails(&["claim", "a", "--instance", "7"], 2).contains("--seq"));
 }
 
@@ -112,7 +112,7 @@ fn lists_and_counts_are_filtered_by_prefix_holder_and_namespace() {
 }
 
 #[test]
-fn a_wait_ends_when_the_lease_is_free_or_its_time_is_over() {
+fn wait_ends_on_release_or_timeout() {
     let node = Node::start();
     assert!(node.done(&["wait", "a"]).starts_with("a\tfree\t"));
     let token = node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
@@ -127,7 +127,7 @@ fn a_wait_ends_when_the_lease_is_free_or_its_time_is_over() {
 }
 
 #[test]
-fn whoever_need_not_wait_is_told_of_no_wait() {
+fn wait_notice_appears_only_for_a_held_lease() {
     let node = Node::start();
     let silent = |args: &[&str]| {
         let done = node.tenure(args);
@@ -138,14 +138,14 @@ fn whoever_need_not_wait_is_told_of_no_wait() {
     let said = node.fails(&["wait", "a", "--timeout", "600ms"], 1);
     assert!(said.starts_with("waiting until \"a\" is free\n"), "{said}");
     let said = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "600ms"], 1);
-    assert!(said.starts_with("in line for \"a\"\n"), "{said}");
+    assert!(said.starts_with("waiting in the queue for \"a\"\n"), "{said}");
 }
 
 #[test]
-fn what_was_done_is_told_though_stdout_does_not_take_it() {
+fn change_is_reported_on_stderr_if_stdout_fails() {
     let node = Node::start();
     let onto_a_full_disk = |args: &[&str]| {
-        let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("every Linux has it");
+        let full = std::fs::OpenOptions::new().write(true).open("/dev/full").expect("/dev/full exists");
         let output = node.command(args).stdout(full).output().expect("the binary runs");
         assert_eq!(output.status.code(), Some(4), "it was done, so never 3: {output:?}");
         String::from_utf8(output.stderr).expect("UTF-8")
@@ -170,11 +170,11 @@ fn what_was_done_is_told_though_stdout_does_not_take_it() {
 }
 
 #[test]
-fn an_interrupted_wait_says_what_it_leaves_behind() {
+fn interrupted_wait_explains_and_dies_of_the_signal() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let mut waiting = node.command(&["wait", "a"]).stderr(Stdio::piped()).spawn().expect("it starts");
-    // It listens for signals before it says that it waits.
+    // The signal handling is set up before the notice is printed.
     let mut stderr = BufReader::new(waiting.stderr.take().expect("a pipe"));
     let mut said = String::new();
     stderr.read_line(&mut said).expect("UTF-8");
@@ -182,14 +182,14 @@ fn an_interrupted_wait_says_what_it_leaves_behind() {
     let pid = i32::try_from(waiting.id()).expect("a pid");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGINT)
         .expect("it runs");
-    // So that a shell sees 130, and does not go on with its loop.
+    // Death by signal makes a shell report 130 and abort its loop.
     assert_eq!(waiting.wait().expect("it ends").signal(), Some(2));
     stderr.read_to_string(&mut said).expect("UTF-8");
-    assert!(said.contains("error[interrupted]: ") && said.contains("nothing is left behind"), "{said}");
+    assert!(said.contains("error[interrupted]: ") && said.contains("no cleanup"), "{said}");
 }
 
 #[test]
-fn a_wait_tells_of_an_outage_once_and_why_it_came_to_nothing() {
+fn wait_reports_an_outage_once_with_its_cause() {
     let mut node = Node::start();
     node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let mut waiting = node.command(&["wait", "a", "--timeout", "30s"]);
@@ -204,11 +204,11 @@ fn a_wait_tells_of_an_outage_once_and_why_it_came_to_nothing() {
     node.kill();
     let said = line();
     assert!(
-        said.starts_with(&format!("lost {} (", node.address)) && said.ends_with("): trying again\n"),
+        said.starts_with(&format!("lost connection to {} (", node.address)) && said.ends_with("retrying\n"),
         "{said}"
     );
     node.start_again();
-    assert_eq!(line(), format!("reached {} again\n", node.address), "once each");
+    assert_eq!(line(), format!("reconnected to {}\n", node.address), "once each");
     waiting.kill().expect("it runs");
     waiting.wait().expect("it ends");
 
@@ -220,10 +220,7 @@ fn a_wait_tells_of_an_outage_once_and_why_it_came_to_nothing() {
     node.kill();
     assert_eq!(short.wait().expect("it ends").code(), Some(3));
     stderr.read_to_string(&mut said).expect("UTF-8");
-    assert!(
-        said.contains(&format!("no endpoint could be reached: {} (connection refused)", node.address)),
-        "{said}"
-    );
+    assert!(said.contains(&format!("{} (connection refused)", node.address)), "{said}");
 }
 
 #[test]
@@ -245,7 +242,7 @@ fn a_killed_node_comes_back_with_every_grant() {
     assert_eq!(before.len(), 3);
 }
 
-/// A way to the node on which nothing comes back after the greeting.
+/// Starts a proxy that drops all responses after the welcome, and returns its address.
 fn deaf_way(node: &Node) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("it has one").to_string();
@@ -269,7 +266,7 @@ fn deaf_way(node: &Node) -> String {
     address
 }
 
-/// Where the upgrade's answer and the first short frame after it end.
+/// The offset after the upgrade response and the first frame.
 fn greeting_end(bytes: &[u8]) -> usize {
     let Some(head) = bytes.windows(4).position(|four| four == b"\r\n\r\n").map(|at| at + 4) else {
         return bytes.len();
@@ -282,7 +279,7 @@ fn greeting_end(bytes: &[u8]) -> usize {
 }
 
 #[test]
-fn a_claim_whose_answer_was_lost_says_how_to_see_it_and_how_to_repeat_it() {
+fn lost_response_explains_how_to_check_and_retry() {
     let node = Node::start();
     for (verb, name) in [("claim", "a"), ("acquire", "b c")] {
         let way = deaf_way(&node);
@@ -291,13 +288,10 @@ fn a_claim_whose_answer_was_lost_says_how_to_see_it_and_how_to_repeat_it() {
             args.extend(["--timeout", "1s", "--instance", "7", "--seq", "3"]);
         }
         let said = node.fails(&args, 4);
-        assert!(
-            said.contains(&format!("error[unknown]: lease \"{name}\" at {way}: the request was sent ")),
-            "{said}"
-        );
-        let shows = if verb == "claim" { "`tenure get a` shows it" } else { "`tenure get 'b c'` shows it" };
+        assert!(said.contains(&format!("error[unknown]: lease \"{name}\" at {way}: ")), "{said}");
+        let shows = if verb == "claim" { "`tenure get a`" } else { "`tenure get 'b c'`" };
         assert!(said.contains(shows), "{said}");
-        let (_, flags) = said.trim_end().split_once("to repeat it, add ").expect(&said);
+        let (_, flags) = said.trim_end().split_once("to retry safely, add ").expect(&said);
         let again =
             node.done(&[&[verb, name, "--ttl", "1m"], &flags.split(' ').collect::<Vec<_>>()[..]].concat());
         let lease: Value = serde_json::from_str(&node.done(&["get", name, "--json"])).expect("JSON");

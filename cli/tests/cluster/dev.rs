@@ -1,4 +1,4 @@
-//! `tenure dev-cluster` for a test: in a folder of the test's, on free ports, gone with the test.
+//! Runs `tenure dev-cluster` for a test, in a temporary folder and on free ports.
 
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ pub(crate) struct DevCluster {
     by_hand: Vec<Child>,
 }
 
-/// One of its members, as it was started last.
+/// A member, with the pid of its latest process.
 #[derive(Clone)]
 pub(crate) struct Member {
     pub(crate) id: u64,
@@ -29,10 +29,10 @@ pub(crate) struct Member {
     dead: bool,
 }
 
-/// The program that is tested.
+/// The binary under test.
 pub(crate) const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
 
-/// `tenure` as the shell of nobody runs it, with nothing to read.
+/// A `tenure` command without stdin or inherited connection settings.
 pub(crate) fn tenure(words: &[&str], more: &[&str]) -> Command {
     tenure_as(Path::new(TENURE), words, more)
 }
@@ -53,7 +53,7 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Starts one for trying things, and returns once it listens.
+    /// Starts `tenure serve --dev`, and waits until it listens.
     pub(crate) fn start(data: &Path, more: &[&str]) -> Serving {
         let words = ["serve", "--dev", "--data", data.to_str().unwrap(), "--listen", "127.0.0.1:0"];
         let mut child = tenure(&words, more).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
@@ -90,7 +90,8 @@ impl DevCluster {
         DevCluster::start_as(Path::new(TENURE), parent, &["--members", &voters, "--observers", &observers])
     }
 
-    /// Starts members of this program, three where the flags do not say, and returns once each serves.
+    /// Starts a cluster with the given binary, and waits until all members listen. The default size
+    /// is three.
     pub(crate) fn start_as(program: &Path, parent: &Path, flags: &[&str]) -> DevCluster {
         let folder = parent.join("cluster");
         let mut child = tenure_as(program, &["dev-cluster", "--data", folder.to_str().unwrap()], flags)
@@ -118,7 +119,7 @@ impl DevCluster {
         Member { id: id.parse().unwrap(), clients, peers, pid: pid.parse().unwrap(), dead: false }
     }
 
-    /// The next member that is started again.
+    /// Waits for the next automatic restart, and returns that member.
     pub(crate) fn next_member(&mut self) -> Member {
         let again = self.read_member();
         self.members.retain(|member| member.id != again.id);
@@ -130,7 +131,7 @@ impl DevCluster {
         self.members.iter().find(|member| member.id == id).unwrap()
     }
 
-    /// Where each is reached, by clients and by members.
+    /// The client and peer address of each member.
     pub(crate) fn addresses(&self) -> Vec<(SocketAddr, SocketAddr)> {
         self.members.iter().map(|member| (member.clients, member.peers)).collect()
     }
@@ -152,12 +153,12 @@ impl DevCluster {
         std::fs::read_to_string(self.data(id).with_extension("log")).unwrap()
     }
 
-    /// Whether a member's process is gone by itself.
+    /// Whether a member's process has exited.
     pub(crate) fn has_ended(&self, id: u64) -> bool {
         kill(Pid::from_raw(self.member(id).pid), None).is_err()
     }
 
-    /// Who says that it leads, once one does.
+    /// Waits for a member that reports itself as leader.
     pub(crate) fn leader(&self) -> u64 {
         let mut leader = None;
         until("one leads", || {
@@ -172,28 +173,28 @@ impl DevCluster {
         self.readyz(id)["leader"] == id.to_string().as_str()
     }
 
-    /// Whether a member says that it serves.
+    /// Whether a member reports that it is ready.
     pub(crate) fn is_ready(&self, id: u64) -> bool {
         self.readyz(id)["ready"] == true
     }
 
-    /// What a member says of whether it serves.
+    /// A member's response to `/readyz`.
     pub(crate) fn readyz(&self, id: u64) -> serde_json::Value {
         let get = "GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
         http(self.member(id).clients, get).json()
     }
 
-    /// As a power cut would, but for what the kernel still writes.
+    /// Kills a member. Unlike a power loss, this keeps unsynced writes.
     pub(crate) fn kill(&mut self, id: u64) {
         self.end_member(id, Signal::SIGKILL);
     }
 
-    /// Stops a member in order.
+    /// Stops a member gracefully.
     pub(crate) fn stop(&mut self, id: u64) {
         self.end_member(id, Signal::SIGTERM);
     }
 
-    /// Returns once its process is gone, and its port and folder with it.
+    /// Signals a member, and waits until it has exited and released its port and folder.
     fn end_member(&mut self, id: u64, signal: Signal) {
         let member = self.members.iter_mut().find(|member| member.id == id).unwrap();
         member.dead = true;
@@ -201,16 +202,16 @@ impl DevCluster {
         kill(pid, signal).unwrap();
         match self.by_hand.iter().position(|child| child.id().cast_signed() == pid.as_raw()) {
             Some(at) => drop(self.by_hand.remove(at).wait().unwrap()),
-            None => until("the cluster has seen it end", || kill(pid, None).is_err()),
+            None => until("the member is reaped", || kill(pid, None).is_err()),
         }
     }
 
-    /// Starts a member as the cluster says that it can be started, and returns once it serves.
+    /// Starts a member with the command that `dev-cluster` suggests, and waits until it listens.
     pub(crate) fn start_by_hand(&mut self, id: u64) {
         self.start_by_hand_as(Path::new(TENURE), id);
     }
 
-    /// The same, of this program.
+    /// Starts a member manually with the given binary.
     pub(crate) fn start_by_hand_as(&mut self, program: &Path, id: u64) {
         let config = self.folder.join(format!("{id}.toml"));
         let mut child = tenure_as(program, &["serve", "--dev", "--config"], &[config.to_str().unwrap()])
@@ -227,13 +228,13 @@ impl DevCluster {
         self.by_hand.push(child);
     }
 
-    /// What a verb prints that must succeed.
+    /// Runs a command that must succeed, and returns its stdout.
     pub(crate) fn done(&self, words: &[&str]) -> String {
         let endpoints: Vec<String> = self.members.iter().map(|member| member.clients.to_string()).collect();
         done(words, &endpoints.join(","))
     }
 
-    /// What a verb says that must be refused, and its code with `--json`.
+    /// Runs a command that must be refused with the code `members`, and returns the message.
     pub(crate) fn refused(&self, words: &[&str]) -> String {
         let endpoint = self.members[0].clients.to_string();
         let output = tenure(words, &["--json", "--endpoints", &endpoint]).output().unwrap();
@@ -241,17 +242,17 @@ impl DevCluster {
         assert_eq!(output.status.code(), Some(1), "{words:?}: {said}");
         let body: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         let message = body["error"]["message"].as_str().unwrap();
-        assert_eq!(said, format!("error[members]: {message}\n"), "{words:?}: both ways it is told the same");
+        assert_eq!(said, format!("error[members]: {message}\n"), "{words:?}: stderr and JSON agree");
         assert_eq!(body["error"]["code"], "members", "{words:?}");
         message.to_owned()
     }
 
-    /// The same, where only one member is asked.
+    /// Runs a command that must succeed against one member, and returns its stdout.
     pub(crate) fn done_at(&self, member: &Member, words: &[&str]) -> String {
         done(words, &member.clients.to_string())
     }
 
-    /// Ends it by a signal, which it takes as an order, and gives what it said.
+    /// Stops the cluster gracefully with a signal, and returns its stderr.
     pub(crate) fn end(mut self, signal: Signal) -> String {
         kill(Pid::from_raw(self.child.id().cast_signed()), signal).unwrap();
         let said = self.said();
@@ -259,7 +260,7 @@ impl DevCluster {
         said
     }
 
-    /// Ends it as no program can prepare for.
+    /// Sends SIGKILL to the `dev-cluster` process.
     pub(crate) fn kill_itself(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
@@ -285,7 +286,7 @@ impl Drop for DevCluster {
             let _ = child.wait();
         }
         if let Ok(None) = self.child.try_wait() {
-            // In order, so that no member writes any more when the folder goes.
+            // Stop gracefully, so that no member is still writing when the folder is deleted.
             let _ = kill(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGTERM);
             let _ = self.child.wait();
         }

@@ -1,4 +1,4 @@
-//! Commands that gave up on a lease: what they leave behind, and what they say.
+//! Commands that time out while the cluster has no leader.
 
 use std::process::Stdio;
 
@@ -14,7 +14,7 @@ fn endpoints_without(cluster: &DevCluster, gone: &[u64]) -> String {
 }
 
 #[test]
-fn runs_that_give_up_while_a_leader_is_elected_leave_no_lease_behind() {
+fn timeout_during_an_election_leaks_no_lease() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &["--restart"]);
     for round in 0..3 {
@@ -31,21 +31,21 @@ fn runs_that_give_up_while_a_leader_is_elected_leave_no_lease_behind() {
             assert!(matches!(code, Some(0 | 3 | 4)), "a free lease is not refused: {code:?}");
         }
         cluster.next_member();
-        // Long before its ttl of ten minutes is over.
+        // The ttl is ten minutes, so expiry cannot explain this.
         until("no lease is held", || cluster.done(&["count"]) == "0\n");
     }
     cluster.end(Signal::SIGTERM);
 }
 
 #[test]
-fn a_free_lease_that_no_majority_can_grant_is_unavailable_and_not_held() {
+fn free_lease_without_quorum_is_unavailable() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &[]);
     let leader = cluster.leader();
     let (other, left) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.kill(other);
     cluster.kill(leader);
-    until("it knows of no leader", || !cluster.is_ready(left));
+    until("the member has no leader", || !cluster.is_ready(left));
     let last = endpoints_without(&cluster, &[leader, other]);
     for words in [
         &["run", "free", "--timeout", "100ms", "--", "true"][..],

@@ -1,4 +1,4 @@
-//! A new member joins by a token: once, and no other way than the token says.
+//! `tenure join`: a token admits one specific member, once.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use tokio::net::TcpSocket;
 use crate::dev::{DevCluster, Serving, tenure};
 use crate::{steps, support};
 
-/// A new machine: a folder, and a port that nobody else is given meanwhile.
+/// A new member's data folder and reserved peer port.
 pub(crate) struct Newcomer {
     pub(crate) data: PathBuf,
     pub(crate) address: SocketAddr,
@@ -27,14 +27,14 @@ impl Newcomer {
         Newcomer { data: parent.join(name), address, _held: held, serving: None }
     }
 
-    /// Has it join, not yet run.
+    /// Builds the `tenure join` command.
     fn command(&self, token: &str) -> Command {
         let address = self.address.to_string();
         let data = self.data.to_str().unwrap();
         tenure(&["join", "--dev", "--data", data, "--address", &address, "--token", token], &[])
     }
 
-    /// Joins, and gives the exit code, and what was said.
+    /// Joins, and returns the exit code and stderr.
     pub(crate) fn join(&self, token: &str, more: &[&str]) -> (Option<i32>, String) {
         let output = self.command(token).args(more).output().unwrap();
         (output.status.code(), String::from_utf8(output.stderr).unwrap())
@@ -47,7 +47,7 @@ impl Newcomer {
         assert!(parts.iter().all(|part| said.contains(part)), "{parts:?} are not in: {said}");
     }
 
-    /// Serves, and gives where clients reach it.
+    /// Starts or restarts the server, and returns its client address.
     pub(crate) fn serve(&mut self) -> SocketAddr {
         self.stop();
         let peers = self.address.to_string();
@@ -55,7 +55,7 @@ impl Newcomer {
         self.serving.insert(serving).clients
     }
 
-    /// Its server, which runs.
+    /// The running server.
     pub(crate) fn serving(&self) -> &Serving {
         self.serving.as_ref().unwrap()
     }
@@ -69,7 +69,7 @@ fn invite(cluster: &DevCluster, id: &str) -> String {
     invited(&cluster.done(&["members", "invite", id, "--json"]), id)
 }
 
-/// A token for this member, from a server.
+/// Creates a join token through the given server.
 pub(crate) fn invite_at(serving: &Serving, id: &str) -> String {
     let endpoint = serving.clients.to_string();
     let output = tenure(&["members", "invite", id, "--json"], &["--endpoints", &endpoint]).output().unwrap();
@@ -83,35 +83,35 @@ fn invited(printed: &str, id: &str) -> String {
 }
 
 #[test]
-fn one_line_there_and_one_here_make_a_member_and_the_token_is_good_once() {
+fn join_token_admits_one_member_once() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 0);
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let token = invite(&cluster, "4");
     let mut new = Newcomer::new(folder.path(), "new");
     let (code, said) = new.join(&token, &[]);
-    assert!(code == Some(0) && said.contains("start it with `tenure serve --dev --data "), "{said}");
-    // As after an answer that was lost: the same folder.
+    assert!(code == Some(0) && said.contains("`tenure serve --dev --data "), "{said}");
+    // A retry with the same folder succeeds, as it must after a lost response.
     assert_eq!(new.join(&token, &[]).0, Some(0));
     let other = Newcomer::new(folder.path(), "other");
     other.refused(&token, 1, &["the token is used: member 4 is here already", "members invite 5"]);
-    assert!(!other.data.exists(), "a folder that was refused is not left behind");
+    assert!(!other.data.exists(), "a refused join leaves no folder");
 
     let clients = new.serve().to_string();
-    support::until("the new member has what the others have", || {
+    support::until("the new member has caught up", || {
         let counted = tenure(&["count"], &["--endpoints", &clients]).output().unwrap();
         counted.stdout == b"1\n"
     });
-    support::until("its folder says that it has begun", || {
+    support::until("the identity file records the first start", || {
         std::fs::read_to_string(new.data.join("identity.toml")).unwrap().contains("begun = true")
     });
     new.refused(&token, 3, &["is in use by the process"]);
     new.stop();
     new.refused(&token, 1, &["the token is used: ", "has run already", "tenure serve"]);
 
-    // It comes back as who it is, with nothing on the line that says so.
+    // A restart reads the identity from the folder, without flags.
     new.serve();
-    support::until("it is in step again", || {
+    support::until("the member has caught up again", || {
         cluster.done(&["members", "list"]).contains(&format!("4\tobserver\t{}\t0\t", new.address))
     });
     new.stop();
@@ -120,24 +120,24 @@ fn one_line_there_and_one_here_make_a_member_and_the_token_is_good_once() {
     let said = cluster.refused(&["members", "invite", "4"]);
     assert!(said.contains("member 4 was removed") && said.contains("such as 5"), "{said}");
     let said = cluster.refused(&["members", "invite", "1"]);
-    assert!(said.contains("member 1 is here already"), "{said}");
+    assert!(said.contains("member 1 already exists"), "{said}");
 }
 
 #[test]
-fn what_is_no_token_of_this_cluster_or_too_old_is_refused_by_name_and_changes_nothing() {
+fn invalid_foreign_or_expired_token_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 1, 0);
     let token = invite(&cluster, "2");
     let new = Newcomer::new(folder.path(), "new");
-    new.refused("abc", 2, &["it is no token: one begins with tenure-join-"]);
+    new.refused("abc", 2, &["tenure-join-"]);
     new.refused(&token[..80], 2, &["the token was cut or altered", "members invite"]);
     let data = new.data.to_str().unwrap();
     let nowhere = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", &token];
     let said = String::from_utf8(tenure(&nowhere, &[]).output().unwrap().stderr).unwrap();
     assert!(said.contains("\"nowhere\" is no address: give --address HOST:PORT"), "{said}");
-    assert!(!new.data.exists(), "nothing was made");
+    assert!(!new.data.exists(), "nothing was created");
 
-    // A folder that belongs to another cluster; and one that has something else in it.
+    // A folder of another cluster, then a folder with unrelated content.
     let elsewhere = tempfile::tempdir().unwrap();
     let others = DevCluster::start_with(elsewhere.path(), 1, 0);
     let theirs = invite(&others, "2");
@@ -148,7 +148,7 @@ fn what_is_no_token_of_this_cluster_or_too_old_is_refused_by_name_and_changes_no
     std::fs::write(strange.data.join("notes"), "x").unwrap();
     strange.refused(&token, 2, &["is not empty: there is \"notes\"; nothing was changed"]);
 
-    // The cluster that it is of cannot be reached.
+    // The token's cluster is unreachable.
     others.end(nix::sys::signal::Signal::SIGTERM);
     let late = Newcomer::new(folder.path(), "late");
     late.refused(
@@ -160,16 +160,18 @@ fn what_is_no_token_of_this_cluster_or_too_old_is_refused_by_name_and_changes_no
 
     let brief = cluster.done(&["members", "invite", "2", "--expires", "1s"]);
     let brief = brief.trim_end();
-    // Until it has ended, what is wrong is the address.
+    // Until the token expires, the invalid address causes a usage error.
     let data = late.data.to_str().unwrap();
     let words = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", brief];
-    support::until("it has ended", || tenure(&words, &[]).output().unwrap().status.code() == Some(1));
+    support::until("the token has expired", || {
+        tenure(&words, &[]).output().unwrap().status.code() == Some(1)
+    });
     late.refused(brief, 1, &["the token ended ", "ago by this machine's clock", "members invite"]);
     assert!(!late.data.exists());
 }
 
 #[test]
-fn a_server_that_was_started_before_its_member_joined_goes_on() {
+fn server_may_start_before_the_join() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 1, 0);
     let id = cluster.cluster_id();
@@ -188,7 +190,7 @@ fn a_server_that_was_started_before_its_member_joined_goes_on() {
             new.serve();
         }
         let row = format!("{member}\tobserver\t{peers}\t0\t");
-        support::until("it is in step", || cluster.done(&["members", "list"]).contains(&row));
+        support::until("the member has caught up", || cluster.done(&["members", "list"]).contains(&row));
     }
 }
 
@@ -201,15 +203,15 @@ fn an_address_without_a_listener_is_refused() {
     std::fs::write(&config, "data = \"new\"\npeer.listen = \"127.0.0.1:1\"\n").unwrap();
     let token = invite(&cluster, "2");
     let (code, said) = new.join(&token, &["--config", config.to_str().unwrap()]);
-    assert!(code == Some(2) && said.contains("listens at 127.0.0.1:1"), "{code:?} {said}");
+    assert!(code == Some(2) && said.contains("127.0.0.1:1"), "{code:?} {said}");
     assert!(!new.data.exists());
 }
 
 #[test]
-fn killed_join_is_refused_or_taken_up_again() {
+fn killed_join_is_complete_or_can_be_repeated() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 1, 0);
-    // Each step needs a member of its own: an id is one member's for ever.
+    // Each step needs a new member, because ids are never reused.
     let new = |step: u32| Newcomer::new(folder.path(), &format!("new-{step}"));
     let mut tokens = std::collections::BTreeMap::new();
     let mut joining = std::collections::BTreeMap::new();
@@ -229,10 +231,10 @@ fn killed_join_is_refused_or_taken_up_again() {
         let served = new.data.exists().then(|| steps::Served::start(&["serve", "--dev", "--data", data]));
         if let Some(steps::Served::At(..)) = served {
             let is_member = cluster.done(&["members", "list"]).contains(&format!("\n{id}\tobserver\t"));
-            assert!(is_member, "step {step}: it serves, and is in no cluster");
+            assert!(is_member, "step {step}: the server runs but is not a member");
         } else {
             if let Some(steps::Served::Refused(code, said)) = served {
-                assert!(code == Some(1) && said.contains("`tenure join` was ended"), "step {step}: {said}");
+                assert!(code == Some(1) && said.contains("`tenure join`"), "step {step}: {said}");
             }
             let (code, said) = new.join(&tokens[&step], &[]);
             assert_eq!(code, Some(0), "step {step}: {said}");

@@ -1,9 +1,5 @@
-//! Clusters of real processes: who holds a lease keeps it, whichever member dies.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! Clusters of real processes: a holder keeps its lease when any member dies.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod dev;
 mod given_up;
@@ -26,7 +22,7 @@ use nix::sys::signal::Signal;
 use support::PATIENCE;
 
 const TTL: Duration = Duration::from_secs(5);
-/// How long a holder may believe in it from when it asked.
+/// How long a grant is safe to use after its request was sent.
 const HOLD: Duration = Duration::from_millis(4_900);
 
 async fn connect(cluster: &DevCluster) -> Session {
@@ -34,7 +30,7 @@ async fn connect(cluster: &DevCluster) -> Session {
     Session::connect(Options { deadline: PATIENCE, ..Options::new(endpoints.collect()) }).await.unwrap()
 }
 
-/// Waits for an extend that was sent after this call, and is answered. Until then the lease is held all the time.
+/// Waits until an extend sent after this call succeeds, and checks that the lease stays held.
 async fn is_extended(session: &Session, guard: &Guard) {
     let (asked, began) = (session.now(), Instant::now());
     while guard.safe_until().is_none_or(|until| asked.until(until) < HOLD) {
@@ -45,7 +41,7 @@ async fn is_extended(session: &Session, guard: &Guard) {
 }
 
 #[test]
-fn whichever_member_is_asked_serves() {
+fn every_member_serves_requests() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start(folder.path(), &[]);
     for member in &cluster.members {
@@ -54,7 +50,7 @@ fn whichever_member_is_asked_serves() {
         let token = claimed.split('\t').next().unwrap().to_owned();
         for other in &cluster.members {
             cluster.done_at(other, &["extend", &name, "--token", &token, "--ttl", "10m"]);
-            assert_eq!(cluster.done_at(other, &["count"]), held, "what was granted at one is seen at all");
+            assert_eq!(cluster.done_at(other, &["count"]), held, "every member sees the grant");
             cluster.done_at(other, &["check", &name, &token]);
         }
     }
@@ -62,7 +58,7 @@ fn whichever_member_is_asked_serves() {
 }
 
 #[test]
-fn each_member_reports_its_workers_and_those_of_a_leader_are_stopped_on_the_others() {
+fn report_shows_leader_workers_stopped_on_followers() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start(folder.path(), &[]);
     let leader = cluster.leader();
@@ -85,8 +81,8 @@ fn each_member_reports_its_workers_and_those_of_a_leader_are_stopped_on_the_othe
             true => ("Leader", "started"),
             false => ("Follower", "stopped"),
         };
-        // A leader has anchored its clock a moment after it was elected.
-        support::until("the member is in its part", || {
+        // A leader anchors its clock shortly after its election.
+        support::until("the report matches the member's role", || {
             let report = cluster.done_at(member, &["report"]);
             report.contains(&format!("      state: {leads}\n"))
                 && ["raft-clusterer", "raft-forwarder", "lease-clock-updater"]
@@ -102,7 +98,7 @@ fn each_member_reports_its_workers_and_those_of_a_leader_are_stopped_on_the_othe
 }
 
 #[tokio::test]
-async fn a_holder_keeps_its_lease_over_the_leaders_death_and_the_next_leaders_too() {
+async fn lease_survives_two_leader_crashes() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
@@ -116,7 +112,7 @@ async fn a_holder_keeps_its_lease_over_the_leaders_death_and_the_next_leaders_to
     let second = cluster.leader();
     assert_ne!(first, second);
 
-    // Without the second leader there is a quorum only where the first is in step again.
+    // The first leader must catch up, or killing the second would lose the quorum.
     cluster.start_by_hand(first);
     support::until("the dead member serves again", || cluster.is_ready(first));
     let seen = cluster.done_at(cluster.member(first), &["get", "db/primary"]);
@@ -129,7 +125,7 @@ async fn a_holder_keeps_its_lease_over_the_leaders_death_and_the_next_leaders_to
 }
 
 #[test]
-fn a_member_that_dies_is_started_again_where_that_is_wanted() {
+fn restart_flag_restarts_a_dead_member() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &["--restart"]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
@@ -143,11 +139,11 @@ fn a_member_that_dies_is_started_again_where_that_is_wanted() {
     let seen = cluster.done(&["get", "a"]);
     assert!(seen.contains(&format!("\t{token}\th1\t")), "{seen}");
     let said = cluster.end(Signal::SIGINT);
-    assert!(said.contains(&format!("member {leader} (pid {}) has ended: signal: 9", before.pid)), "{said}");
+    assert!(said.contains(&format!("member {leader} (pid {}) exited: signal: 9", before.pid)), "{said}");
 }
 
 #[test]
-fn the_next_start_is_the_same_cluster_and_nobody_outlives_it() {
+fn dev_cluster_keeps_its_data_and_leaves_no_process() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start(folder.path(), &[]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
@@ -158,7 +154,7 @@ fn the_next_start_is_the_same_cluster_and_nobody_outlives_it() {
     let mut cluster = DevCluster::start(folder.path(), &[]);
     assert_eq!(cluster.addresses(), addresses);
     assert!(cluster.done(&["get", "a"]).contains(&format!("\t{token}\th1\t")));
-    // As it ends in no order, its members do so all the same.
+    // The members exit even if `dev-cluster` is killed.
     cluster.kill_itself();
     for (clients, _) in addresses {
         support::until("the member is gone", || std::net::TcpStream::connect(clients).is_err());
@@ -166,7 +162,7 @@ fn the_next_start_is_the_same_cluster_and_nobody_outlives_it() {
 }
 
 #[test]
-fn what_it_cannot_run_is_refused_with_the_reason() {
+fn dev_cluster_rejects_invalid_options() {
     let folder = tempfile::tempdir().unwrap();
     let refused = |args: &[&str], code| {
         let data = folder.path().join("c");
@@ -201,7 +197,7 @@ fn what_it_cannot_run_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_stale_read_is_answered_by_the_last_member_that_is_left_and_no_other_is() {
+fn only_stale_reads_work_without_a_quorum() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &[]);
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
@@ -210,7 +206,7 @@ fn a_stale_read_is_answered_by_the_last_member_that_is_left_and_no_other_is() {
     let [one, two] = [1, 2].map(|ahead| (leader + ahead - 1) % 3 + 1);
     cluster.kill(one);
     cluster.kill(two);
-    support::until("it has no news of a quorum", || cluster.readyz(leader)["error"]["code"] == "behind");
+    support::until("the member has lost its quorum", || cluster.readyz(leader)["error"]["code"] == "behind");
     let newest =
         tenure(&["get", "a"], &["--endpoints", &last.to_string(), "--patience", "500ms"]).output().unwrap();
     assert_eq!(newest.status.code(), Some(3), "{newest:?}");
@@ -238,29 +234,29 @@ fn connections_to(address: SocketAddr) -> usize {
     let sockets = std::fs::read_to_string("/proc/self/net/tcp").unwrap();
     let is_one = |line: &&str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        // The remote end, and that it is established.
+        // The remote port, and the state ESTABLISHED.
         fields[2].ends_with(&port) && fields[3] == "01"
     };
     sockets.lines().filter(is_one).count()
 }
 
-// Of several threads: the session goes on while the test waits.
+// Multi-threaded, so that the session runs while the test blocks.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_drained_is_left_by_its_clients_and_by_the_lead_until_that_is_ended() {
+async fn drain_moves_clients_and_leadership_until_it_is_ended() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start(folder.path(), &[]);
     let session = connect(&cluster).await;
     let acquire = Acquire { ttl: TTL, ..Acquire::new("db/primary", "h1") };
     let guard = session.hold(acquire).await.into_result().unwrap();
     let (drained, clients) = (cluster.members[0].id, cluster.members[0].clients);
-    assert_eq!(connections_to(clients), 1, "it is at the first endpoint that it was given");
+    assert_eq!(connections_to(clients), 1, "the session uses its first endpoint");
     let id = drained.to_string();
     cluster.done(&["members", "transfer-leadership", &id]);
 
     let listed = cluster.done(&["members", "drain", &id]);
     assert!(
         listed.contains(&format!("{id}\tvoter, draining\t")),
-        "it is answered once another leads: {listed}"
+        "drain returns after the leadership transfer: {listed}"
     );
     assert_ne!(cluster.leader(), drained);
     support::until("the session has gone", || connections_to(clients) == 0);
@@ -276,11 +272,13 @@ async fn a_member_that_is_drained_is_left_by_its_clients_and_by_the_lead_until_t
 
     cluster.kill(drained);
     cluster.start_by_hand(drained);
-    support::until("it drains on after a restart", || cluster.readyz(drained)["error"]["code"] == "draining");
+    support::until("draining continues after a restart", || {
+        cluster.readyz(drained)["error"]["code"] == "draining"
+    });
     let refused = cluster.refused(&["members", "transfer-leadership", &id]);
     assert!(refused.contains(&format!("member {id} is draining")), "{refused}");
     cluster.done(&["members", "drain", &id, "--end"]);
-    support::until("it is as the others", || cluster.is_ready(drained));
+    support::until("the member is ready again", || cluster.is_ready(drained));
     assert!(guard.is_held());
     cluster.end(Signal::SIGTERM);
 }

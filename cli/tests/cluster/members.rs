@@ -1,11 +1,12 @@
-//! Changes of the members at the command line: what is done, and what is refused by which rule and with which remedy.
+//! `tenure members`: valid changes, and the rule and remedy named for invalid ones.
 
 use serde_json::{Value, json};
 
 use crate::dev::{DevCluster, tenure};
 use crate::support;
 
-/// What a verb prints as JSON: who belongs to the cluster, as `1v` for a voter and `4` for an observer.
+/// Runs a command and returns the members in its output, as `1v` for a voter and `4` for an
+/// observer.
 fn members(cluster: &DevCluster, words: &[&str]) -> Vec<String> {
     let printed: Value = serde_json::from_str(&cluster.done(&[words, &["--json"]].concat())).unwrap();
     let members = printed["members"].as_array().unwrap();
@@ -16,7 +17,7 @@ fn members(cluster: &DevCluster, words: &[&str]) -> Vec<String> {
     members.iter().map(word).collect()
 }
 
-/// Waits until the leader has heard every member and each has its log.
+/// Waits until every member has caught up with the leader.
 fn until_in_step(cluster: &DevCluster) {
     support::until("every member has the log", || {
         let printed: Value = serde_json::from_str(&cluster.done(&["members", "list", "--json"])).unwrap();
@@ -25,12 +26,12 @@ fn until_in_step(cluster: &DevCluster) {
 }
 
 #[test]
-fn observers_serve_and_become_voters_and_go_and_do_not_come_back() {
+fn observers_are_promoted_and_removed_for_good() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 2);
     assert_eq!(members(&cluster, &["members", "list"]), ["1v", "2v", "3v", "4", "5"]);
     let observer = cluster.member(4);
-    support::until("an observer is in step", || cluster.is_ready(4));
+    support::until("the observer is ready", || cluster.is_ready(4));
     cluster.done_at(observer, &["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     assert_eq!(cluster.done_at(observer, &["count"]), "1\n");
 
@@ -44,9 +45,9 @@ fn observers_serve_and_become_voters_and_go_and_do_not_come_back() {
     assert_eq!(members(&cluster, &["members", "remove", "4"]), ["1v", "2v", "3v"], "gone already");
     let said = cluster.refused(&["members", "add", "4", "127.0.0.1:9"]);
     assert!(said.contains("member 4 was removed") && said.contains("such as 6"), "{said}");
-    // Those that run on are told, and end.
+    // Removed members learn of their removal and exit.
     for id in [4, 5] {
-        support::until("it has ended", || cluster.has_ended(id));
+        support::until("the member has exited", || cluster.has_ended(id));
         let said = cluster.log(id);
         assert!(said.contains(&format!("tenure: removed: member {id} was removed from cluster ")), "{said}");
         assert!(said.contains("Remove its data folder"), "{said}");
@@ -54,7 +55,7 @@ fn observers_serve_and_become_voters_and_go_and_do_not_come_back() {
 }
 
 #[test]
-fn what_breaks_a_rule_is_refused_with_the_rule_and_what_to_do() {
+fn invalid_change_names_rule_and_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 1);
     until_in_step(&cluster);
@@ -62,7 +63,7 @@ fn what_breaks_a_rule_is_refused_with_the_rule_and_what_to_do() {
     let taken = cluster.member(1).peers.to_string();
     let followers: Vec<String> = (1..=3).map(|id: u64| id.to_string()).filter(|id| *id != leader).collect();
     let [one, two] = &followers[..] else { panic!("{followers:?}") };
-    // Nobody listens there.
+    // Nothing listens on this port.
     members(&cluster, &["members", "add", "6", "127.0.0.1:9"]);
     let unknown = "there is no member 9: the members are 1, 2, 3, 4, 6";
     let cases: &[(&[&str], &[&str])] = &[
@@ -114,7 +115,7 @@ fn a_member_is_reached_at_its_new_address() {
 }
 
 #[test]
-fn a_member_keeps_its_address_where_it_does_not_answer_at_another() {
+fn set_address_requires_the_member_to_respond() {
     let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let cluster = DevCluster::start_with(folder.path(), 3, 0);
     let others = DevCluster::start_with(other.path(), 1, 1);
@@ -127,7 +128,7 @@ fn a_member_keeps_its_address_where_it_does_not_answer_at_another() {
     };
     let leader = cluster.leader();
     let member = (1..=3).find(|id| *id != leader).unwrap();
-    // Under another name, so that it is none of the addresses that the cluster knows.
+    // Use `localhost`, so that the address differs from all registered ones.
     let leads = format!("localhost:{}", cluster.member(leader).peers.port());
     let strange = format!("localhost:{}", others.member(2).peers.port());
     let clients = cluster.member(leader).clients.to_string();
@@ -148,7 +149,7 @@ fn a_member_keeps_its_address_where_it_does_not_answer_at_another() {
 }
 
 #[test]
-fn a_member_that_is_none_is_a_mistake_in_the_command() {
+fn invalid_member_arguments_are_usage_errors() {
     for (words, part) in [
         (&["add", "0", "a:1"][..], "a member is a whole number from 1"),
         (&["add", "x", "a:1"], "a member is a whole number from 1"),

@@ -1,4 +1,4 @@
-//! The last member of a cluster whose majority is lost begins a new one, and only where somebody says that it is so.
+//! `tenure recover`: creates a new cluster from a survivor, but only with `--sole-survivor`.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::dev::{DevCluster, Serving, tenure};
 use crate::join::{Newcomer, invite_at};
 use crate::support::{Session, until};
 
-/// The exit code of a recovery, what it printed, and what it said.
+/// Runs a recovery, and returns its exit code, stdout and stderr.
 fn recover(survivor: &Path, data: &Path, more: &[&str]) -> (Option<i32>, String, String) {
     let words =
         ["recover", survivor.to_str().unwrap(), "--data", data.to_str().unwrap(), "--allow-volatile-data"];
@@ -18,7 +18,7 @@ fn recover(survivor: &Path, data: &Path, more: &[&str]) -> (Option<i32>, String,
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
 
-/// The exit code of a verb at a server, and both of what it wrote.
+/// Runs a command against a server, and returns its exit code and combined output.
 fn at(serving: &Serving, args: &[&str]) -> (Option<i32>, String) {
     let output = tenure(args, &["--endpoints", &serving.clients.to_string()]).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
@@ -26,7 +26,7 @@ fn at(serving: &Serving, args: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_last_member_goes_on_with_every_grant_that_it_knows_of_and_higher_tokens() {
+fn recovery_keeps_known_grants_and_raises_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start(folder.path(), &[]);
     let claimed = cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
@@ -51,7 +51,7 @@ fn a_last_member_goes_on_with_every_grant_that_it_knows_of_and_higher_tokens() {
 
     let serving = Serving::start(&data, &[]);
     let (code, said) = at(&serving, &["extend", "a", "--token", &token, "--ttl", "10m"]);
-    assert_eq!(code, Some(0), "who holds it, holds it yet: {said}");
+    assert_eq!(code, Some(0), "the holder keeps its lease: {said}");
     let (code, said) = at(&serving, &["claim", "b", "--holder", "h2"]);
     assert!(code == Some(1) && said.contains("error[held]"), "{said}");
     let (code, said) = at(&serving, &["claim", "c", "--holder", "h2"]);
@@ -59,10 +59,10 @@ fn a_last_member_goes_on_with_every_grant_that_it_knows_of_and_higher_tokens() {
     let number = |text: &str| text.parse::<u64>().unwrap();
     let (new, next) =
         (number(said.split('\t').next().unwrap()), number(made["next_token"].as_str().unwrap()));
-    assert!(new >= next && next > number(&token) + 1, "{new} and {next} are above all that were given");
+    assert!(new >= next && next > number(&token) + 1, "{new} and {next} exceed all earlier tokens");
     drop(serving);
 
-    // The old folder is as it was: its cluster would still start.
+    // The old folder is unchanged, so it can be recovered again.
     let (code, _, said) = recover(&survivor, &data, &["--sole-survivor"]);
     assert_eq!(code, Some(2), "the new folder is not empty: {said}");
     let again = folder.path().join("again");
@@ -70,21 +70,18 @@ fn a_last_member_goes_on_with_every_grant_that_it_knows_of_and_higher_tokens() {
 }
 
 #[test]
-fn what_is_no_members_folder_is_refused_by_name() {
+fn recovery_rejects_a_folder_without_a_member() {
     let folder = tempfile::tempdir().unwrap();
     let (empty, data) = (folder.path().join("empty"), folder.path().join("new"));
     let (code, _, said) = recover(&empty, &data, &["--sole-survivor"]);
     assert!(code == Some(2) && said.contains(empty.to_str().unwrap()), "{code:?} {said}");
     std::fs::create_dir(&empty).unwrap();
     let (code, _, said) = recover(&empty, &data, &["--sole-survivor"]);
-    assert!(
-        code == Some(2) && said.contains("has no identity.toml, and so is no member's"),
-        "{code:?} {said}"
-    );
-    assert!(!data.exists(), "nothing was made");
+    assert!(code == Some(2) && said.contains("no identity.toml"), "{code:?} {said}");
+    assert!(!data.exists(), "nothing was created");
 }
 
-/// The predecessors that a member tells whoever greets it; none where it lets nobody greet it yet.
+/// The predecessor clusters in a member's welcome; null if it does not accept sessions yet.
 fn predecessors(serving: &Serving) -> Value {
     let mut session = Session::open(serving.clients);
     let frame = session.ask(r#"{"id":1,"call":{"hello":{"version":1,"agent":"test"}}}"#);
@@ -106,7 +103,7 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
 
     let peers = first.address.to_string();
     drop(Serving::start(&first.data, &["--peer-listen", &peers]));
-    // Its address was typed once, and others reach it after every start.
+    // The peer address from the first start is remembered.
     let serving = Serving::start(&first.data, &[]);
     assert_eq!(predecessors(&serving), old);
     let (code, said) = at(&serving, &["members", "set-address", "1", &peers]);
@@ -123,7 +120,7 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     second.serve();
     assert_eq!(predecessors(second.serving()), old, "after a restart too");
 
-    // A restore ends all grants, and so goes on from nobody.
+    // A restore ends all grants, so the new cluster has no predecessor.
     let backup = folder.path().join("backup");
     assert_eq!(at(&serving, &["backup", backup.to_str().unwrap()]).0, Some(0));
     let restored = folder.path().join("restored");

@@ -1,5 +1,5 @@
-//! Members of two versions in one cluster: the previous one's program, `TENURE_PREVIOUS`, and this one's. `./test` builds the former
-//! and names it; without it there is nothing to test here, and the test says so.
+//! A cluster with members of two versions. `./test` builds the previous version and passes its path
+//! in `TENURE_PREVIOUS`. Without that variable, the test reports that it is skipped.
 
 use std::path::{Path, PathBuf};
 
@@ -8,13 +8,13 @@ use client::{Acquire, Guard, Session};
 use super::dev::{DevCluster, TENURE};
 use super::{TTL, connect, is_extended};
 
-/// Leases that are held all the while.
+/// The number of leases held throughout the test.
 const LEASES: usize = 10;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_are_upgraded_one_by_one_and_one_is_rolled_back_and_no_holder_loses_a_lease() {
+async fn rolling_upgrade_and_rollback_lose_no_lease() {
     let Some(previous) = std::env::var_os("TENURE_PREVIOUS").map(PathBuf::from) else {
-        return println!("skipped: TENURE_PREVIOUS names no program of the previous version");
+        return println!("skipped: set TENURE_PREVIOUS to the binary of the previous version");
     };
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = DevCluster::start_as(&previous, folder.path(), &[]);
@@ -31,7 +31,7 @@ async fn members_are_upgraded_one_by_one_and_one_is_rolled_back_and_no_holder_lo
         all_are_extended(&session, &guards).await;
         cluster.start_by_hand_as(program, id);
         all_are_extended(&session, &guards).await;
-        // Of whichever version leads now, and whichever follows: what is new is told by all.
+        // New claims must work with either version as leader.
         let name = format!("new/{turn}");
         let claimed = cluster.done(&["claim", &name, "--holder", "h", "--ttl", "10m"]);
         let token = claimed.split('\t').next().unwrap();

@@ -1,5 +1,4 @@
-//! A real node for a test: `tenure serve --dev` in a temporary folder, on a port that the system picks, killed with
-//! the test.
+//! Runs `tenure serve --dev` for a test, in a temporary folder and on a free port.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -10,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-/// The node, and the address that it has for its whole life: a restart takes the same.
+/// A server that is killed on drop. It keeps its address across restarts.
 pub(crate) struct Node {
     child: Child,
     pub(crate) address: String,
@@ -18,7 +17,7 @@ pub(crate) struct Node {
     more: More,
 }
 
-/// Further flags, and settings in the environment.
+/// Extra flags and environment variables.
 type More = (&'static [&'static str], &'static [(&'static str, &'static str)]);
 
 impl Node {
@@ -45,7 +44,7 @@ impl Node {
         Node { child, address, folder, more }
     }
 
-    /// Kills the node as a power cut would, for the process.
+    /// Sends SIGKILL to the node, and waits for it to exit.
     pub(crate) fn kill(&mut self) {
         self.child.kill().expect("the node runs");
         self.child.wait().expect("the node ends");
@@ -66,19 +65,19 @@ impl Node {
         self.child.id()
     }
 
-    /// Runs a verb against this node.
+    /// Runs a command against this node.
     pub(crate) fn tenure<S: AsRef<OsStr>>(&self, args: &[S]) -> Output {
         self.command(args).output().expect("the binary runs")
     }
 
-    /// A verb against this node, not yet run.
+    /// Builds a command against this node.
     pub(crate) fn command<S: AsRef<OsStr>>(&self, args: &[S]) -> Command {
         let mut command = self.program(env!("CARGO_BIN_EXE_tenure"));
         command.args(args);
         command
     }
 
-    /// A program whose `tenure` finds this node, not yet run.
+    /// Builds a command for any program, with this node in `TENURE_ENDPOINTS`.
     pub(crate) fn program(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command.env("TENURE_ENDPOINTS", &self.address).stdin(Stdio::null());
@@ -86,14 +85,14 @@ impl Node {
         command
     }
 
-    /// Runs a verb that must succeed, and gives what it printed.
+    /// Runs a command that must succeed, and returns its stdout.
     pub(crate) fn done(&self, args: &[&str]) -> String {
         let output = self.tenure(args);
         assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).expect("output is UTF-8")
     }
 
-    /// Runs a verb that must end with this code, and gives what it said.
+    /// Runs a command that must exit with `code`, and returns its stderr.
     pub(crate) fn fails(&self, args: &[&str], code: i32) -> String {
         let output = self.tenure(args);
         let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
@@ -102,10 +101,10 @@ impl Node {
     }
 }
 
-/// So much later than it must, at the latest, something may be seen on a machine that is busy with other tests.
+/// The extra time allowed on a machine that is busy with other tests.
 pub(crate) const BUSY: Duration = Duration::from_secs(15);
 
-/// Waits until it is so, which may take a second, and says how long it took.
+/// Waits for a condition that is expected within a second, and returns the elapsed time.
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) -> Duration {
     let start = Instant::now();
     while !is_so() {
@@ -134,7 +133,9 @@ fn serve(folder: &TempDir, listen: &str, (flags, settings): More) -> (Child, Str
         .spawn()
         .expect("the node starts");
     let mut line = String::new();
-    BufReader::new(child.stdout.take().expect("a pipe")).read_line(&mut line).expect("the node speaks");
+    BufReader::new(child.stdout.take().expect("a pipe"))
+        .read_line(&mut line)
+        .expect("the node prints its address");
     let address = line.trim_end().strip_prefix("listening on ").expect(&line).to_owned();
     (child, address)
 }

@@ -1,5 +1,4 @@
-//! The processes of `tenure run` killed with SIGKILL: what the command started must not outlive
-//! them.
+//! Sends SIGKILL to the processes of `tenure run`. The command's descendants must not outlive them.
 
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -9,7 +8,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use super::{Diary, Running, is_alive, only_child};
 use crate::node::{Node, until};
 
-/// A command that waits for what it started: one process in its own session, one in another.
+/// A script that waits for two children: one in the same session, and one in a new session.
 fn family_of_writers(diary: &Diary) -> String {
     let beat = diary.script();
     format!("sh -c '{beat}' & setsid sh -c '{beat}' & wait")

@@ -1,4 +1,4 @@
-//! `tenure run` for a test: started, watched by what its command writes, and killed with the test.
+//! Test support for `tenure run`: starts it, observes its command, and kills it on drop.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -21,7 +21,7 @@ pub(crate) struct Running {
     folder: TempDir,
 }
 
-/// What a run came to.
+/// The result of a run.
 pub(crate) struct Ended {
     pub(crate) code: Option<i32>,
     /// The signal that it died of.
@@ -31,7 +31,7 @@ pub(crate) struct Ended {
 }
 
 impl Running {
-    /// Starts it, with the shortest ttl that a command can run under.
+    /// Starts `tenure run job`, by default with the minimum ttl.
     pub(crate) fn start(node: &Node, flags: &[&str], command: &[&str]) -> Running {
         let ttl: &[&str] =
             if flags.iter().any(|flag| flag.starts_with("--ttl")) { &[] } else { &["--ttl", "1s"] };
@@ -39,7 +39,7 @@ impl Running {
         Running::of(&mut node.command(&args))
     }
 
-    /// Starts what will be it.
+    /// Starts a command that is or execs `tenure run`.
     pub(crate) fn of(command: &mut Command) -> Running {
         let folder = TempDir::new().expect("a temporary folder");
         let file = |name: &str| fs::File::create(folder.path().join(name)).expect("a file");
@@ -47,7 +47,7 @@ impl Running {
         Running { tenure: tenure.expect("it starts"), folder }
     }
 
-    /// What it has said on stderr so far.
+    /// Its stderr so far.
     pub(crate) fn said(&self) -> String {
         fs::read_to_string(self.folder.path().join("said")).expect("UTF-8")
     }
@@ -70,7 +70,7 @@ impl Running {
         self.guardian_beside(&[])
     }
 
-    /// Its guardian's process, where it had these children before.
+    /// The guardian's pid, ignoring the earlier children in `others`.
     pub(crate) fn guardian_beside(&self, others: &[Pid]) -> Pid {
         only_child(self.pid(), others)
     }
@@ -86,14 +86,14 @@ impl Running {
     }
 
     pub(crate) fn has_ended(&mut self) -> bool {
-        self.tenure.try_wait().expect("it can be asked").is_some()
+        self.tenure.try_wait().expect("its status can be read").is_some()
     }
 
-    /// Waits for its end.
+    /// Waits for it to exit.
     pub(crate) fn end(mut self) -> Ended {
         let start = Instant::now();
         while !self.has_ended() {
-            assert!(start.elapsed() < 2 * BUSY, "it goes on and on: {}", self.said());
+            assert!(start.elapsed() < 2 * BUSY, "the run did not exit: {}", self.said());
             std::thread::sleep(Duration::from_millis(5));
         }
         let status = self.tenure.wait().expect("it has ended");
@@ -103,7 +103,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Its guardian ends what it ran.
+        // The guardian then terminates the command.
         let _ = self.tenure.kill();
         let _ = self.tenure.wait();
     }
@@ -122,7 +122,7 @@ fn processes() -> impl Iterator<Item = Pid> {
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok().map(Pid::from_raw))
 }
 
-/// The one child of a process, beside these others.
+/// The only child of a process, ignoring `others`.
 pub(crate) fn only_child(parent: Pid, others: &[Pid]) -> Pid {
     let mut children = children(parent);
     children.retain(|child| !others.contains(child));
@@ -130,7 +130,7 @@ pub(crate) fn only_child(parent: Pid, others: &[Pid]) -> Pid {
     children[0]
 }
 
-/// All that came from a process, itself included.
+/// A process and all its descendants.
 pub(crate) fn family(root: Pid) -> Vec<Pid> {
     let descendants = children(root).into_iter().flat_map(family);
     std::iter::once(root).chain(descendants).collect()
@@ -146,7 +146,7 @@ fn stat(pid: Pid) -> Option<(String, i32)> {
     Some((fields.next()?.to_owned(), fields.next()?.parse().ok()?))
 }
 
-/// A file to which commands write who they are, and when.
+/// A file in which commands record their token and the time.
 pub(crate) struct Diary(TempDir);
 
 impl Diary {
@@ -158,7 +158,7 @@ impl Diary {
         self.0.path().join("diary")
     }
 
-    /// A script that writes its token and the time since the machine started, again and again, for ever.
+    /// A script that appends its token and the system uptime in an endless loop.
     pub(crate) fn script(&self) -> String {
         let path = Path::display(&self.path()).to_string();
         format!(
@@ -176,7 +176,7 @@ impl Diary {
         text.lines().filter_map(entry).collect()
     }
 
-    /// The living processes whose command line names it.
+    /// The live processes that have this file in their command line.
     pub(crate) fn writers(&self) -> Vec<Pid> {
         let path = self.path();
         let path = path.as_os_str().as_encoded_bytes();
@@ -194,7 +194,7 @@ impl Diary {
         tokens
     }
 
-    /// No two ran at once, and the later one's token is higher.
+    /// Checks that no two commands ran at once, and that tokens increased.
     pub(crate) fn assert_no_overlap(&self) {
         let entries = self.entries();
         for pair in entries.windows(2) {
@@ -213,7 +213,7 @@ impl Diary {
 
 impl Drop for Diary {
     fn drop(&mut self) {
-        // A test that fails must not leave commands behind that write for ever.
+        // A failed test must not leave writers running.
         for pid in self.writers() {
             let _ = kill(pid, Signal::SIGKILL);
         }

@@ -9,7 +9,7 @@ use crate::node::{Node, until};
 use crate::sh;
 
 #[test]
-fn signals_are_passed_on() {
+fn signals_are_forwarded() {
     let node = Node::start();
     for (signal, name) in [
         (Signal::SIGTERM, "TERM"),
@@ -29,12 +29,12 @@ fn signals_are_passed_on() {
     }
 }
 
-/// Counts SIGTERM until SIGUSR1 comes. A shell runs the traps of all pending signals before it goes
-/// on.
+/// Prints a line per SIGTERM until SIGUSR1 arrives. A shell runs the traps of all pending signals
+/// before it continues.
 const COUNTER: &str =
     "trap 'echo term' TERM; trap 'over=1' USR1; echo ready; while [ -z \"$over\" ]; do sleep 0.01; done";
 
-/// As systemd does with KillMode=control-group: one process after another, in any order.
+/// Imitates systemd's KillMode=control-group, which signals each process in any order.
 #[test]
 fn stop_of_a_whole_unit_reaches_the_command_once() {
     let node = Node::start();
@@ -45,16 +45,16 @@ fn stop_of_a_whole_unit_reaches_the_command_once() {
         let others = family(run.pid()).into_iter().filter(|pid| *pid != command);
         if command_first {
             kill(command, Signal::SIGTERM).expect("it runs");
-            until("it is told", || run.printed() == "ready\nterm\n");
+            until("the command got the signal", || run.printed() == "ready\nterm\n");
         }
         for pid in others {
-            // A `sleep` of the command's may have ended.
+            // One of the command's `sleep` processes may have exited.
             let _ = kill(pid, Signal::SIGTERM);
         }
         if !command_first {
             kill(command, Signal::SIGTERM).expect("it runs");
         }
-        // Passed on after anything that came before it.
+        // This signal is forwarded after all earlier ones.
         run.signal(Signal::SIGUSR1);
         let ended = run.end();
         assert_eq!((ended.code, ended.printed.as_str()), (Some(0), "ready\nterm\n"), "{}", ended.said);

@@ -1,5 +1,5 @@
-//! A cluster's folder as `tenure init` makes it, and its member as `tenure serve --config` runs it: in a temporary folder, on
-//! a port that the system picks, killed with the test.
+//! Runs a TLS member for a test: `tenure init` in a temporary folder, then `tenure serve --config`
+//! on a free port.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -14,10 +14,10 @@ use nix::unistd::Pid;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-/// The longest that a test waits for what must come.
+/// The timeout for any expected event.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The binary, without what this shell may have set for it.
+/// A `tenure` command without inherited `TENURE_*` variables.
 pub(crate) fn tenure(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
     command.args(args).stdin(Stdio::null());
@@ -27,13 +27,13 @@ pub(crate) fn tenure(args: &[&str]) -> Command {
     command
 }
 
-/// How a command ended, and what it said.
+/// Runs a command, and returns its exit code and stderr.
 pub(crate) fn said(command: &mut Command) -> (Option<i32>, String) {
     let Output { status, stderr, .. } = command.output().expect("the binary runs");
     (status.code(), String::from_utf8(stderr).expect("messages are UTF-8"))
 }
 
-/// A free port, which nobody else is given meanwhile. A listener that takes its address too is let in while this one does not listen.
+/// Reserves a free port. A server can still listen on it with SO_REUSEADDR.
 pub(crate) fn hold() -> TcpSocket {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.set_reuseaddr(true).expect("an option");
@@ -41,7 +41,7 @@ pub(crate) fn hold() -> TcpSocket {
     socket
 }
 
-/// Makes a folder with `init`, and gives its path.
+/// Runs `tenure init`, and returns the folder.
 pub(crate) fn init(folder: &Path, args: &[&str]) -> PathBuf {
     let mut command = tenure(&["init"]);
     let (code, said) = said(command.arg(folder).args(args));
@@ -49,17 +49,17 @@ pub(crate) fn init(folder: &Path, args: &[&str]) -> PathBuf {
     folder.to_owned()
 }
 
-/// A member that runs.
+/// A running member, killed on drop.
 pub(crate) struct Member {
     child: Child,
     pub(crate) port: u16,
     pub(crate) folder: PathBuf,
     log: PathBuf,
-    /// Gone with the member.
+    /// The temporary folder, if this member owns it.
     parent: Option<TempDir>,
 }
 
-/// Starts the member of a folder, which need not come to serve.
+/// Builds the `tenure serve` command for a folder.
 pub(crate) fn serve(folder: &Path) -> Command {
     let mut command = tenure(&["serve", "--config"]);
     command.arg(folder.join("tenure.toml")).env("TENURE_ALLOW_VOLATILE_DATA", "true");
@@ -67,12 +67,12 @@ pub(crate) fn serve(folder: &Path) -> Command {
 }
 
 impl Member {
-    /// A new cluster's first member, known as `localhost` and by this machine's addresses.
+    /// Starts a new cluster's first member, with a certificate for the default hosts.
     pub(crate) fn start() -> Member {
         Member::start_with(&[])
     }
 
-    /// The same, with settings in the environment.
+    /// Like [`Member::start`], with environment variables.
     pub(crate) fn start_with(settings: &[(&str, &str)]) -> Member {
         let parent = TempDir::new().expect("a temporary folder");
         let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
@@ -81,7 +81,7 @@ impl Member {
         member
     }
 
-    /// The member of a folder that is there.
+    /// Starts the member of an existing folder.
     pub(crate) fn of(folder: &Path) -> Member {
         Member::of_with(folder, &[])
     }
@@ -94,7 +94,7 @@ impl Member {
         let mut child = command.spawn().expect("the member starts");
         let mut line = String::new();
         let stdout = child.stdout.take().expect("a pipe");
-        BufReader::new(stdout).read_line(&mut line).expect("the member speaks");
+        BufReader::new(stdout).read_line(&mut line).expect("the member prints its address");
         let port = line.trim_end().rsplit_once(':').and_then(|(_, port)| port.parse().ok());
         let Some(port) = port else {
             let _ = child.kill();
@@ -108,7 +108,7 @@ impl Member {
         self.child.id()
     }
 
-    /// Has it read its files again.
+    /// Sends SIGHUP, so that the member reloads its files.
     pub(crate) fn hang_up(&self) {
         kill(Pid::from_raw(self.child.id() as i32), Signal::SIGHUP).expect("it runs");
     }
@@ -122,7 +122,7 @@ impl Member {
         self.folder.join(name).to_str().expect("UTF-8").to_owned()
     }
 
-    /// A verb as its operator.
+    /// Builds a command with the operator's certificate.
     pub(crate) fn operator(&self, args: &[&str]) -> Command {
         let mut command = self.anonymous(args);
         command.env("TENURE_CERT", self.path("operator/admin.crt"));
@@ -130,23 +130,23 @@ impl Member {
         command
     }
 
-    /// A verb as somebody who knows the member, and whom nobody knows.
+    /// Builds a command that trusts the member's CA but has no credentials.
     pub(crate) fn anonymous(&self, args: &[&str]) -> Command {
         let mut command = tenure(args);
         command.env("TENURE_ENDPOINTS", self.endpoint()).env("TENURE_CA", self.path("ca/client.crt"));
         command
     }
 
-    /// What it has logged.
+    /// The member's log so far.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Waits until its log holds a text so many times.
+    /// Waits until `text` occurs at least `times` times in the log.
     pub(crate) fn logged(&self, text: &str, times: usize) {
         let start = Instant::now();
         while self.log().matches(text).count() < times {
-            assert!(start.elapsed() < PATIENCE, "{text:?} is not {times} times in {}", self.log());
+            assert!(start.elapsed() < PATIENCE, "expected {text:?} {times} times in {}", self.log());
             std::thread::sleep(Duration::from_millis(5));
         }
     }

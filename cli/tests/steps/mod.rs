@@ -1,4 +1,5 @@
-//! Commands that are killed right before each of their steps, one after the other: `server/src/failpoints.rs` counts them.
+//! Crash injection: kills a command before each of its file operations in turn.
+//! `server/src/failpoints.rs` counts these steps.
 
 #![allow(dead_code, reason = "each test file uses its own part")]
 
@@ -12,10 +13,10 @@ use std::process::{Child, Command, Output, Stdio};
 const KILLED_AT: &str = "TENURE_TEST_KILLED_AT";
 const STEPS: &str = "TENURE_TEST_STEPS";
 
-/// More steps than any command has: a test that never gets through stops here.
+/// More steps than any command has, to bound the loop.
 const STEPS_MAX: u32 = 1_000;
 
-/// The binary, without what this shell may have set for it.
+/// A `tenure` command without inherited `TENURE_*` variables.
 pub(crate) fn tenure(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("TENURE_")) {
@@ -25,14 +26,14 @@ pub(crate) fn tenure(args: &[&str]) -> Command {
     command
 }
 
-/// Runs a command that must come to an end, and says how.
+/// Runs a command, and returns its exit code and stderr.
 pub(crate) fn run(args: &[&str]) -> (Option<i32>, String) {
     let Output { status, stderr, .. } = tenure(args).output().expect("the binary runs");
     (status.code(), String::from_utf8(stderr).expect("messages are UTF-8"))
 }
 
-/// Kills the command that `command` makes before its first step, then before its second, and so on until it gets through. Each time
-/// `look` sees what it has left. Gives the number of steps.
+/// Kills a command before step 1, then before step 2, and so on until it completes. Calls `look`
+/// after each kill. Returns the number of steps.
 pub(crate) fn killed_at_each_step(mut command: impl FnMut(u32) -> Command, mut look: impl FnMut(u32)) -> u32 {
     for step in 1..STEPS_MAX {
         let output = command(step).env(KILLED_AT, step.to_string()).output().expect("the binary runs");
@@ -43,10 +44,11 @@ pub(crate) fn killed_at_each_step(mut command: impl FnMut(u32) -> Command, mut l
         assert_eq!(output.status.signal(), Some(9), "step {step}: {said}");
         look(step);
     }
-    panic!("{STEPS_MAX} steps, and no end");
+    panic!("the command did not complete in {STEPS_MAX} steps");
 }
 
-/// Whether a command does its work, or at least begins with it: it may be killed before its tenth step, to save time.
+/// Whether a command accepts its input. Unless `is_whole` is set, it is killed before step 10 to
+/// save time.
 pub(crate) fn begins(mut command: Command, is_whole: bool) -> (bool, String) {
     if !is_whole {
         command.env(KILLED_AT, "10");
@@ -61,13 +63,13 @@ pub(crate) fn killed_server(args: &[&str], step: u32) -> Served {
     Served::spawn(tenure(args).env(KILLED_AT, step.to_string()))
 }
 
-/// A server, or its exit code where it did not come to serve.
+/// A running server with its address, or the exit code and stderr of a failed start.
 pub(crate) enum Served {
     At(String, Server),
     Refused(Option<i32>, String),
 }
 
-/// Gone with the test.
+/// A server that is killed on drop.
 pub(crate) struct Server(Child);
 
 impl Served {
@@ -80,7 +82,7 @@ impl Served {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
         let mut line = String::new();
         let stdout = child.stdout.take().expect("a pipe");
-        BufReader::new(stdout).read_line(&mut line).expect("a line, or its end");
+        BufReader::new(stdout).read_line(&mut line).expect("stdout can be read");
         match line.trim_end().strip_prefix("listening on ") {
             Some(address) => Served::At(address.to_owned(), Server(child)),
             None => {
@@ -98,11 +100,11 @@ impl Drop for Server {
     }
 }
 
-/// What a command has changed and not synced yet, by the steps that it noted.
+/// The paths that a command has changed but not synced, according to its recorded steps.
 #[derive(Default)]
 struct Unsynced {
     files: BTreeSet<PathBuf>,
-    /// Folders in which names have changed.
+    /// Folders with changed entries.
     folders: BTreeSet<PathBuf>,
 }
 
@@ -110,7 +112,7 @@ impl Unsynced {
     fn take(&mut self, step: &str, paths: &[&Path]) {
         let above = |path: &Path| path.parent().expect("an absolute path").to_owned();
         match (step, paths) {
-            // Nobody misses what has not got its name yet.
+            // Losing a temporary file is harmless.
             ("create", [path]) if path.extension().is_some_and(|end| end == "tmp") => {}
             ("create", [path]) => drop(self.folders.insert(above(path))),
             ("write", [path]) => drop(self.files.insert(path.to_path_buf())),
@@ -142,8 +144,9 @@ impl Unsynced {
     }
 }
 
-/// Runs a command to its end, and sees that all below `root` is synced before the step that makes it whole, which `is_last` knows,
-/// and at the end too: so a power loss leaves all of it, or what is known to be half made.
+/// Runs a command, and checks that everything below `root` is synced both before the commit step
+/// (identified by `is_last`) and at exit. A power loss then leaves either a complete folder or one
+/// marked as incomplete.
 pub(crate) fn is_synced_before_it_is_whole(
     mut command: Command,
     root: &Path,
