@@ -11,7 +11,7 @@ use crate::announce;
 use crate::connect::Reach;
 use crate::doubt::{self, Signature};
 use crate::exit::{Exit, Failure, quoted};
-use crate::hold::{millis, show_grant};
+use crate::lease_commands::{millis, print_grant};
 use crate::output::JsonFlag;
 use crate::parse;
 use crate::pinned::explain_timeout;
@@ -44,7 +44,7 @@ pub(crate) struct Acquire {
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
     let reply = unless_ended(in_line(args), |signal| Err(interrupted(&args.wanted.name, signal)))?;
-    show_grant(reply, args.json, "acquired")
+    print_grant(reply, args.json, "acquired")
 }
 
 async fn in_line(args: &Acquire) -> Result<Reply, Failure> {

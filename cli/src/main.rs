@@ -39,11 +39,11 @@ mod docs;
 mod doubt;
 mod exit;
 mod follow;
-mod hold;
 mod init;
 mod invite;
 mod join;
 mod juju;
+mod lease_commands;
 mod load;
 mod members;
 mod namespace;
@@ -94,9 +94,9 @@ enum Verb {
     Ca(ca::Ca),
     Config(config::Config),
     Join(join::Join),
-    Claim(hold::Claim),
-    Extend(hold::Extend),
-    Release(hold::Release),
+    Claim(lease_commands::Claim),
+    Extend(lease_commands::Extend),
+    Release(lease_commands::Release),
     Acquire(acquire::Acquire),
     Wait(wait::Wait),
     Transfer(operate::Transfer),
@@ -165,9 +165,9 @@ impl Verb {
             Verb::Ca(args) => ca::ca(args),
             Verb::Config(args) => config::config(args),
             Verb::Join(args) => join::join(args),
-            Verb::Claim(args) => hold::claim(args),
-            Verb::Extend(args) => hold::extend(args),
-            Verb::Release(args) => hold::release(args),
+            Verb::Claim(args) => lease_commands::claim(args),
+            Verb::Extend(args) => lease_commands::extend(args),
+            Verb::Release(args) => lease_commands::release(args),
             Verb::Acquire(args) => acquire::acquire(args),
             Verb::Wait(args) => wait::wait(args),
             Verb::Transfer(args) => operate::transfer(args),

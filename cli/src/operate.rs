@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::connect::{Reach, host, misfit, runtime};
 use crate::exit::{Exit, Failure, quoted};
-use crate::hold::millis;
+use crate::lease_commands::millis;
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
 

@@ -7,7 +7,7 @@ use api::What;
 use client::{Grant, LostWhy, Session};
 
 use crate::exit::{escaped, quoted};
-use crate::hold::millis;
+use crate::lease_commands::millis;
 use crate::output::{format_millis, say};
 
 /// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and

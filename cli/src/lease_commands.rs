@@ -93,7 +93,7 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
             }
         }
     })?;
-    show_grant(reply, args.json, "claimed")
+    print_grant(reply, args.json, "claimed")
 }
 
 pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
@@ -105,7 +105,7 @@ pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
         ttl_ms: args.ttl.map(millis),
         deadline_ms: None,
     }))?;
-    show_grant(reply, args.json, "extended")
+    print_grant(reply, args.json, "extended")
 }
 
 pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
@@ -116,7 +116,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
         instance: args.instance,
         deadline_ms: None,
     }));
-    match reply.map_err(|failure| with_present_holder(failure, args))? {
+    match reply.map_err(|failure| with_current_holder(failure, args))? {
         Reply::Released(released) => {
             let row = vec![released.token.to_string(), args.name.clone(), "released".to_owned()];
             let deed = format!("lease {} was released, token {}", args.name, released.token);
@@ -129,7 +129,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
 }
 
 /// Adds the current holder to the message of a refused release.
-fn with_present_holder(mut failure: Failure, args: &Release) -> Failure {
+fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
     let knows_holder = failure.problem.as_ref().is_none_or(|problem| problem.holder.is_some());
     if failure.exit != Exit::Refused || knows_holder {
         return failure;
@@ -149,7 +149,7 @@ fn with_present_holder(mut failure: Failure, args: &Release) -> Failure {
     failure
 }
 
-pub(crate) fn show_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Exit, Failure> {
+pub(crate) fn print_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Exit, Failure> {
     let Reply::Granted(grant) = reply else { return Err(misfit()) };
     if !grant.confirmed {
         say("the grant is not confirmed yet: extend it before you act on it");
