@@ -38,7 +38,6 @@ mod dev_cluster;
 mod docs;
 mod doubt;
 mod exit;
-mod follow;
 mod init;
 mod invite;
 mod join;
@@ -64,6 +63,7 @@ mod trust;
 mod usage;
 mod wait;
 mod wanted;
+mod watch_commands;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -110,9 +110,9 @@ enum Verb {
     Token(token::Token),
     Namespace(namespace::Namespace),
     Run(Box<run::Run>),
-    Watch(follow::Watch),
-    History(follow::History),
-    Check(follow::Check),
+    Watch(watch_commands::Watch),
+    History(watch_commands::History),
+    Check(watch_commands::Check),
     Backup(backup::Backup),
     Restore(restore::Restore),
     Recover(recover::Recover),
@@ -181,9 +181,9 @@ impl Verb {
             Verb::Token(args) => token::token(args),
             Verb::Namespace(args) => namespace::namespace(args),
             Verb::Run(args) => run::run(args),
-            Verb::Watch(args) => follow::watch(args),
-            Verb::History(args) => follow::history(args),
-            Verb::Check(args) => follow::check(args),
+            Verb::Watch(args) => watch_commands::watch(args),
+            Verb::History(args) => watch_commands::history(args),
+            Verb::Check(args) => watch_commands::check(args),
             Verb::Backup(args) => backup::backup(args),
             Verb::Restore(args) => restore::restore(args),
             Verb::Recover(args) => recover::recover(args),

@@ -88,7 +88,7 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
         after: args.after,
     };
     let mut watcher = session.watch(watch).await.into_result()?;
-    say(format!("watching {} after revision {}", watched(args), watcher.revision()));
+    say(format!("watching {} after revision {}", describe_filter(args), watcher.revision()));
     let format = args.json.format();
     if format == Format::Table {
         print_line(Format::Plain, &TITLES.iter().map(|title| (*title).to_owned()).collect::<Vec<_>>(), &())?;
@@ -104,7 +104,7 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
 }
 
 /// Describes the watched leases.
-fn watched(args: &Watch) -> String {
+fn describe_filter(args: &Watch) -> String {
     let what = match (&args.name, &args.prefix) {
         (Some(name), _) => format!("lease {}", quoted(name)),
         (None, Some(prefix)) => format!("every lease with prefix {}", quoted(prefix)),
@@ -121,7 +121,7 @@ fn row(event: &Event) -> Vec<String> {
         }
         What::Confirmed(grant) => ("confirmed", grant.token.to_string(), "-".to_owned()),
         What::Valued(valued) => ("valued", valued.token.to_string(), valued.value.clone()),
-        What::Ended(end) => ("ended", end.token.to_string(), how(end)),
+        What::Ended(end) => ("ended", end.token.to_string(), describe_end(end)),
         What::Ending(ending) => ("ending", ending.token.to_string(), ending.reason.clone()),
         What::Pinned(pin) => ("pinned", "-".to_owned(), pin.entity.clone()),
         What::Unpinned(pin) => ("unpinned", "-".to_owned(), pin.entity.clone()),
@@ -131,7 +131,7 @@ fn row(event: &Event) -> Vec<String> {
 }
 
 /// Describes how a grant ended, and its holder.
-fn how(end: &api::End) -> String {
+fn describe_end(end: &api::End) -> String {
     match end.reason.as_deref().filter(|reason| !reason.is_empty()) {
         Some(reason) => format!("{}: {reason} ({})", end.why, end.holder),
         None => format!("{} ({})", end.why, end.holder),
