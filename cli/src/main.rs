@@ -28,6 +28,7 @@
 //! or a broken invariant.
 
 mod acquire;
+mod admin_commands;
 mod announce;
 mod backup;
 mod beginning;
@@ -46,7 +47,6 @@ mod lease_commands;
 mod load;
 mod members;
 mod namespace;
-mod operate;
 mod output;
 mod parse;
 mod pinned;
@@ -99,10 +99,10 @@ enum Verb {
     Release(lease_commands::Release),
     Acquire(acquire::Acquire),
     Wait(wait::Wait),
-    Transfer(operate::Transfer),
-    Revoke(operate::Revoke),
-    Pin(operate::Pin),
-    Unpin(operate::Unpin),
+    Transfer(admin_commands::Transfer),
+    Revoke(admin_commands::Revoke),
+    Pin(admin_commands::Pin),
+    Unpin(admin_commands::Unpin),
     Get(read::Get),
     List(read::List),
     Count(read::Count),
@@ -170,10 +170,10 @@ impl Verb {
             Verb::Release(args) => lease_commands::release(args),
             Verb::Acquire(args) => acquire::acquire(args),
             Verb::Wait(args) => wait::wait(args),
-            Verb::Transfer(args) => operate::transfer(args),
-            Verb::Revoke(args) => operate::revoke(args),
-            Verb::Pin(args) => operate::pin(args),
-            Verb::Unpin(args) => operate::unpin(args),
+            Verb::Transfer(args) => admin_commands::transfer(args),
+            Verb::Revoke(args) => admin_commands::revoke(args),
+            Verb::Pin(args) => admin_commands::pin(args),
+            Verb::Unpin(args) => admin_commands::unpin(args),
             Verb::Get(args) => read::get(args),
             Verb::List(args) => read::list(args),
             Verb::Count(args) => read::count(args),

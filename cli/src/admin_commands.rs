@@ -114,13 +114,13 @@ pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
         deadline_ms: None,
     }))?;
     let Reply::Released(released) = reply else { return Err(misfit()) };
-    ended((&args.reach.namespace, &args.name), released.token, &released, args.json, "transferred")
+    print_end((&args.reach.namespace, &args.name), released.token, &released, args.json, "transferred")
 }
 
 pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
     let token = match args.token {
         Some(token) => token,
-        None => present(args)?,
+        None => current_token(args)?,
     };
     let reply = args.reach.call(Call::Revoke(api::Revoke {
         namespace: args.reach.namespace.clone(),
@@ -134,8 +134,8 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
     }))?;
     match reply {
         Reply::Released(released) => {
-            let revoked = Revoked { ending: false, reply: &released };
-            ended((&args.reach.namespace, &args.name), released.token, &revoked, args.json, "revoked")
+            let revoked = RevokeOutput { ending: false, reply: &released };
+            print_end((&args.reach.namespace, &args.name), released.token, &revoked, args.json, "revoked")
         }
         Reply::Ending(ending) => {
             let row = vec![
@@ -145,7 +145,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
                 format_millis(ending.remaining_ms),
             ];
             let deed = format!("lease {} was revoked, token {}", args.name, ending.token);
-            let revoked = Revoked { ending: true, reply: &ending };
+            let revoked = RevokeOutput { ending: true, reply: &ending };
             let of = Of { namespace: &args.reach.namespace, name: &args.name, reply: &revoked };
             print_done(args.json.format(), &["TOKEN", "NAME", "STATE", "REMAINING"], &[row], &of, &deed)?;
             Ok(Exit::Done)
@@ -157,7 +157,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
 /// The `--json` output of `revoke`. Both possible replies have a token, so `ending` tells them
 /// apart.
 #[derive(Serialize)]
-struct Revoked<'a, T> {
+struct RevokeOutput<'a, T> {
     /// True if the grant lasts until its deadline, false if it has ended.
     ending: bool,
     #[serde(flatten)]
@@ -166,7 +166,7 @@ struct Revoked<'a, T> {
 
 /// Reads the current grant's token. Revoking by token ensures that a later grant is not hit by
 /// accident.
-fn present(args: &Revoke) -> Result<u64, Failure> {
+fn current_token(args: &Revoke) -> Result<u64, Failure> {
     let get = api::Get { namespace: args.reach.namespace.clone(), name: args.name.clone(), stale: false };
     let Reply::Lease(lease) = args.reach.call(Call::Get(get))? else { return Err(misfit()) };
     match lease.held {
@@ -191,7 +191,7 @@ pub(crate) fn pin(args: &Pin) -> Result<Exit, Failure> {
         why: args.why.clone(),
         deadline_ms: None,
     }))?;
-    pinned(reply, (&args.reach.namespace, &args.name), entity, args.json, ("pinned", json!({})))
+    print_pin(reply, (&args.reach.namespace, &args.name), entity, args.json, ("pinned", json!({})))
 }
 
 pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
@@ -211,13 +211,13 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
     })?;
     let (own, others): (Vec<_>, Vec<_>) = before.into_iter().partition(|pin| *pin == entity);
     let was_pinned = !own.is_empty();
-    tell_pins(&args.name, &entity, was_pinned, &others);
+    report_pins(&args.name, &entity, was_pinned, &others);
     let more = json!({ "was_pinned": was_pinned, "pins": others });
-    pinned(reply, (&args.reach.namespace, &args.name), entity, args.json, ("unpinned", more))
+    print_pin(reply, (&args.reach.namespace, &args.name), entity, args.json, ("unpinned", more))
 }
 
 /// Reports the pins that still prevent expiry, and warns if `entity` had no pin.
-fn tell_pins(name: &str, entity: &str, was_pinned: bool, others: &[String]) {
+fn report_pins(name: &str, entity: &str, was_pinned: bool, others: &[String]) {
     let remaining = others.iter().map(|other| quoted(other)).collect::<Vec<_>>().join(", ");
     let still = if remaining.is_empty() {
         "no pin remains".to_owned()
@@ -231,7 +231,7 @@ fn tell_pins(name: &str, entity: &str, was_pinned: bool, others: &[String]) {
     }
 }
 
-fn ended(
+fn print_end(
     (namespace, name): (&str, &str),
     token: u64,
     reply: &impl Serialize,
@@ -245,7 +245,7 @@ fn ended(
     Ok(Exit::Done)
 }
 
-fn pinned(
+fn print_pin(
     reply: Reply,
     (namespace, name): (&str, &str),
     entity: String,
