@@ -50,7 +50,7 @@ mod namespace;
 mod output;
 mod parse;
 mod pinned;
-mod read;
+mod read_commands;
 mod recover;
 mod report;
 mod restore;
@@ -103,9 +103,9 @@ enum Verb {
     Revoke(admin_commands::Revoke),
     Pin(admin_commands::Pin),
     Unpin(admin_commands::Unpin),
-    Get(read::Get),
-    List(read::List),
-    Count(read::Count),
+    Get(read_commands::Get),
+    List(read_commands::List),
+    Count(read_commands::Count),
     Members(members::Members),
     Token(token::Token),
     Namespace(namespace::Namespace),
@@ -174,9 +174,9 @@ impl Verb {
             Verb::Revoke(args) => admin_commands::revoke(args),
             Verb::Pin(args) => admin_commands::pin(args),
             Verb::Unpin(args) => admin_commands::unpin(args),
-            Verb::Get(args) => read::get(args),
-            Verb::List(args) => read::list(args),
-            Verb::Count(args) => read::count(args),
+            Verb::Get(args) => read_commands::get(args),
+            Verb::List(args) => read_commands::list(args),
+            Verb::Count(args) => read_commands::count(args),
             Verb::Members(args) => members::members(args),
             Verb::Token(args) => token::token(args),
             Verb::Namespace(args) => namespace::namespace(args),

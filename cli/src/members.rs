@@ -11,7 +11,7 @@ use crate::exit::{Exit, Failure};
 use crate::invite;
 use crate::output::{format_millis, print};
 use crate::parse;
-use crate::read::say_stale;
+use crate::read_commands::report_stale;
 
 /// List and change the cluster's members.
 ///
@@ -192,7 +192,7 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
             ]
         })
         .collect();
-    say_stale(members.stale);
+    report_stale(members.stale);
     print(reached.json.format(), &["ID", "PART", "ADDRESS", "LACKS", "HEARD"], &rows, &members)?;
     Ok(Exit::Done)
 }

@@ -29,7 +29,7 @@ pub(crate) struct Get {
     #[arg(value_parser = parse::name())]
     name: String,
     #[command(flatten)]
-    how: HowRead,
+    consistency: StaleFlag,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -38,7 +38,7 @@ pub(crate) struct Get {
 
 /// The `--stale` flag.
 #[derive(Debug, Args)]
-struct HowRead {
+struct StaleFlag {
     /// Read the contacted member's local state, which needs no quorum but may be out of date.
     /// Prints the member's id and the time since its last contact with the leader on stderr.
     #[arg(long)]
@@ -47,7 +47,7 @@ struct HowRead {
 
 /// The flags that select leases.
 #[derive(Debug, Args)]
-struct Which {
+struct Filter {
     /// Only leases with this name prefix.
     #[arg(long, value_parser = parse::prefix())]
     prefix: Option<String>,
@@ -70,9 +70,9 @@ struct Which {
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]
-    which: Which,
+    filter: Filter,
     #[command(flatten)]
-    how: HowRead,
+    consistency: StaleFlag,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -83,9 +83,9 @@ pub(crate) struct List {
 #[derive(Debug, Args)]
 pub(crate) struct Count {
     #[command(flatten)]
-    which: Which,
+    filter: Filter,
     #[command(flatten)]
-    how: HowRead,
+    consistency: StaleFlag,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -93,16 +93,19 @@ pub(crate) struct Count {
 }
 
 pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
-    let call =
-        GetCall { namespace: args.reach.namespace.clone(), name: args.name.clone(), stale: args.how.stale };
+    let call = GetCall {
+        namespace: args.reach.namespace.clone(),
+        name: args.name.clone(),
+        stale: args.consistency.stale,
+    };
     let Reply::Lease(lease) = args.reach.call(Call::Get(call))? else { return Err(misfit()) };
-    say_stale(lease.stale);
+    report_stale(lease.stale);
     print(args.json.format(), TITLES, &[row(&lease)], &lease)?;
     Ok(Exit::Done)
 }
 
 pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
-    args.which.check()?;
+    args.filter.check()?;
     let mut leases = Vec::new();
     runtime()?.block_on(async {
         let session = args.reach.connect().await?;
@@ -110,7 +113,7 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
         loop {
             let page = page(&session, args, after.clone()).await?;
             if after.is_none() {
-                say_stale(page.stale);
+                report_stale(page.stale);
             }
             leases.extend(page.leases);
             after = page.next;
@@ -120,9 +123,9 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
         }
     })?;
     let rows: Vec<Vec<String>> =
-        leases.iter().map(|lease| listed(lease, args.which.all_namespaces)).collect();
+        leases.iter().map(|lease| list_row(lease, args.filter.all_namespaces)).collect();
     let mut titles = TITLES.to_vec();
-    if args.which.all_namespaces {
+    if args.filter.all_namespaces {
         titles.insert(0, "NAMESPACE");
     }
     print(args.json.format(), &titles, &rows, &leases)?;
@@ -131,26 +134,26 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
 
 async fn page(session: &Session, args: &List, after: Option<String>) -> Result<Page, Failure> {
     let call = ListCall {
-        namespace: args.which.namespace(&args.reach),
-        prefix: args.which.prefix.clone(),
-        holder: args.which.holder.clone(),
+        namespace: args.filter.namespace(&args.reach),
+        prefix: args.filter.prefix.clone(),
+        holder: args.filter.holder.clone(),
         limit: Some(PAGE),
         after,
-        stale: args.how.stale,
+        stale: args.consistency.stale,
     };
     Ok(session.list(call).await.into_result()?)
 }
 
 pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
-    args.which.check()?;
+    args.filter.check()?;
     let call = CountCall {
-        namespace: args.which.namespace(&args.reach),
-        prefix: args.which.prefix.clone(),
-        holder: args.which.holder.clone(),
-        stale: args.how.stale,
+        namespace: args.filter.namespace(&args.reach),
+        prefix: args.filter.prefix.clone(),
+        holder: args.filter.holder.clone(),
+        stale: args.consistency.stale,
     };
     let Reply::Counted(counted) = args.reach.call(Call::Count(call))? else { return Err(misfit()) };
-    say_stale(counted.stale);
+    report_stale(counted.stale);
     let Counted { held, .. } = &counted;
     // A single number needs no header, even on a terminal.
     let format = if args.json.json { Format::Json } else { Format::Plain };
@@ -159,7 +162,7 @@ pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
 }
 
 /// Reports which member served a stale read, and how old its state may be.
-pub(crate) fn say_stale(stale: Option<Stale>) {
+pub(crate) fn report_stale(stale: Option<Stale>) {
     let Some(Stale { member, heard_ago_ms }) = stale else { return };
     say(match heard_ago_ms {
         Some(millis) => {
@@ -175,7 +178,7 @@ pub(crate) fn say_stale(stale: Option<Stale>) {
     });
 }
 
-impl Which {
+impl Filter {
     fn namespace(&self, reach: &Reach) -> Option<String> {
         (!self.all_namespaces).then(|| reach.namespace.clone())
     }
@@ -190,7 +193,7 @@ impl Which {
     }
 }
 
-fn listed(lease: &Lease, with_namespace: bool) -> Vec<String> {
+fn list_row(lease: &Lease, with_namespace: bool) -> Vec<String> {
     let mut cells = row(lease);
     if with_namespace {
         cells.insert(0, lease.namespace.clone());
@@ -244,7 +247,7 @@ fn with_pins(state: &str, lease: &Lease) -> String {
 mod tests {
     use api::{Cooldown, Held, Lease, Pinned};
 
-    use super::{listed, row};
+    use super::{list_row, row};
 
     fn lease() -> Lease {
         Lease {
@@ -293,6 +296,6 @@ mod tests {
 
     #[test]
     fn all_namespaces_adds_a_first_column() {
-        assert_eq!(listed(&lease(), true)[..2], ["default", "db"]);
+        assert_eq!(list_row(&lease(), true)[..2], ["default", "db"]);
     }
 }
