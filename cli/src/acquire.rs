@@ -9,13 +9,13 @@ use nix::sys::signal::Signal;
 
 use crate::announce;
 use crate::connect::Reach;
-use crate::doubt::{self, Signature};
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
 use crate::output::JsonFlag;
 use crate::parse;
 use crate::pinned::explain_timeout;
 use crate::signals::unless_ended;
+use crate::unknown_outcome::{self, ClaimIdentity};
 use crate::wanted::Wanted;
 
 /// The deadline of a call without `--timeout`.
@@ -51,12 +51,12 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
     let wanted = &args.wanted;
     let holder = wanted.holder();
     let session = args.reach.connect_aloud().await?;
-    let by = wanted.signature(&session, holder);
+    let identity = wanted.identity(&session, holder);
     // Without `--instance`, the session fills in its own.
     let acquire = api::Acquire {
         namespace: args.reach.namespace.clone(),
         name: wanted.name.clone(),
-        holder: by.holder.clone(),
+        holder: identity.holder.clone(),
         instance: wanted.instance,
         seq: wanted.seq,
         ttl_ms: Some(millis(wanted.ttl)),
@@ -68,14 +68,14 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
         format!("waiting in the queue for {}\n{}", quoted(&wanted.name), announce::present_holder(lease))
     };
     let lease = (&session, args.reach.namespace.as_str(), wanted.name.as_str());
-    let (reply, _) = announce::waiting(call, lease, Some(&by.holder), in_line).await;
+    let (reply, _) = announce::waiting(call, lease, Some(&identity.holder), in_line).await;
     let reply = match reply {
         // The session confirms only grants for its own instance. A grant for `--instance` must be
         // confirmed here, before the confirmation timeout.
-        Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &by, &grant).await,
+        Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &identity, &grant).await,
         reply => reply,
     };
-    match reply.map_err(|error| doubt::with_remedy(error, &args.reach, &wanted.name, &by)) {
+    match reply.map_err(|error| unknown_outcome::with_remedy(error, &args.reach, &wanted.name, &identity)) {
         Ok(reply) => Ok(reply),
         Err(failure) => Err(explain_timeout(failure, lease, "acquired").await),
     }
@@ -86,7 +86,7 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
 async fn confirm(
     args: &Acquire,
     session: &Session,
-    by: &Signature,
+    identity: &ClaimIdentity,
     grant: &api::Grant,
 ) -> Result<Reply, client::Failure> {
     let wanted = &args.wanted;
@@ -95,9 +95,9 @@ async fn confirm(
         Some(value) => Call::Claim(api::Claim {
             namespace,
             name,
-            holder: by.holder.clone(),
-            instance: Some(by.instance),
-            seq: Some(by.seq),
+            holder: identity.holder.clone(),
+            instance: Some(identity.instance),
+            seq: Some(identity.seq),
             ttl_ms: Some(millis(wanted.ttl)),
             value: Some(value.clone()),
             deadline_ms: None,
@@ -106,7 +106,7 @@ async fn confirm(
             namespace,
             name,
             token: grant.token,
-            instance: Some(by.instance),
+            instance: Some(identity.instance),
             ttl_ms: Some(millis(wanted.ttl)),
             deadline_ms: None,
         }),

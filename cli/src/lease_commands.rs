@@ -6,11 +6,11 @@ use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as Rele
 use clap::Args;
 
 use crate::connect::{Reach, misfit, runtime};
-use crate::doubt;
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
 use crate::pinned::with_pins;
+use crate::unknown_outcome;
 use crate::wanted::Wanted;
 
 /// Claim a free lease.
@@ -73,12 +73,12 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
     let holder = wanted.holder();
     let reply = runtime()?.block_on(async {
         let session = args.reach.connect().await?;
-        let by = wanted.signature(&session, holder);
+        let identity = wanted.identity(&session, holder);
         // Without `--instance`, the session fills in its own instance and sequence number.
         let claim = ClaimCall {
             namespace: args.reach.namespace.clone(),
             name: wanted.name.clone(),
-            holder: by.holder.clone(),
+            holder: identity.holder.clone(),
             instance: wanted.instance,
             seq: wanted.seq,
             ttl_ms: Some(millis(wanted.ttl)),
@@ -88,7 +88,7 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
         match session.call(Call::Claim(claim), args.reach.patience).await {
             Ok(reply) => Ok(reply),
             Err(failure) => {
-                let failure = doubt::with_remedy(failure, &args.reach, &wanted.name, &by);
+                let failure = unknown_outcome::with_remedy(failure, &args.reach, &wanted.name, &identity);
                 Err(with_pins(failure, &session, &args.reach.namespace, &wanted.name).await)
             }
         }

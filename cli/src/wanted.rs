@@ -6,9 +6,9 @@ use clap::Args;
 use client::Session;
 
 use crate::connect::holder_default;
-use crate::doubt::Signature;
 use crate::output::say;
 use crate::parse;
+use crate::unknown_outcome::ClaimIdentity;
 
 #[derive(Debug, Args)]
 pub(crate) struct Wanted {
@@ -46,8 +46,8 @@ impl Wanted {
     }
 
     /// The identity of this request: from the flags, or else that of the session's first claim.
-    pub(crate) fn signature(&self, session: &Session, holder: String) -> Signature {
+    pub(crate) fn identity(&self, session: &Session, holder: String) -> ClaimIdentity {
         let instance = self.instance.unwrap_or(session.instance());
-        Signature { holder, instance, seq: self.seq.unwrap_or(1) }
+        ClaimIdentity { holder, instance, seq: self.seq.unwrap_or(1) }
     }
 }

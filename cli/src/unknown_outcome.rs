@@ -7,19 +7,24 @@ use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 
 /// The fields by which the cluster recognises a retry of a claim.
-pub(crate) struct Signature {
+pub(crate) struct ClaimIdentity {
     pub(crate) holder: String,
     pub(crate) instance: u64,
     pub(crate) seq: u64,
 }
 
 /// Converts a failure, and adds the advice if the outcome is unknown.
-pub(crate) fn with_remedy(error: client::Failure, reach: &Reach, name: &str, by: &Signature) -> Failure {
+pub(crate) fn with_remedy(
+    error: client::Failure,
+    reach: &Reach,
+    name: &str,
+    identity: &ClaimIdentity,
+) -> Failure {
     let failure = Failure::of_call(error, "");
     if failure.exit != Exit::Unknown {
         return failure;
     }
-    let Signature { holder, instance, seq } = by;
+    let ClaimIdentity { holder, instance, seq } = identity;
     let namespace = match reach.namespace.as_str() {
         api::NAMESPACE_DEFAULT => String::new(),
         namespace => format!(" --namespace {}", word(namespace)),
