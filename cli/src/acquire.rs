@@ -13,8 +13,8 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
 use crate::output::JsonFlag;
 use crate::parse;
-use crate::pinned::explain_timeout;
 use crate::signals::unless_ended;
+use crate::still_held::explain_timeout;
 use crate::unknown_outcome::{self, ClaimIdentity};
 use crate::wanted::Wanted;
 

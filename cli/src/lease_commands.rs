@@ -9,7 +9,7 @@ use crate::connect::{Reach, misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
-use crate::pinned::with_pins;
+use crate::still_held::with_pins;
 use crate::unknown_outcome;
 use crate::wanted::Wanted;
 

@@ -11,8 +11,8 @@ use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, Of, print};
 use crate::parse;
-use crate::pinned::explain_timeout;
 use crate::signals::unless_ended;
+use crate::still_held::explain_timeout;
 
 /// Wait until a lease is free, without claiming it.
 ///

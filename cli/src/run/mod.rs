@@ -60,7 +60,7 @@ use crate::connect::{Reach, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::parse;
-use crate::pinned::explain_timeout;
+use crate::still_held::explain_timeout;
 
 use guarded::Guarded;
 use keep::Keep;
