@@ -7,7 +7,6 @@ use clap::Args;
 use client::Session;
 use nix::sys::signal::Signal;
 
-use crate::announce;
 use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
@@ -16,10 +15,11 @@ use crate::parse;
 use crate::signals::unless_ended;
 use crate::still_held::explain_timeout;
 use crate::unknown_outcome::{self, ClaimIdentity};
+use crate::wait_notice;
 use crate::wanted::Wanted;
 
 /// The deadline of a call without `--timeout`.
-const FOR_EVER: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+const NO_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// The server enforces the timeout. The client waits this much longer for its response.
 const SLACK: Duration = Duration::from_secs(2);
@@ -43,11 +43,12 @@ pub(crate) struct Acquire {
 }
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
-    let reply = unless_ended(in_line(args), |signal| Err(interrupted(&args.wanted.name, signal)))?;
+    let reply =
+        unless_ended(acquire_and_confirm(args), |signal| Err(interrupted(&args.wanted.name, signal)))?;
     print_grant(reply, args.json, "acquired")
 }
 
-async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
+async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     let wanted = &args.wanted;
     let holder = wanted.holder();
     let session = args.reach.connect_aloud().await?;
@@ -63,12 +64,13 @@ async fn in_line(args: &Acquire) -> Result<Reply, Failure> {
         value: wanted.value.clone(),
         timeout_ms: args.timeout.map(millis),
     };
-    let call = session.call(Call::Acquire(acquire), args.timeout.map_or(FOR_EVER, |timeout| timeout + SLACK));
-    let in_line = |lease: &api::Lease| {
-        format!("waiting in the queue for {}\n{}", quoted(&wanted.name), announce::present_holder(lease))
+    let call =
+        session.call(Call::Acquire(acquire), args.timeout.map_or(NO_TIMEOUT, |timeout| timeout + SLACK));
+    let queued = |lease: &api::Lease| {
+        format!("waiting in the queue for {}\n{}", quoted(&wanted.name), wait_notice::describe_holder(lease))
     };
     let lease = (&session, args.reach.namespace.as_str(), wanted.name.as_str());
-    let (reply, _) = announce::waiting(call, lease, Some(&identity.holder), in_line).await;
+    let (reply, _) = wait_notice::with_notice(call, lease, Some(&identity.holder), queued).await;
     let reply = match reply {
         // The session confirms only grants for its own instance. A grant for `--instance` must be
         // confirmed here, before the confirmation timeout.

@@ -29,7 +29,6 @@
 
 mod acquire;
 mod admin_commands;
-mod announce;
 mod backup;
 mod beginning;
 mod ca;
@@ -62,6 +61,7 @@ mod trust;
 mod unknown_outcome;
 mod usage;
 mod wait;
+mod wait_notice;
 mod wanted;
 mod watch_commands;
 

@@ -6,13 +6,13 @@ use api::Free;
 use clap::Args;
 use nix::sys::signal::Signal;
 
-use crate::announce;
 use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, Of, print};
 use crate::parse;
 use crate::signals::unless_ended;
 use crate::still_held::explain_timeout;
+use crate::wait_notice;
 
 /// Wait until a lease is free, without claiming it.
 ///
@@ -48,7 +48,7 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
     let waiting = format!("waiting until {} is free", quoted(&args.name));
     let free = session.wait(&args.reach.namespace, &args.name, args.after, args.timeout);
     let lease = (&session, args.reach.namespace.as_str(), args.name.as_str());
-    let (free, _) = announce::waiting(free, lease, None, |_| waiting).await;
+    let (free, _) = wait_notice::with_notice(free, lease, None, |_| waiting).await;
     match free.into_result() {
         Ok(free) => Ok(free),
         Err(error) => Err(explain_timeout(error.into(), lease, "free").await),

@@ -55,12 +55,12 @@ use input::duration::GoDuration;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
 
-use crate::announce::{self, Told};
 use crate::connect::{Reach, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::parse;
 use crate::still_held::explain_timeout;
+use crate::wait_notice::{self, Notice};
 
 use guarded::Guarded;
 use keep::Keep;
@@ -229,16 +229,16 @@ async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
         value: args.value.clone(),
         timeout: args.timeout,
     };
-    let in_line = |lease: &api::Lease| {
-        format!("waiting in the queue for {}: {}", quoted(&args.name), announce::present_holder(lease))
+    let queued = |lease: &api::Lease| {
+        format!("waiting in the queue for {}: {}", quoted(&args.name), wait_notice::describe_holder(lease))
     };
     let lease = (session, args.reach.namespace.as_str(), args.name.as_str());
-    let (guard, told) = announce::waiting(session.hold(acquire), lease, Some(&holder), in_line).await;
+    let (guard, notice) = wait_notice::with_notice(session.hold(acquire), lease, Some(&holder), queued).await;
     let guard = match guard.into_result() {
         Ok(guard) => guard,
         Err(failure) => return Err(explain_timeout(failure.into(), lease, "acquired").await),
     };
-    if told == Told::Yes {
+    if notice == Notice::Printed {
         say(format!("holding {} under token {}", quoted(&args.name), guard.token()));
     }
     Ok(Held { holder, session: session.clone(), guard })

@@ -12,52 +12,52 @@ use crate::exit::quoted;
 use crate::output::say;
 
 /// The delay before the lease is first read, and between reads.
-const SILENT: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// After this many reads, a grant under our holder name is attributed to another process with that
 /// name. Before that, it is probably our own grant with the response still in flight.
-const OWN_LOOKS: u32 = 5;
+const OWN_READS: u32 = 5;
 
 /// Whether the notice was printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
-    Yes,
-    No,
+pub(crate) enum Notice {
+    Printed,
+    Omitted,
 }
 
-/// Awaits `waits`, and prints `text` once a read shows that another holder has the lease. Delay
+/// Awaits `wait`, and prints `text` once a read shows that another holder has the lease. Delay
 /// alone is not enough, because a slow disk causes delay too.
-pub(crate) async fn waiting<T>(
-    waits: impl Future<Output = T>,
+pub(crate) async fn with_notice<T>(
+    wait: impl Future<Output = T>,
     (session, namespace, name): (&Session, &str, &str),
     own: Option<&str>,
     text: impl FnOnce(&Lease) -> String,
-) -> (T, Told) {
-    tokio::pin!(waits);
-    let mut own_looks = 0;
+) -> (T, Notice) {
+    tokio::pin!(wait);
+    let mut own_reads = 0;
     loop {
-        let look = async {
-            sleep(SILENT).await;
+        let read = async {
+            sleep(POLL_INTERVAL).await;
             session.get(namespace, name).await.into_result()
         };
         let lease = tokio::select! {
             biased;
-            done = &mut waits => return (done, Told::No),
-            lease = look => lease,
+            done = &mut wait => return (done, Notice::Omitted),
+            lease = read => lease,
         };
         let Ok(lease) = lease else { continue };
         let is_own = own.is_some() && own == lease.held.as_ref().map(|held| held.holder.as_str());
-        own_looks += u32::from(is_own);
+        own_reads += u32::from(is_own);
         let is_taken = lease.held.is_some() || lease.cooldown.is_some();
-        if is_taken && (!is_own || own_looks >= OWN_LOOKS) {
+        if is_taken && (!is_own || own_reads >= OWN_READS) {
             say(text(&lease));
-            return (waits.await, Told::Yes);
+            return (wait.await, Notice::Printed);
         }
     }
 }
 
 /// Describes the current holder of a lease, the grant's age and its remaining time.
-pub(crate) fn present_holder(lease: &Lease) -> String {
+pub(crate) fn describe_holder(lease: &Lease) -> String {
     match (&lease.held, &lease.cooldown) {
         (Some(held), _) => {
             // The cluster does not record when a grant began. The end of the previous grant is the
