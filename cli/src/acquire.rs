@@ -7,6 +7,7 @@ use clap::Args;
 use client::Session;
 use nix::sys::signal::Signal;
 
+use crate::claim_args::ClaimArgs;
 use crate::connect::Reach;
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
@@ -16,7 +17,6 @@ use crate::signals::unless_ended;
 use crate::still_held::explain_timeout;
 use crate::unknown_outcome::{self, ClaimIdentity};
 use crate::wait_notice;
-use crate::wanted::Wanted;
 
 /// The deadline of a call without `--timeout`.
 const NO_TIMEOUT: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
@@ -31,7 +31,7 @@ const SLACK: Duration = Duration::from_secs(2);
 #[derive(Debug, Args)]
 pub(crate) struct Acquire {
     #[command(flatten)]
-    wanted: Wanted,
+    request: ClaimArgs,
     /// How long to wait in the queue, outages included [default: no limit]. On timeout the exit
     /// code is 1 if the lease is still held, or 3 if the cluster could not determine its state.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
@@ -44,32 +44,32 @@ pub(crate) struct Acquire {
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
     let reply =
-        unless_ended(acquire_and_confirm(args), |signal| Err(interrupted(&args.wanted.name, signal)))?;
+        unless_ended(acquire_and_confirm(args), |signal| Err(interrupted(&args.request.name, signal)))?;
     print_grant(reply, args.json, "acquired")
 }
 
 async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
-    let wanted = &args.wanted;
-    let holder = wanted.holder();
+    let request = &args.request;
+    let holder = request.holder();
     let session = args.reach.connect_aloud().await?;
-    let identity = wanted.identity(&session, holder);
+    let identity = request.identity(&session, holder);
     // Without `--instance`, the session fills in its own.
     let acquire = api::Acquire {
         namespace: args.reach.namespace.clone(),
-        name: wanted.name.clone(),
+        name: request.name.clone(),
         holder: identity.holder.clone(),
-        instance: wanted.instance,
-        seq: wanted.seq,
-        ttl_ms: Some(millis(wanted.ttl)),
-        value: wanted.value.clone(),
+        instance: request.instance,
+        seq: request.seq,
+        ttl_ms: Some(millis(request.ttl)),
+        value: request.value.clone(),
         timeout_ms: args.timeout.map(millis),
     };
     let call =
         session.call(Call::Acquire(acquire), args.timeout.map_or(NO_TIMEOUT, |timeout| timeout + SLACK));
     let queued = |lease: &api::Lease| {
-        format!("waiting in the queue for {}\n{}", quoted(&wanted.name), wait_notice::describe_holder(lease))
+        format!("waiting in the queue for {}\n{}", quoted(&request.name), wait_notice::describe_holder(lease))
     };
-    let lease = (&session, args.reach.namespace.as_str(), wanted.name.as_str());
+    let lease = (&session, args.reach.namespace.as_str(), request.name.as_str());
     let (reply, _) = wait_notice::with_notice(call, lease, Some(&identity.holder), queued).await;
     let reply = match reply {
         // The session confirms only grants for its own instance. A grant for `--instance` must be
@@ -77,7 +77,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &identity, &grant).await,
         reply => reply,
     };
-    match reply.map_err(|error| unknown_outcome::with_remedy(error, &args.reach, &wanted.name, &identity)) {
+    match reply.map_err(|error| unknown_outcome::with_remedy(error, &args.reach, &request.name, &identity)) {
         Ok(reply) => Ok(reply),
         Err(failure) => Err(explain_timeout(failure, lease, "acquired").await),
     }
@@ -91,16 +91,16 @@ async fn confirm(
     identity: &ClaimIdentity,
     grant: &api::Grant,
 ) -> Result<Reply, client::Failure> {
-    let wanted = &args.wanted;
+    let request = &args.request;
     let (namespace, name) = (grant.namespace.clone(), grant.name.clone());
-    let call = match &wanted.value {
+    let call = match &request.value {
         Some(value) => Call::Claim(api::Claim {
             namespace,
             name,
             holder: identity.holder.clone(),
             instance: Some(identity.instance),
             seq: Some(identity.seq),
-            ttl_ms: Some(millis(wanted.ttl)),
+            ttl_ms: Some(millis(request.ttl)),
             value: Some(value.clone()),
             deadline_ms: None,
         }),
@@ -109,7 +109,7 @@ async fn confirm(
             name,
             token: grant.token,
             instance: Some(identity.instance),
-            ttl_ms: Some(millis(wanted.ttl)),
+            ttl_ms: Some(millis(request.ttl)),
             deadline_ms: None,
         }),
     };

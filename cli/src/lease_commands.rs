@@ -5,13 +5,13 @@ use std::time::Duration;
 use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as ReleaseCall, Reply};
 use clap::Args;
 
+use crate::claim_args::ClaimArgs;
 use crate::connect::{Reach, misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
 use crate::still_held::with_pins;
 use crate::unknown_outcome;
-use crate::wanted::Wanted;
 
 /// Claim a free lease.
 ///
@@ -20,7 +20,7 @@ use crate::wanted::Wanted;
 #[derive(Debug, Args)]
 pub(crate) struct Claim {
     #[command(flatten)]
-    wanted: Wanted,
+    request: ClaimArgs,
     #[command(flatten)]
     reach: Reach,
     #[command(flatten)]
@@ -69,27 +69,27 @@ pub(crate) struct Release {
 }
 
 pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
-    let wanted = &args.wanted;
-    let holder = wanted.holder();
+    let request = &args.request;
+    let holder = request.holder();
     let reply = runtime()?.block_on(async {
         let session = args.reach.connect().await?;
-        let identity = wanted.identity(&session, holder);
+        let identity = request.identity(&session, holder);
         // Without `--instance`, the session fills in its own instance and sequence number.
         let claim = ClaimCall {
             namespace: args.reach.namespace.clone(),
-            name: wanted.name.clone(),
+            name: request.name.clone(),
             holder: identity.holder.clone(),
-            instance: wanted.instance,
-            seq: wanted.seq,
-            ttl_ms: Some(millis(wanted.ttl)),
-            value: wanted.value.clone(),
+            instance: request.instance,
+            seq: request.seq,
+            ttl_ms: Some(millis(request.ttl)),
+            value: request.value.clone(),
             deadline_ms: None,
         };
         match session.call(Call::Claim(claim), args.reach.patience).await {
             Ok(reply) => Ok(reply),
             Err(failure) => {
-                let failure = unknown_outcome::with_remedy(failure, &args.reach, &wanted.name, &identity);
-                Err(with_pins(failure, &session, &args.reach.namespace, &wanted.name).await)
+                let failure = unknown_outcome::with_remedy(failure, &args.reach, &request.name, &identity);
+                Err(with_pins(failure, &session, &args.reach.namespace, &request.name).await)
             }
         }
     })?;

@@ -32,6 +32,7 @@ mod admin_commands;
 mod backup;
 mod beginning;
 mod ca;
+mod claim_args;
 mod config;
 mod connect;
 mod dev_cluster;
@@ -62,7 +63,6 @@ mod unknown_outcome;
 mod usage;
 mod wait;
 mod wait_notice;
-mod wanted;
 mod watch_commands;
 
 use std::ffi::OsString;

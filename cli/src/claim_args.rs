@@ -11,7 +11,7 @@ use crate::parse;
 use crate::unknown_outcome::ClaimIdentity;
 
 #[derive(Debug, Args)]
-pub(crate) struct Wanted {
+pub(crate) struct ClaimArgs {
     /// The lease's name.
     #[arg(value_parser = parse::name())]
     pub(crate) name: String,
@@ -35,7 +35,7 @@ pub(crate) struct Wanted {
     pub(crate) seq: Option<u64>,
 }
 
-impl Wanted {
+impl ClaimArgs {
     /// The holder's name. A generated name is printed on stderr.
     pub(crate) fn holder(&self) -> String {
         self.holder.clone().unwrap_or_else(|| {
