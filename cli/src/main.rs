@@ -30,11 +30,11 @@
 mod acquire;
 mod admin_commands;
 mod backup;
-mod beginning;
 mod ca;
 mod claim_args;
 mod config;
 mod connect;
+mod destination;
 mod dev_cluster;
 mod docs;
 mod exit;

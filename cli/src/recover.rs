@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use server::{NewCluster, Survivor};
 
-use crate::beginning::{Target, data_of, settings_of};
+use crate::destination::{Destination, data_folder, find_config};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
@@ -36,7 +36,7 @@ pub(crate) struct Recover {
     /// modified.
     survivor: PathBuf,
     #[command(flatten)]
-    target: Target,
+    destination: Destination,
     /// Confirm that the other members are lost for good, and that acknowledged changes may be lost
     /// with them.
     #[arg(long, required = true)]
@@ -60,13 +60,13 @@ struct Made {
 }
 
 pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
-    let settings = settings_of(&args.survivor);
+    let settings = find_config(&args.survivor);
     let is_data = args.survivor.join("identity.toml").exists();
     let survivor = match &settings {
-        Some(settings) if !is_data => data_of(settings)?,
+        Some(settings) if !is_data => data_folder(settings)?,
         _ => args.survivor.clone(),
     };
-    let beginning = args.target.beginning(None, settings.as_deref().map(|old| (old, "recovered")))?;
+    let beginning = args.destination.beginning(None, settings.as_deref().map(|old| (old, "recovered")))?;
     let (old, new): (Survivor, NewCluster) =
         server::recover(&server::Recover { survivor, new: beginning.clone() })?;
     let voters: Vec<String> = old.voters.iter().map(u64::to_string).collect();
@@ -98,8 +98,8 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
         made.old_cluster,
         made.last_term,
         made.last_index,
-        args.target.to_start(&beginning)
+        args.destination.start_command(&beginning)
     ));
-    args.target.say_what_others_need(&beginning, &new);
+    args.destination.print_next_steps(&beginning, &new);
     Ok(Exit::Done)
 }

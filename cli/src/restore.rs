@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use server::RestoreError;
 
-use crate::beginning::{Target, settings_of};
+use crate::destination::{Destination, find_config};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 use crate::parse;
@@ -37,7 +37,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "config"])]
     from: Option<PathBuf>,
     #[command(flatten)]
-    target: Target,
+    destination: Destination,
     /// The id of the new cluster's first member [default: 1, or the id in --config].
     #[arg(long, value_name = "N", conflicts_with_all = ["config", "from"], value_parser = parse::member())]
     member: Option<u64>,
@@ -65,8 +65,8 @@ struct Made {
 }
 
 pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
-    let old = args.from.as_ref().map(|from| settings_of(from).unwrap_or_else(|| from.join("tenure.toml")));
-    let new = args.target.beginning(args.member, old.as_deref().map(|old| (old, "restored")))?;
+    let old = args.from.as_ref().map(|from| find_config(from).unwrap_or_else(|| from.join("tenure.toml")));
+    let new = args.destination.beginning(args.member, old.as_deref().map(|old| (old, "restored")))?;
     let cluster = server::restore(&server::Restore {
         file: args.file.clone(),
         new: new.clone(),
@@ -94,8 +94,8 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
         made.next_token.clone(),
     ];
     print(args.json.format(), TITLES, &[row], &made)?;
-    say(format!("restored; start the member with `{}`", args.target.to_start(&new)));
-    args.target.say_what_others_need(&new, &cluster);
+    say(format!("restored; start the member with `{}`", args.destination.start_command(&new)));
+    args.destination.print_next_steps(&new, &cluster);
     if restored.forgotten > 0 {
         say(format!(
             "the backup's bearer tokens ({}) were not restored: create new ones with `tenure token \

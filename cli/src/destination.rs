@@ -22,7 +22,7 @@ const SETTINGS: &str = "tenure.toml";
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("where").args(["data", "config", "folder"])))]
-pub(crate) struct Target {
+pub(crate) struct Destination {
     /// Create only a data folder, at DIR. DIR must be empty or not exist.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -43,7 +43,7 @@ pub(crate) struct Target {
     allow_volatile_data: bool,
 }
 
-impl Target {
+impl Destination {
     /// Resolves the flags. `member` is the id of the first member, if given. `old` is the
     /// configuration file of an old member, and the suffix for the new folder's default name.
     pub(crate) fn beginning(
@@ -58,8 +58,8 @@ impl Target {
         }
         let (data, whole) = match (&self.data, old) {
             (Some(data), _) => (data.clone(), None),
-            (None, Some((old, done))) => {
-                let folder = self.folder.clone().unwrap_or_else(|| beside(old, done));
+            (None, Some((old, suffix))) => {
+                let folder = self.folder.clone().unwrap_or_else(|| default_folder(old, suffix));
                 (PathBuf::new(), Some(Replacement { old: old.to_owned(), folder }))
             }
             (None, None) => {
@@ -73,7 +73,7 @@ impl Target {
     }
 
     /// The command line that starts the new cluster.
-    pub(crate) fn to_start(&self, beginning: &Beginning) -> String {
+    pub(crate) fn start_command(&self, beginning: &Beginning) -> String {
         let config = beginning.whole.as_ref().map(|whole| whole.folder.join(SETTINGS));
         match self.config.as_ref().or(config.as_ref()) {
             Some(config) => format!("tenure serve --config {}", quoted_path(config)),
@@ -82,7 +82,7 @@ impl Target {
     }
 
     /// Prints the steps that remain before other members can join.
-    pub(crate) fn say_what_others_need(&self, beginning: &Beginning, made: &NewCluster) {
+    pub(crate) fn print_next_steps(&self, beginning: &Beginning, made: &NewCluster) {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {
@@ -110,7 +110,7 @@ impl Target {
 
 /// Finds a member's configuration file. `path` is the member's folder, its data folder, or the file
 /// itself.
-pub(crate) fn settings_of(path: &Path) -> Option<PathBuf> {
+pub(crate) fn find_config(path: &Path) -> Option<PathBuf> {
     if path.is_file() {
         return Some(path.to_owned());
     }
@@ -120,17 +120,17 @@ pub(crate) fn settings_of(path: &Path) -> Option<PathBuf> {
     }
     let path = path.canonicalize().ok()?;
     let above = path.parent()?.join(SETTINGS);
-    let data = data_of(&above).ok()?.canonicalize().ok()?;
+    let data = data_folder(&above).ok()?.canonicalize().ok()?;
     (data == path).then_some(above)
 }
 
 /// The data folder that a configuration names.
-pub(crate) fn data_of(settings: &Path) -> Result<PathBuf, Failure> {
+pub(crate) fn data_folder(settings: &Path) -> Result<PathBuf, Failure> {
     Ok(serve::load(&Flags { config: Some(settings.to_owned()), ..Flags::default() })?.data)
 }
 
 /// The default folder of the new member: the old member's folder with a suffix.
-fn beside(settings: &Path, done: &str) -> PathBuf {
+fn default_folder(settings: &Path, suffix: &str) -> PathBuf {
     let mut own = match settings.file_name().is_some_and(|name| name == SETTINGS) {
         true => settings.parent().unwrap_or(Path::new("")).to_owned(),
         false => settings.with_extension(""),
@@ -140,6 +140,6 @@ fn beside(settings: &Path, done: &str) -> PathBuf {
         own = Path::new(".").join(own).canonicalize().unwrap_or_default();
     }
     let mut name = own.file_name().unwrap_or_default().to_owned();
-    name.push(format!("-{done}"));
+    name.push(format!("-{suffix}"));
     own.with_file_name(name)
 }
