@@ -10,10 +10,10 @@ use clap::Args;
 use client::{Belonging, LinkNews, OnForeign, OnLink, Options, Session, Unavailable, Unknown};
 use tokio::runtime::Runtime;
 
+use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, escaped};
 use crate::output::{JsonFlag, say};
 use crate::parse::{self, Endpoints};
-use crate::trust::Trust;
 
 /// The address of `tenure serve --dev`.
 pub(crate) const ENDPOINTS_DEFAULT: &str = api::ADDRESS_DEFAULT;
@@ -44,7 +44,7 @@ pub(crate) struct Way {
     #[arg(long, value_name = "TIME", default_value = PATIENCE_DEFAULT, value_parser = parse::patience())]
     pub(crate) patience: Duration,
     #[command(flatten)]
-    pub(crate) trust: Trust,
+    pub(crate) credentials: CredentialArgs,
 }
 
 /// The connection flags and `--json`, for administrative commands.
@@ -92,7 +92,7 @@ impl Way {
     /// Starts an HTTP download from the first member that responds.
     pub(crate) async fn fetch(&self, path: &str) -> Result<client::Fetched, Failure> {
         let endpoints = &self.endpoints.0;
-        let (tls, token) = (self.trust.load(endpoints)?, self.trust.token(endpoints)?);
+        let (tls, token) = (self.credentials.load(endpoints)?, self.credentials.token(endpoints)?);
         Ok(client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
     }
 
@@ -126,8 +126,8 @@ impl Way {
             deadline: self.patience,
             connect_timeout: self.patience.min(Duration::from_secs(2)),
             on_link,
-            tls: self.trust.load(&self.endpoints.0)?,
-            token: self.trust.token(&self.endpoints.0)?,
+            tls: self.credentials.load(&self.endpoints.0)?,
+            token: self.credentials.token(&self.endpoints.0)?,
             ..Options::new(self.endpoints.0.clone())
         };
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));

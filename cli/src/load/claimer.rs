@@ -15,12 +15,12 @@ use loadtest::{LinesTo, Run, RunError, Style};
 
 use super::{JsonOutput, Wire, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
+use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, end_of};
 use crate::output::say;
 use crate::parse::{self, Endpoints};
 use crate::shell::current_exe;
 use crate::signals::Held;
-use crate::trust::Trust;
 use crate::usage::is_given;
 
 /// Run a load test in which holders compete for leases.
@@ -72,7 +72,7 @@ pub(crate) struct Claimer {
     #[arg(long, env = "TENURE_ENDPOINTS", value_parser = parse::endpoints())]
     endpoints: Option<Endpoints>,
     #[command(flatten)]
-    trust: Trust,
+    credentials: CredentialArgs,
     /// Comma-separated server hosts, which all listen on --port.
     #[arg(long, visible_alias = "host", value_name = "HOSTS", value_parser = parse::prefix())]
     hosts: Option<String>,
@@ -188,8 +188,8 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
         Wire::Tenure if args.embedded => (endpoints(args)?, None, None, None),
         Wire::Tenure => {
             let endpoints = endpoints(args)?;
-            let trust = tls_files(&args.trust, &endpoints)?;
-            let token = args.trust.secret(&endpoints)?.map(Credential);
+            let trust = tls_files(&args.credentials, &endpoints)?;
+            let token = args.credentials.secret(&endpoints)?.map(Credential);
             (endpoints, trust, token, None)
         }
         Wire::Juju => {

@@ -13,9 +13,9 @@ use client::Endpoint;
 use loadtest::workload;
 use serde::Serialize;
 
+use crate::credentials::CredentialArgs;
 use crate::exit::Failure;
 use crate::output::{json_line, write_out};
-use crate::trust::Trust;
 
 /// The protocol of a load test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -60,7 +60,7 @@ impl JsonOutput {
 
 /// The TLS files for the workers. They are also loaded here, so that a bad file is one usage error
 /// instead of an error per holder.
-fn tls_files(flags: &Trust, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
+fn tls_files(flags: &CredentialArgs, endpoints: &[Endpoint]) -> Result<Option<workload::Trust>, Failure> {
     let files = flags.load(endpoints)?.and(flags.files(endpoints)?);
     Ok(files.map(|files| workload::Trust { ca: files.ca, own: files.own.map(|own| (own.cert, own.key)) }))
 }

@@ -11,9 +11,9 @@ use super::schedule::Belief;
 use super::signals::Signals;
 use super::wire::{News, Order, Program, Remaining};
 use super::{Held, Run, told};
+use crate::credentials;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
-use crate::trust;
 
 /// The bounds of the poll interval for `safe_until`, which is a fraction of the hold time.
 const LOOK_MIN: Duration = Duration::from_millis(10);
@@ -120,12 +120,12 @@ impl<'a> Keep<'a> {
             ("TENURE_ENDPOINTS", self.args.reach.endpoints()),
         ];
         // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
-        let paths = self.args.reach.trust.environment();
+        let paths = self.args.reach.credentials.environment();
         let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
         let set = told.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
         // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
         // in a separate variable.
-        set.chain([(trust::CREDENTIAL.to_owned(), self.args.reach.trust.credential())]).collect()
+        set.chain([(credentials::CREDENTIAL.to_owned(), self.args.reach.credentials.credential())]).collect()
     }
 
     /// Sends a changed `safe_until` to the guardian, unless the command is being stopped.

@@ -17,11 +17,11 @@ use loadtest::credential::Credential;
 use serde::Serialize;
 
 use super::{JsonOutput, Wire, tls_files};
+use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::parse::{self, Endpoints};
 use crate::shell::current_exe;
-use crate::trust::Trust;
 
 /// The default number of handovers. It is lower for long queues, which take long to fill.
 const RUNS: u32 = 1_000;
@@ -59,7 +59,7 @@ struct Where {
     #[arg(long, value_parser = parse::endpoints())]
     endpoints: Option<Endpoints>,
     #[command(flatten)]
-    trust: Trust,
+    credentials: CredentialArgs,
     /// Use TLS for the temporary cluster.
     #[arg(long, conflicts_with = "endpoints")]
     tls: bool,
@@ -71,8 +71,8 @@ impl Where {
             // Credentials in the environment are meant for other servers.
             return Ok(At { tls: self.tls, ..At::default() });
         };
-        let trust = tls_files(&self.trust, endpoints)?;
-        let token = self.trust.secret(endpoints)?.map(Credential);
+        let trust = tls_files(&self.credentials, endpoints)?;
+        let token = self.credentials.secret(endpoints)?.map(Credential);
         Ok(At { endpoints: endpoints.clone(), trust, token, ..At::default() })
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn reached(args: &Claimer) -> Result<Reached, Failure> {
     let endpoints = endpoints(args)?;
     let login = login(args, &endpoints)?;
     let is_tls = !args.embedded && endpoints.iter().any(Endpoint::is_tls);
-    let ca = args.trust.ca().filter(|_| is_tls);
+    let ca = args.credentials.ca().filter(|_| is_tls);
     if ca.is_none() && is_tls {
         say("the server is not authenticated: its certificate is not checked without --ca");
     }
@@ -61,7 +61,7 @@ fn login(args: &Claimer, endpoints: &[Endpoint]) -> Result<Login, Failure> {
     let password = match args.password.as_str() {
         // Credentials in the environment are meant for other servers.
         "" if args.embedded => String::new(),
-        "" => args.trust.secret(endpoints)?.unwrap_or_default(),
+        "" => args.credentials.secret(endpoints)?.unwrap_or_default(),
         password => password.to_owned(),
     };
     Ok(Login { model: args.uuid.clone(), unit: args.unit.clone(), password })

@@ -11,7 +11,7 @@ use crate::usage::is_given;
 /// The credential flags. Help hides the values of their variables, because users sometimes put the
 /// secret there instead of a path.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Trust {
+pub(crate) struct CredentialArgs {
     /// The CA certificate (PEM) that verifies the members at https:// endpoints.
     #[arg(long, env = "TENURE_CA", hide_env_values = true, value_name = "FILE")]
     ca: Option<PathBuf>,
@@ -35,12 +35,12 @@ pub(crate) const CREDENTIAL: &str = "TENURE_CREDENTIAL";
 const TOKEN: &str = "TENURE_TOKEN";
 
 /// The source of the bearer token.
-enum Source {
+enum TokenSource {
     File(PathBuf),
     Variable { name: &'static str, text: String },
 }
 
-impl Trust {
+impl CredentialArgs {
     /// The TLS files, if any endpoint uses TLS.
     pub(crate) fn files(&self, endpoints: &[Endpoint]) -> Result<Option<TlsFiles>, Failure> {
         for (flag, path) in [("--ca", &self.ca), ("--cert", &self.cert), ("--key", &self.key)] {
@@ -49,8 +49,8 @@ impl Trust {
         let own = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Some(OwnFiles { cert: cert.clone(), key: key.clone() }),
             (None, None) => None,
-            (Some(_), None) => return Err(half("--cert", "--key", "TENURE_KEY")),
-            (None, Some(_)) => return Err(half("--key", "--cert", "TENURE_CERT")),
+            (Some(_), None) => return Err(missing_flag("--cert", "--key", "TENURE_KEY")),
+            (None, Some(_)) => return Err(missing_flag("--key", "--cert", "TENURE_CERT")),
         };
         let secured = endpoints.iter().find(|endpoint| endpoint.is_tls());
         match (secured, &self.ca) {
@@ -82,18 +82,18 @@ impl Trust {
 
     /// The bearer token, if given.
     pub(crate) fn token(&self, endpoints: &[Endpoint]) -> Result<Option<Bearer>, Failure> {
-        let Some((text, from)) = self.checked(endpoints)? else { return Ok(None) };
-        Bearer::parse(&text).map(Some).map_err(|why| wrong(&from, &why))
+        let Some((text, from)) = self.read_token(endpoints)? else { return Ok(None) };
+        Bearer::parse(&text).map(Some).map_err(|why| invalid_token(&from, &why))
     }
 
     /// The bearer token as text, for use as a password.
     pub(crate) fn secret(&self, endpoints: &[Endpoint]) -> Result<Option<String>, Failure> {
-        Ok(self.checked(endpoints)?.map(|(text, _)| text.trim().to_owned()))
+        Ok(self.read_token(endpoints)?.map(|(text, _)| text.trim().to_owned()))
     }
 
     /// Selects the source with the highest precedence.
-    fn source(&self) -> Option<Source> {
-        let file = self.token_file.clone().map(Source::File);
+    fn source(&self) -> Option<TokenSource> {
+        let file = self.token_file.clone().map(TokenSource::File);
         if file.is_some() && is_given("--token-file") {
             return file;
         }
@@ -103,16 +103,16 @@ impl Trust {
     }
 
     /// Reads and validates the token. Returns its text and the name of its source.
-    fn checked(&self, endpoints: &[Endpoint]) -> Result<Option<(String, String)>, Failure> {
+    fn read_token(&self, endpoints: &[Endpoint]) -> Result<Option<(String, String)>, Failure> {
         check_path("--token-file", self.token_file.as_ref())?;
         let (text, from) = match self.source() {
-            Some(Source::File(path)) => (secret_in(&path)?, path.display().to_string()),
-            Some(Source::Variable { name, text }) => (text, name.to_owned()),
+            Some(TokenSource::File(path)) => (read_token_file(&path)?, path.display().to_string()),
+            Some(TokenSource::Variable { name, text }) => (text, name.to_owned()),
             None => return Ok(None),
         };
         // The checksum detects a typo without a request.
-        text.parse::<server::Secret>().map_err(|why| wrong(&from, &why))?;
-        if let Some(clear) = endpoints.iter().find(|endpoint| !endpoint.is_tls() && !is_here(endpoint)) {
+        text.parse::<server::Secret>().map_err(|why| invalid_token(&from, &why))?;
+        if let Some(clear) = endpoints.iter().find(|endpoint| !endpoint.is_tls() && !is_loopback(endpoint)) {
             return Err(Failure::usage(format!(
                 "refusing to send the bearer token to {clear} without TLS; use https://, or omit the \
                  token"
@@ -125,8 +125,8 @@ impl Trust {
     /// variable must then be unset, or it would override the file.
     pub(crate) fn credential(&self) -> Option<String> {
         match self.source()? {
-            Source::File(_) => None,
-            Source::Variable { text, .. } => Some(text),
+            TokenSource::File(_) => None,
+            TokenSource::Variable { text, .. } => Some(text),
         }
     }
 
@@ -146,18 +146,18 @@ impl Trust {
     }
 }
 
-/// Reads a variable, if `may_be` accepts its value as a credential.
-fn variable(name: &'static str, may_be: impl Fn(&str) -> bool) -> Option<Source> {
+/// Reads a variable, if `accepts` accepts its value as a credential.
+fn variable(name: &'static str, accepts: impl Fn(&str) -> bool) -> Option<TokenSource> {
     let text = std::env::var_os(name)?.to_string_lossy().trim().to_owned();
-    may_be(&text).then_some(Source::Variable { name, text })
+    accepts(&text).then_some(TokenSource::Variable { name, text })
 }
 
-fn wrong(from: &str, why: &dyn std::fmt::Display) -> Failure {
+fn invalid_token(from: &str, why: &dyn std::fmt::Display) -> Failure {
     Failure::usage(format!("invalid token in {from}: {why}"))
 }
 
 /// Reads a token file, and rejects it if other users have access.
-fn secret_in(path: &Path) -> Result<String, Failure> {
+fn read_token_file(path: &Path) -> Result<String, Failure> {
     let shown = path.display();
     if let Some(mode) = input::file::loose_mode(path) {
         return Err(Failure::usage(format!(
@@ -170,7 +170,7 @@ fn secret_in(path: &Path) -> Result<String, Failure> {
             "cannot read the token file {shown}: {error}; check --token-file and TENURE_TOKEN_FILE"
         ))
     })?;
-    let text = input::text::read(&bytes).map_err(|error| wrong(&shown.to_string(), &error))?;
+    let text = input::text::read(&bytes).map_err(|error| invalid_token(&shown.to_string(), &error))?;
     Ok(text.to_owned())
 }
 
@@ -186,11 +186,11 @@ fn check_path(flag: &str, path: Option<&PathBuf>) -> Result<(), Failure> {
 }
 
 /// Whether traffic to this endpoint stays on this machine.
-fn is_here(endpoint: &Endpoint) -> bool {
+fn is_loopback(endpoint: &Endpoint) -> bool {
     let address = endpoint.host().parse::<std::net::IpAddr>();
     endpoint.host() == "localhost" || address.is_ok_and(|address| address.is_loopback())
 }
 
-fn half(given: &str, missing: &str, variable: &str) -> Failure {
+fn missing_flag(given: &str, missing: &str, variable: &str) -> Failure {
     Failure::usage(format!("{given} requires {missing} or {variable}"))
 }
