@@ -10,7 +10,7 @@ use super::guarded::Guarded;
 use super::schedule::Belief;
 use super::signals::Signals;
 use super::wire::{News, Order, Program, Remaining};
-use super::{Held, Run, told};
+use super::{Held, Run, revocation};
 use crate::credentials;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
@@ -76,7 +76,7 @@ impl<'a> Keep<'a> {
         let mut look = tokio::time::interval((self.hold / 40).clamp(LOOK_MIN, LOOK_MAX));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let lost = self.guard.lost();
-        let ended = told::ended(self.session.clone(), self.guard.grant().clone());
+        let ended = revocation::ended(self.session.clone(), self.guard.grant().clone());
         tokio::pin!(lost, ended);
         let mut is_lost = false;
         loop {

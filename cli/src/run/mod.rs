@@ -39,9 +39,9 @@ mod guardian;
 mod keep;
 mod program;
 mod reaper;
+mod revocation;
 mod schedule;
 mod signals;
-mod told;
 mod tree;
 mod wire;
 

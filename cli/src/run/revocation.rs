@@ -13,7 +13,7 @@ use crate::output::{format_millis, say};
 /// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and
 /// the next extend detects the end.
 pub(crate) async fn ended(session: Session, grant: Grant) -> LostWhy {
-    if let Some(end) = watched(&session, &grant).await {
+    if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
         let problem = api::Problem::new(api::Code::Lost, message);
         return LostWhy::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
@@ -21,28 +21,28 @@ pub(crate) async fn ended(session: Session, grant: Grant) -> LostWhy {
     std::future::pending().await
 }
 
-async fn watched(session: &Session, grant: &Grant) -> Option<api::End> {
+async fn watch_until_end(session: &Session, grant: &Grant) -> Option<api::End> {
     let watch = api::Watch {
         namespace: grant.namespace().to_owned(),
         name: Some(grant.name().to_owned()),
         ..api::Watch::default()
     };
     let mut watcher = session.watch(watch).await.into_result().ok()?;
-    let mut is_said = false;
+    let mut has_warned = false;
     // A revoke may have happened between the grant and the start of the watch.
     if let Ok(lease) = session.get(grant.namespace(), grant.name()).await.into_result()
         && let Some(held) = lease.held.filter(|held| held.token == grant.token())
         && let Some(reason) = held.ending
     {
-        say(revoked(grant, &reason));
-        is_said = true;
+        say(warning(grant, &reason));
+        has_warned = true;
     }
     while let Some(Ok(event)) = watcher.next().await {
         match event.what {
             What::Ended(end) if end.token == grant.token() => return Some(end),
-            What::Ending(ending) if ending.token == grant.token() && !is_said => {
-                say(revoked(grant, &ending.reason));
-                is_said = true;
+            What::Ending(ending) if ending.token == grant.token() && !has_warned => {
+                say(warning(grant, &ending.reason));
+                has_warned = true;
             }
             _ => {}
         }
@@ -51,7 +51,7 @@ async fn watched(session: &Session, grant: &Grant) -> Option<api::End> {
 }
 
 /// The warning for a revoked grant, with its remaining time.
-fn revoked(grant: &Grant, reason: &str) -> String {
+fn warning(grant: &Grant, reason: &str) -> String {
     let why = if reason.is_empty() { String::new() } else { format!(": {}", escaped(reason)) };
     // Round down to tenths of a second, for readability.
     let left = format_millis(millis(grant.remaining()) / 100 * 100);
