@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{Guard, Instant, Lost, LostWhy, Session};
 use tokio::time::MissedTickBehavior;
 
-use super::guarded::Guarded;
+use super::guardian_handle::GuardianHandle;
 use super::schedule::Belief;
 use super::signals::Signals;
 use super::wire::{News, Order, Program, Remaining};
@@ -43,7 +43,7 @@ pub(crate) struct Keep<'a> {
     holder: String,
     session: Session,
     guard: Guard,
-    guarded: Guarded,
+    guardian: GuardianHandle,
     signals: Signals,
     hold: Duration,
     /// The last belief sent to the guardian, and the last one that it acknowledged.
@@ -59,20 +59,20 @@ impl<'a> Keep<'a> {
     pub(crate) fn new(
         args: &'a Run,
         Held { holder, session, guard }: Held,
-        guarded: Guarded,
+        guardian: GuardianHandle,
         signals: Signals,
     ) -> Keep<'a> {
         let hold = Duration::from_millis(api::rules::surely_within(ttl(guard.grant().ttl())).as_millis());
         let health = Health::new(args, session.now());
         let (told, noted, why, own) = (None, None, None, None);
-        Keep { args, holder, session, guard, guarded, signals, hold, told, noted, health, why, own }
+        Keep { args, holder, session, guard, guardian, signals, hold, told, noted, health, why, own }
     }
 
     /// Runs the command until it exits or the lease ends.
     pub(crate) async fn run(mut self) -> Result<Exit, Failure> {
         self.tell_belief();
         let program = Program { words: self.args.command.clone(), environment: self.environment() };
-        self.guarded.tell(&Order::Start(program));
+        self.guardian.tell(&Order::Start(program));
         let mut look = tokio::time::interval((self.hold / 40).clamp(LOOK_MIN, LOOK_MAX));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let lost = self.guard.lost();
@@ -82,7 +82,7 @@ impl<'a> Keep<'a> {
         loop {
             tokio::select! {
                 biased;
-                news = self.guarded.next() => match news {
+                news = self.guardian.next() => match news {
                     Some(News::Gone) => return self.end().await,
                     Some(news) => self.take(news).await,
                     None => return self.take_over().await,
@@ -96,7 +96,7 @@ impl<'a> Keep<'a> {
                     self.lost(why);
                 }
                 came = self.signals.next() => {
-                    self.guarded.tell(&Order::Signal(came.signal as i32, came.recipients));
+                    self.guardian.tell(&Order::Signal(came.signal as i32, came.recipients));
                 }
                 _ = look.tick() => {
                     self.tell_belief();
@@ -137,7 +137,7 @@ impl<'a> Keep<'a> {
         }
         // If the clock fails, the session's clock fails too and it reports the lease as lost.
         if let Ok(remaining) = Remaining::of(belief, || self.session.now()) {
-            self.guarded.tell(&Order::Held(remaining));
+            self.guardian.tell(&Order::Held(remaining));
             self.told = Some(belief);
             self.noted.get_or_insert(belief);
         }
@@ -174,7 +174,7 @@ impl<'a> Keep<'a> {
         if matches!(self.why, Some(Why::Unwell(_))) {
             return;
         }
-        self.guarded.tell(&Order::Kill);
+        self.guardian.tell(&Order::Kill);
         if self.own.is_none() {
             self.why = Some(Why::Lost(why));
         }
@@ -187,7 +187,7 @@ impl<'a> Keep<'a> {
         let now = self.session.now();
         match self.health.due(now) {
             Due::Nothing => {}
-            Due::Ask(script) => self.guarded.tell(&Order::Probe(script)),
+            Due::Ask(script) => self.guardian.tell(&Order::Probe(script)),
             Due::TooLong => self.unwell("took longer than --health-every").await,
         }
     }
@@ -200,7 +200,7 @@ impl<'a> Keep<'a> {
         }
         let script = self.args.health.as_deref().unwrap_or_default();
         self.because(Why::Unwell(format!("the health check {} {how}", quoted(script))));
-        self.guarded.tell(&Order::End);
+        self.guardian.tell(&Order::End);
         self.session.clone().close().await;
     }
 
@@ -212,7 +212,7 @@ impl<'a> Keep<'a> {
         // at fault.
         let why = if now() >= safe_until { Why::NotExtended } else { Why::Unguarded };
         let until = safe_until.max(now().after(KILL_TAKES));
-        let left = self.guarded.kill_all(now, until);
+        let left = self.guardian.kill_all(now, until);
         match left {
             Ok(left) if left.is_empty() => {
                 self.because(why);

@@ -34,8 +34,8 @@
 
 mod child;
 mod forward;
-mod guarded;
 mod guardian;
+mod guardian_handle;
 mod keep;
 mod program;
 mod reaper;
@@ -62,7 +62,7 @@ use crate::parse;
 use crate::still_held::explain_timeout;
 use crate::wait_notice::{self, Notice};
 
-use guarded::Guarded;
+use guardian_handle::GuardianHandle;
 use keep::Keep;
 use signals::{Came, Signals};
 
@@ -168,11 +168,11 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
         Failure::unavailable(format!("cannot set up the command's supervision: {error}"))
     };
     let mut signals = Signals::block().map_err(cannot)?;
-    let guardian = Guarded::start(args.pid_namespace).map_err(cannot)?;
+    let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
     runtime()?.block_on(async {
-        let mut guarded = Guarded::read(guardian).map_err(cannot)?;
-        if !guarded.is_ready().await {
-            return Err(unguarded(args));
+        let mut guardian = GuardianHandle::read(guardian).map_err(cannot)?;
+        if !guardian.is_ready().await {
+            return Err(guardian_failed(args));
         }
         let session = tokio::select! {
             session = args.reach.connect_aloud() => session?,
@@ -186,12 +186,12 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
                 return Err(left_line(args, came));
             }
         };
-        Keep::new(args, held, guarded, signals).run().await
+        Keep::new(args, held, guardian, signals).run().await
     })
 }
 
 /// The failure for a guardian that did not start. It or `unshare` has printed the cause.
-fn unguarded(args: &Run) -> Failure {
+fn guardian_failed(args: &Run) -> Failure {
     let remedy = match args.pid_namespace {
         true => ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace",
         false => "",

@@ -20,7 +20,7 @@ use super::wire::{Lines, News, Order, line, send_file};
 const KILL_AGAIN: Duration = Duration::from_millis(2);
 
 /// The connection to a running guardian.
-pub(crate) struct Guarded {
+pub(crate) struct GuardianHandle {
     tree: Tree,
     orders: UnixStream,
     news: tokio::net::UnixStream,
@@ -28,15 +28,15 @@ pub(crate) struct Guarded {
 }
 
 /// A guardian that is not yet registered with a runtime.
-pub(crate) struct Started {
+pub(crate) struct GuardianProcess {
     tree: Tree,
     socket: UnixStream,
 }
 
-impl Guarded {
+impl GuardianHandle {
     /// Starts a guardian, optionally as init of a new PID namespace. This process becomes a
     /// subreaper, to adopt the guardian's children if it dies.
-    pub(crate) fn start(is_isolated: bool) -> io::Result<Started> {
+    pub(crate) fn start(is_isolated: bool) -> io::Result<GuardianProcess> {
         prctl::set_child_subreaper(true)?;
         let tree = Tree::of_this_process()?;
         let (ours, theirs) = UnixStream::pair()?;
@@ -44,13 +44,13 @@ impl Guarded {
         let mut guardian = if is_isolated { isolated_guardian()? } else { guardian() };
         guardian.stdin(Stdio::from(OwnedFd::from(theirs))).spawn()?;
         ours.set_nonblocking(true)?;
-        Ok(Started { tree, socket: ours })
+        Ok(GuardianProcess { tree, socket: ours })
     }
 
     /// Registers the guardian's socket with the current runtime.
-    pub(crate) fn read(Started { tree, socket }: Started) -> io::Result<Guarded> {
+    pub(crate) fn read(GuardianProcess { tree, socket }: GuardianProcess) -> io::Result<GuardianHandle> {
         let news = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
-        Ok(Guarded { tree, orders: socket, news, lines: Lines::default() })
+        Ok(GuardianHandle { tree, orders: socket, news, lines: Lines::default() })
     }
 
     /// Waits for the guardian to start. Returns false if it failed; the cause is then on stderr.
@@ -58,7 +58,7 @@ impl Guarded {
         self.next().await == Some(News::Ready)
     }
 
-    /// Sends an order and ignores errors. [`Guarded::next`] detects a dead guardian, and a missing
+    /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a missing
     /// acknowledgement reveals a stopped one.
     pub(crate) fn tell(&mut self, order: &Order) {
         if let Ok(line) = line(order) {
