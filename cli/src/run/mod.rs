@@ -36,12 +36,12 @@ mod child;
 mod forward;
 mod guardian;
 mod guardian_handle;
-mod keep;
 mod program;
 mod reaper;
 mod revocation;
 mod schedule;
 mod signals;
+mod supervisor;
 mod tree;
 mod wire;
 
@@ -63,8 +63,8 @@ use crate::still_held::explain_timeout;
 use crate::wait_notice::{self, Notice};
 
 use guardian_handle::GuardianHandle;
-use keep::Keep;
 use signals::{Came, Signals};
+use supervisor::Supervisor;
 
 /// The first argument with which this binary starts its helper processes.
 const REAPER: &str = "__reaper";
@@ -186,7 +186,7 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
                 return Err(left_line(args, came));
             }
         };
-        Keep::new(args, held, guardian, signals).run().await
+        Supervisor::new(args, held, guardian, signals).run().await
     })
 }
 

@@ -16,29 +16,29 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 
 /// The bounds of the poll interval for `safe_until`, which is a fraction of the hold time.
-const LOOK_MIN: Duration = Duration::from_millis(10);
-const LOOK_MAX: Duration = Duration::from_millis(250);
+const POLL_MIN: Duration = Duration::from_millis(10);
+const POLL_MAX: Duration = Duration::from_millis(250);
 
 /// How long killed processes may take to exit before they are reported as stuck.
-const KILL_TAKES: Duration = Duration::from_secs(1);
+const KILL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The timeout of a release.
 const RELEASE_MAX: Duration = Duration::from_secs(5);
 
 /// Why `tenure` stops the command.
 #[derive(Clone, Debug)]
-enum Why {
+enum StopReason {
     /// No extend succeeded in time.
     NotExtended,
     /// The lease is lost.
     Lost(LostWhy),
     /// The health check failed.
-    Unwell(String),
+    Unhealthy(String),
     /// The guardian has died or does not respond.
-    Unguarded,
+    GuardianFailed,
 }
 
-pub(crate) struct Keep<'a> {
+pub(crate) struct Supervisor<'a> {
     args: &'a Run,
     holder: String,
     session: Session,
@@ -47,34 +47,47 @@ pub(crate) struct Keep<'a> {
     signals: Signals,
     hold: Duration,
     /// The last belief sent to the guardian, and the last one that it acknowledged.
-    told: Option<Belief>,
-    noted: Option<Belief>,
-    health: Health,
-    why: Option<Why>,
+    sent: Option<Belief>,
+    acknowledged: Option<Belief>,
+    health: HealthSchedule,
+    why: Option<StopReason>,
     /// The command's exit code, if it exited by itself.
-    own: Option<u8>,
+    exit_code: Option<u8>,
 }
 
-impl<'a> Keep<'a> {
+impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         args: &'a Run,
         Held { holder, session, guard }: Held,
         guardian: GuardianHandle,
         signals: Signals,
-    ) -> Keep<'a> {
+    ) -> Supervisor<'a> {
         let hold = Duration::from_millis(api::rules::surely_within(ttl(guard.grant().ttl())).as_millis());
-        let health = Health::new(args, session.now());
-        let (told, noted, why, own) = (None, None, None, None);
-        Keep { args, holder, session, guard, guardian, signals, hold, told, noted, health, why, own }
+        let health = HealthSchedule::new(args, session.now());
+        let (sent, acknowledged, why, exit_code) = (None, None, None, None);
+        Supervisor {
+            args,
+            holder,
+            session,
+            guard,
+            guardian,
+            signals,
+            hold,
+            sent,
+            acknowledged,
+            health,
+            why,
+            exit_code,
+        }
     }
 
     /// Runs the command until it exits or the lease ends.
     pub(crate) async fn run(mut self) -> Result<Exit, Failure> {
-        self.tell_belief();
+        self.send_belief();
         let program = Program { words: self.args.command.clone(), environment: self.environment() };
         self.guardian.tell(&Order::Start(program));
-        let mut look = tokio::time::interval((self.hold / 40).clamp(LOOK_MIN, LOOK_MAX));
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
+        poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let lost = self.guard.lost();
         let ended = revocation::ended(self.session.clone(), self.guard.grant().clone());
         tokio::pin!(lost, ended);
@@ -84,7 +97,7 @@ impl<'a> Keep<'a> {
                 biased;
                 news = self.guardian.next() => match news {
                     Some(News::Gone) => return self.end().await,
-                    Some(news) => self.take(news).await,
+                    Some(news) => self.on_event(news).await,
                     None => return self.take_over().await,
                 },
                 Lost { why, .. } = &mut lost, if !is_lost => {
@@ -98,10 +111,10 @@ impl<'a> Keep<'a> {
                 came = self.signals.next() => {
                     self.guardian.tell(&Order::Signal(came.signal as i32, came.recipients));
                 }
-                _ = look.tick() => {
-                    self.tell_belief();
-                    self.ask_health().await;
-                    if self.noted.is_some_and(|noted| self.session.now() >= noted.backup_at()) {
+                _ = poll.tick() => {
+                    self.send_belief();
+                    self.poll_health().await;
+                    if self.acknowledged.is_some_and(|acknowledged| self.session.now() >= acknowledged.backup_at()) {
                         return self.take_over().await;
                     }
                 }
@@ -111,7 +124,7 @@ impl<'a> Keep<'a> {
 
     fn environment(&self) -> Vec<(String, Option<String>)> {
         let grant = self.guard.grant();
-        let told = [
+        let sent = [
             ("TENURE_TOKEN", grant.token().to_string()),
             ("TENURE_LEASE", grant.name().to_owned()),
             ("TENURE_NAMESPACE", grant.namespace().to_owned()),
@@ -122,47 +135,47 @@ impl<'a> Keep<'a> {
         // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
         let paths = self.args.reach.credentials.environment();
         let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
-        let set = told.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
+        let set = sent.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
         // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
         // in a separate variable.
         set.chain([(credentials::CREDENTIAL.to_owned(), self.args.reach.credentials.credential())]).collect()
     }
 
     /// Sends a changed `safe_until` to the guardian, unless the command is being stopped.
-    fn tell_belief(&mut self) {
+    fn send_belief(&mut self) {
         let Some(safe_until) = self.guard.safe_until() else { return };
         let belief = Belief { safe_until, hold: self.hold };
-        if self.is_ending() || self.told == Some(belief) {
+        if self.is_ending() || self.sent == Some(belief) {
             return;
         }
         // If the clock fails, the session's clock fails too and it reports the lease as lost.
         if let Ok(remaining) = Remaining::of(belief, || self.session.now()) {
             self.guardian.tell(&Order::Held(remaining));
-            self.told = Some(belief);
-            self.noted.get_or_insert(belief);
+            self.sent = Some(belief);
+            self.acknowledged.get_or_insert(belief);
         }
     }
 
     fn is_ending(&self) -> bool {
-        self.why.is_some() || self.own.is_some()
+        self.why.is_some() || self.exit_code.is_some()
     }
 
-    async fn take(&mut self, news: News) {
+    async fn on_event(&mut self, news: News) {
         match news {
             News::Ready | News::Gone => {}
-            News::Noted => self.noted = self.told,
-            News::Ending => self.because(Why::NotExtended),
+            News::Noted => self.acknowledged = self.sent,
+            News::Ending => self.set_reason(StopReason::NotExtended),
             News::Exited(code) => {
                 if self.why.is_none() {
-                    self.own = Some(code);
+                    self.exit_code = Some(code);
                 }
             }
-            News::Probed(true) => self.health.asked = None,
-            News::Probed(false) => self.unwell("failed").await,
+            News::Probed(true) => self.health.started_at = None,
+            News::Probed(false) => self.on_unhealthy("failed").await,
         }
     }
 
-    fn because(&mut self, why: Why) {
+    fn set_reason(&mut self, why: StopReason) {
         if !self.is_ending() {
             self.why = Some(why);
         }
@@ -171,35 +184,35 @@ impl<'a> Keep<'a> {
     /// Kills the command without SIGTERM, because another holder may already have the lease.
     fn lost(&mut self, why: LostWhy) {
         // We closed the session ourselves after a failed health check.
-        if matches!(self.why, Some(Why::Unwell(_))) {
+        if matches!(self.why, Some(StopReason::Unhealthy(_))) {
             return;
         }
         self.guardian.tell(&Order::Kill);
-        if self.own.is_none() {
-            self.why = Some(Why::Lost(why));
+        if self.exit_code.is_none() {
+            self.why = Some(StopReason::Lost(why));
         }
     }
 
-    async fn ask_health(&mut self) {
+    async fn poll_health(&mut self) {
         if self.is_ending() {
             return;
         }
         let now = self.session.now();
         match self.health.due(now) {
-            Due::Nothing => {}
-            Due::Ask(script) => self.guardian.tell(&Order::Probe(script)),
-            Due::TooLong => self.unwell("took longer than --health-every").await,
+            HealthAction::Nothing => {}
+            HealthAction::Run(script) => self.guardian.tell(&Order::Probe(script)),
+            HealthAction::TimedOut => self.on_unhealthy("took longer than --health-every").await,
         }
     }
 
     /// Handles a failed health check. Extends stop at once, but the release waits until the command
     /// has exited.
-    async fn unwell(&mut self, how: &str) {
+    async fn on_unhealthy(&mut self, how: &str) {
         if self.is_ending() {
             return;
         }
         let script = self.args.health.as_deref().unwrap_or_default();
-        self.because(Why::Unwell(format!("the health check {} {how}", quoted(script))));
+        self.set_reason(StopReason::Unhealthy(format!("the health check {} {how}", quoted(script))));
         self.guardian.tell(&Order::End);
         self.session.clone().close().await;
     }
@@ -207,25 +220,25 @@ impl<'a> Keep<'a> {
     /// Kills the process tree in place of a failed guardian.
     async fn take_over(mut self) -> Result<Exit, Failure> {
         let now = || self.session.now();
-        let safe_until = self.noted.map_or(Instant::ZERO, |noted| noted.safe_until);
+        let safe_until = self.acknowledged.map_or(Instant::ZERO, |acknowledged| acknowledged.safe_until);
         // If the deadline has already passed, this process was stopped too, so the guardian is not
         // at fault.
-        let why = if now() >= safe_until { Why::NotExtended } else { Why::Unguarded };
-        let until = safe_until.max(now().after(KILL_TAKES));
+        let why = if now() >= safe_until { StopReason::NotExtended } else { StopReason::GuardianFailed };
+        let until = safe_until.max(now().after(KILL_TIMEOUT));
         let left = self.guardian.kill_all(now, until);
         match left {
             Ok(left) if left.is_empty() => {
-                self.because(why);
+                self.set_reason(why);
                 self.end().await
             }
-            Ok(left) => self.leave(&format!("cannot kill processes {left:?}")).await,
-            Err(error) => self.leave(&format!("cannot read /proc: {error}")).await,
+            Ok(left) => self.abandon(&format!("cannot kill processes {left:?}")).await,
+            Err(error) => self.abandon(&format!("cannot read /proc: {error}")).await,
         }
     }
 
     /// Exits without a release, because processes may still be running. The lease expires after its
     /// ttl.
-    async fn leave(self, what: &str) -> Result<Exit, Failure> {
+    async fn abandon(self, what: &str) -> Result<Exit, Failure> {
         self.session.clone().close().await;
         Err(stuck(what))
     }
@@ -236,13 +249,15 @@ impl<'a> Keep<'a> {
         let name = quoted(&self.args.name);
         let why = match (self.why, self.guard.ending()) {
             // Prefer the cluster's reason if it has arrived by now.
-            (Some(Why::NotExtended), Some(ending)) => Some(Why::Lost(ending)),
+            (Some(StopReason::NotExtended), Some(ending)) => Some(StopReason::Lost(ending)),
             (why, _) => why,
         };
         let grant = self.guard.grant();
         let released = match &why {
-            Some(Why::Unwell(_)) => release_anew(self.args, &self.session, &self.guard).await,
-            Some(Why::Lost(LostWhy::Ended(_))) => Ok(()),
+            Some(StopReason::Unhealthy(_)) => {
+                release_in_new_session(self.args, &self.session, &self.guard).await
+            }
+            Some(StopReason::Lost(LostWhy::Ended(_))) => Ok(()),
             _ if grant.is_over() => Ok(()),
             // A release is pointless once the grant has expired.
             _ => {
@@ -253,16 +268,16 @@ impl<'a> Keep<'a> {
         if let Err(failure) = released {
             say(format!("could not release {name}, so it will expire after its ttl: {}", failure.message));
         }
-        match (why, self.own) {
+        match (why, self.exit_code) {
             (Some(why), _) => Err(ended(&name, &why)),
             (None, Some(code)) => Ok(Exit::Command(code)),
-            (None, None) => Err(ended(&name, &Why::Unguarded)),
+            (None, None) => Err(ended(&name, &StopReason::GuardianFailed)),
         }
     }
 }
 
 /// Releases through a new session, because the original one was closed to stop its extends.
-async fn release_anew(args: &Run, session: &Session, guard: &Guard) -> Result<(), Failure> {
+async fn release_in_new_session(args: &Run, session: &Session, guard: &Guard) -> Result<(), Failure> {
     let release = api::Release {
         namespace: guard.grant().namespace().to_owned(),
         name: guard.grant().name().to_owned(),
@@ -275,15 +290,15 @@ async fn release_anew(args: &Run, session: &Session, guard: &Guard) -> Result<()
     Ok(())
 }
 
-fn ended(name: &str, why: &Why) -> Failure {
+fn ended(name: &str, why: &StopReason) -> Failure {
     let (exit, code, why) = match why {
-        Why::Lost(why) => (exit_of(why), "lost", format!("lease {name} was lost: {}", how(why))),
-        Why::NotExtended => {
+        StopReason::Lost(why) => (exit_of(why), "lost", format!("lease {name} was lost: {}", how(why))),
+        StopReason::NotExtended => {
             let why = "no extend succeeded in time, or this process was suspended";
             (Exit::Unavailable, "lost", format!("lease {name} ran out: {why}"))
         }
-        Why::Unwell(why) => (Exit::Unavailable, "unwell", format!("gave up lease {name}: {why}")),
-        Why::Unguarded => (
+        StopReason::Unhealthy(why) => (Exit::Unavailable, "unwell", format!("gave up lease {name}: {why}")),
+        StopReason::GuardianFailed => (
             Exit::Unavailable,
             "unguarded",
             format!("gave up lease {name}: the guardian process died or was suspended"),
@@ -322,34 +337,34 @@ fn ttl(length: Duration) -> api::rules::Ttl {
 }
 
 /// The schedule of health checks.
-struct Health {
+struct HealthSchedule {
     script: Option<String>,
     every: Duration,
     next: Instant,
-    asked: Option<Instant>,
+    started_at: Option<Instant>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Due {
+enum HealthAction {
     Nothing,
-    Ask(String),
-    TooLong,
+    Run(String),
+    TimedOut,
 }
 
-impl Health {
-    fn new(args: &Run, now: Instant) -> Health {
+impl HealthSchedule {
+    fn new(args: &Run, now: Instant) -> HealthSchedule {
         let every = args.health_every.unwrap_or(args.ttl / 3);
-        Health { script: args.health.clone(), every, next: now.after(every), asked: None }
+        HealthSchedule { script: args.health.clone(), every, next: now.after(every), started_at: None }
     }
 
-    fn due(&mut self, now: Instant) -> Due {
-        match (&self.script, self.asked) {
+    fn due(&mut self, now: Instant) -> HealthAction {
+        match (&self.script, self.started_at) {
             (Some(script), None) if now >= self.next => {
-                (self.asked, self.next) = (Some(now), now.after(self.every));
-                Due::Ask(script.clone())
+                (self.started_at, self.next) = (Some(now), now.after(self.every));
+                HealthAction::Run(script.clone())
             }
-            (_, Some(asked)) if now >= asked.after(self.every) => Due::TooLong,
-            _ => Due::Nothing,
+            (_, Some(started_at)) if now >= started_at.after(self.every) => HealthAction::TimedOut,
+            _ => HealthAction::Nothing,
         }
     }
 }
@@ -362,14 +377,15 @@ mod tests {
     fn health_check_runs_and_times_out_once_per_period() {
         let at = Instant::from_millis;
         let every = Duration::from_millis(100);
-        let mut health = Health { script: Some("true".into()), every, next: at(100), asked: None };
-        assert_eq!(health.due(at(99)), Due::Nothing);
-        assert_eq!(health.due(at(100)), Due::Ask("true".into()));
-        assert_eq!(health.due(at(150)), Due::Nothing);
-        health.asked = None;
-        assert_eq!(health.due(at(199)), Due::Nothing);
-        assert_eq!(health.due(at(201)), Due::Ask("true".into()));
-        assert_eq!(health.due(at(301)), Due::TooLong);
+        let mut health =
+            HealthSchedule { script: Some("true".into()), every, next: at(100), started_at: None };
+        assert_eq!(health.due(at(99)), HealthAction::Nothing);
+        assert_eq!(health.due(at(100)), HealthAction::Run("true".into()));
+        assert_eq!(health.due(at(150)), HealthAction::Nothing);
+        health.started_at = None;
+        assert_eq!(health.due(at(199)), HealthAction::Nothing);
+        assert_eq!(health.due(at(201)), HealthAction::Run("true".into()));
+        assert_eq!(health.due(at(301)), HealthAction::TimedOut);
     }
 
     #[test]
