@@ -126,7 +126,7 @@ enum Verb {
 
 fn main() -> ExitCode {
     let args: Vec<OsString> = std::env::args_os().collect();
-    if let Some(code) = run::part(&args) {
+    if let Some(code) = run::run_internal(&args) {
         return code;
     }
     signals::let_through();

@@ -27,7 +27,7 @@ const EARLIER: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(crate) struct Forwarder {
     /// The signals that `tenure` reported, with the time of each report, oldest first.
-    held: Vec<(i32, Instant)>,
+    pending: Vec<(i32, Instant)>,
     /// The signals that the guardian received itself, with their times.
     witnessed: Vec<(i32, Instant)>,
     /// The signals that were dropped once. A repeat is always forwarded, in case the sender signals
@@ -49,26 +49,27 @@ impl Forwarder {
 
     /// Records a signal that `tenure` received. Pending duplicates are merged, as in the kernel.
     pub(crate) fn hold(&mut self, signal: i32, now: Instant) {
-        if !self.held.iter().any(|(held, _)| *held == signal) {
-            self.held.push((signal, now));
+        if !self.pending.iter().any(|(pending, _)| *pending == signal) {
+            self.pending.push((signal, now));
         }
     }
 
     /// When to call [`Forwarder::due`] next.
     pub(crate) fn next(&self) -> Option<Instant> {
-        self.held.first().map(|(_, at)| at.after(LATER))
+        self.pending.first().map(|(_, at)| at.after(LATER))
     }
 
     /// Returns the signals to forward now. A command that has left the process group may have
     /// missed a broadcast, so it gets all of them.
     pub(crate) fn due(&mut self, now: Instant, is_in_group: bool) -> Vec<i32> {
         let is_due = |(_, at): &(i32, Instant)| now >= at.after(LATER);
-        let due: Vec<_> = self.held.extract_if(.., |held| is_due(held)).collect();
+        let due: Vec<_> = self.pending.extract_if(.., |pending| is_due(pending)).collect();
         let had = |(signal, at): &(i32, Instant)| {
             let is_near = |seen: Instant| seen < at.after(LATER) && *at < seen.after(EARLIER);
             self.witnessed.iter().any(|(seen, when)| seen == signal && is_near(*when))
         };
-        let (had, missed): (Vec<_>, Vec<_>) = due.into_iter().partition(|held| is_in_group && had(held));
+        let (had, missed): (Vec<_>, Vec<_>) =
+            due.into_iter().partition(|pending| is_in_group && had(pending));
         let again = had.into_iter().filter(|(signal, _)| !self.dropped.insert(*signal));
         again.chain(missed).map(|(signal, _)| signal).collect()
     }

@@ -37,18 +37,18 @@ use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
 use super::forward::Forwarder;
-use super::reaper::Ward;
+use super::reaper::ReaperHandle;
 use super::schedule::Belief;
-use super::signals::PASSED_ON;
+use super::signals::FORWARDED;
 use super::tree::Tree;
-use super::wire::{Lines, News, Order, Program, Recipients, line, receive_file};
+use super::wire::{Event, LineBuffer, Order, Program, Recipients, line, receive_file};
 use super::{SIGNALLED, child};
 use crate::output::say;
 
 /// The delay between rounds of SIGKILL.
-const KILL_AGAIN: Duration = Duration::from_millis(5);
+const KILL_INTERVAL: Duration = Duration::from_millis(5);
 /// The poll interval after SIGTERM. It can be long, because the exit of our last child wakes us.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The pid of a parent that is outside of this process's PID namespace.
 const OUTSIDE: Pid = Pid::from_raw(0);
@@ -61,7 +61,7 @@ struct Guardian {
     socket: UnixStream,
     /// Whether `tenure` is still alive and connected.
     is_connected: bool,
-    lines: Lines,
+    lines: LineBuffer,
     signals: SignalFd,
     forwarder: Forwarder,
     timer: TimerFd,
@@ -69,8 +69,8 @@ struct Guardian {
     stdin: Option<OwnedFd>,
     belief: Option<Belief>,
     /// `None` unless the command is running; likewise `probe` for the health check.
-    command: Option<Ward>,
-    probe: Option<Ward>,
+    command: Option<ReaperHandle>,
+    probe: Option<ReaperHandle>,
     phase: Phase,
 }
 
@@ -112,14 +112,14 @@ impl Guardian {
         let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
         let stdin = receive_file(&socket)?;
         socket.set_nonblocking(true)?;
-        let heard: SigSet = PASSED_ON.into_iter().chain([Signal::SIGCHLD, Signal::SIGCONT]).collect();
+        let heard: SigSet = FORWARDED.into_iter().chain([Signal::SIGCHLD, Signal::SIGCONT]).collect();
         let guardian = Guardian {
             tenure,
             tree: Tree::of_this_process()?,
             clock: HolderClock::start()?,
             socket,
             is_connected: true,
-            lines: Lines::default(),
+            lines: LineBuffer::default(),
             signals: SignalFd::with_flags(&heard, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?,
             forwarder: Forwarder::default(),
             timer: TimerFd::new(ClockId::CLOCK_BOOTTIME, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?,
@@ -130,7 +130,7 @@ impl Guardian {
             probe: None,
             phase: Phase::Waiting,
         };
-        guardian.tell(&News::Ready);
+        guardian.send(&Event::Ready);
         Ok(guardian)
     }
 
@@ -143,29 +143,29 @@ impl Guardian {
 
     /// Does all work that is due. Returns false when no process is left.
     fn step(&mut self) -> io::Result<bool> {
-        self.keep_time()?;
-        self.is_connected = self.is_connected && getppid() == self.tenure && self.take_orders()?;
+        self.enforce_deadlines()?;
+        self.is_connected = self.is_connected && getppid() == self.tenure && self.read_orders()?;
         if !self.is_connected {
             self.end()?;
         }
         self.forward();
         // Reap first: a reaper that has exited has already sent its program's exit code.
-        let alone = is_alone()?;
-        self.hear_wards()?;
-        self.keep_time()?;
+        let alone = reap_children()?;
+        self.report_exits()?;
+        self.enforce_deadlines()?;
         let over = matches!(self.phase, Phase::Ending { .. } | Phase::Killing) && alone;
         if over {
-            self.tell(&News::Gone);
+            self.send(&Event::Gone);
         }
         Ok(!over)
     }
 
-    fn keep_time(&mut self) -> io::Result<()> {
+    fn enforce_deadlines(&mut self) -> io::Result<()> {
         let now = self.clock.now();
         if let (Phase::Running, Some(belief)) = (self.phase, self.belief)
             && now >= belief.term_at()
         {
-            self.tell(&News::Ending);
+            self.send(&Event::Ending);
             self.end()?;
         }
         if matches!(self.phase, Phase::Ending { kill_at } if now >= kill_at) {
@@ -178,9 +178,9 @@ impl Guardian {
     }
 
     /// Executes pending orders. Returns false if `tenure` has closed the socket.
-    fn take_orders(&mut self) -> io::Result<bool> {
+    fn read_orders(&mut self) -> io::Result<bool> {
         let mut bytes = [0; 4096];
-        let lives = loop {
+        let is_alive = loop {
             match self.socket.read(&mut bytes) {
                 Ok(0) => break false,
                 Ok(read) => self.lines.push(&bytes[..read]),
@@ -191,19 +191,19 @@ impl Guardian {
             }
         };
         while let Some(order) = self.lines.next() {
-            self.obey(order?)?;
+            self.execute(order?)?;
         }
-        Ok(lives)
+        Ok(is_alive)
     }
 
-    fn obey(&mut self, order: Order) -> io::Result<()> {
+    fn execute(&mut self, order: Order) -> io::Result<()> {
         match order {
-            Order::Held(remaining) => {
+            Order::Deadline(remaining) => {
                 self.belief = Some(remaining.on(&self.clock)?);
-                self.tell(&News::Noted);
+                self.send(&Event::Ack);
             }
             Order::Start(program) => self.start_command(program),
-            Order::Signal(number, recipients) => self.obey_signal(number, recipients),
+            Order::Signal(number, recipients) => self.on_signal(number, recipients),
             Order::Probe(script) => self.start_probe(script),
             Order::End => self.end()?,
             Order::Kill => self.phase = Phase::Killing,
@@ -211,18 +211,18 @@ impl Guardian {
         Ok(())
     }
 
-    fn start_command(&mut self, Program { words, environment }: Program) {
+    fn start_command(&mut self, Program { argv, environment }: Program) {
         // Do not start a command that would have to be stopped at once.
         let in_time = self.belief.is_some_and(|belief| self.clock.now() < belief.term_at());
         if self.phase != Phase::Waiting || !in_time {
-            self.tell(&News::Ending);
+            self.send(&Event::Ending);
             self.phase = Phase::Killing;
             return;
         }
         self.environment = environment;
         // Keep no copy of stdin: a writer must notice when the command closes it.
         let started = match self.stdin.take() {
-            Some(stdin) => Ward::start(&words, &self.environment, stdin),
+            Some(stdin) => ReaperHandle::start(&argv, &self.environment, stdin),
             None => Err(io::Error::other("stdin was already handed over")),
         };
         match started {
@@ -232,7 +232,7 @@ impl Guardian {
             }
             Err(error) => {
                 say(format!("error[unavailable]: cannot start a process: {error}"));
-                self.tell(&News::Exited(child::CANNOT_RUN));
+                self.send(&Event::Exited(child::CANNOT_RUN));
                 self.phase = Phase::Killing;
             }
         }
@@ -242,18 +242,19 @@ impl Guardian {
         if self.phase != Phase::Running || self.probe.is_some() {
             return;
         }
-        let words = ["sh".into(), "-c".into(), script.into()];
-        let started = File::open("/dev/null").and_then(|null| Ward::start(&words, &self.environment, null));
+        let argv = ["sh".into(), "-c".into(), script.into()];
+        let started =
+            File::open("/dev/null").and_then(|null| ReaperHandle::start(&argv, &self.environment, null));
         match started {
             Ok(probe) => self.probe = Some(probe),
-            Err(_) => self.tell(&News::Probed(false)),
+            Err(_) => self.send(&Event::Probed(false)),
         }
     }
 
-    fn obey_signal(&mut self, number: i32, recipients: Recipients) {
+    fn on_signal(&mut self, number: i32, recipients: Recipients) {
         match recipients {
             Recipients::Group if self.is_command_in_group() => {}
-            Recipients::Group | Recipients::Tenure => self.pass_on(number),
+            Recipients::Group | Recipients::Tenure => self.signal_command(number),
             Recipients::Unknown => self.forwarder.hold(number, self.clock.now()),
         }
     }
@@ -264,12 +265,12 @@ impl Guardian {
         if self.forwarder.next().is_some_and(|due| now >= due) {
             let is_in_group = self.is_command_in_group();
             for signal in self.forwarder.due(now, is_in_group) {
-                self.pass_on(signal);
+                self.signal_command(signal);
             }
         }
     }
 
-    fn pass_on(&mut self, number: i32) {
+    fn signal_command(&mut self, number: i32) {
         let (Some(command), Ok(signal)) = (&self.command, Signal::try_from(number)) else { return };
         match self.tree.first_child(command.reaper) {
             Some(command) => self.tree.signal_one(command, signal),
@@ -300,17 +301,17 @@ impl Guardian {
     }
 
     /// Reports the exit of the command or the health check.
-    fn hear_wards(&mut self) -> io::Result<()> {
-        if let Some(code) = self.probe.as_ref().and_then(Ward::ended) {
+    fn report_exits(&mut self) -> io::Result<()> {
+        if let Some(code) = self.probe.as_ref().and_then(ReaperHandle::ended) {
             self.probe = None;
             // Ctrl-C or a service stop also kills the health check. That does not make the command
             // unhealthy.
             let is_stopped = self.forwarder.has_witnessed(i32::from(code) - SIGNALLED, self.clock.now());
-            self.tell(&News::Probed(code == 0 || is_stopped));
+            self.send(&Event::Probed(code == 0 || is_stopped));
         }
-        if let Some(code) = self.command.as_ref().and_then(Ward::ended) {
+        if let Some(code) = self.command.as_ref().and_then(ReaperHandle::ended) {
             self.command = None;
-            self.tell(&News::Exited(code));
+            self.send(&Event::Exited(code));
             // Its descendants must not outlive the lease either.
             self.end()?;
         }
@@ -318,8 +319,8 @@ impl Guardian {
     }
 
     /// Sends an event to `tenure`. Errors are ignored, because the guardian must work without it.
-    fn tell(&self, news: &News) {
-        if let Ok(line) = line(news) {
+    fn send(&self, event: &Event) {
+        if let Ok(line) = line(event) {
             let _ = (&self.socket).write_all(&line);
         }
     }
@@ -328,8 +329,8 @@ impl Guardian {
         let now = self.clock.now();
         let wake = match (self.phase, self.belief) {
             (Phase::Running, Some(belief)) => Some(now.until(belief.term_at())),
-            (Phase::Ending { kill_at }, _) => Some(now.until(kill_at).min(LOOK_AGAIN)),
-            (Phase::Killing, _) => Some(KILL_AGAIN),
+            (Phase::Ending { kill_at }, _) => Some(now.until(kill_at).min(POLL_INTERVAL)),
+            (Phase::Killing, _) => Some(KILL_INTERVAL),
             (Phase::Waiting, _) | (Phase::Running, None) => None,
         };
         let forward = self.forwarder.next().map(|at| now.until(at));
@@ -343,8 +344,8 @@ impl Guardian {
         }
         // A closed socket is always readable, and would make the loop spin.
         let socket = self.is_connected.then(|| self.socket.as_fd());
-        let wards = [&self.command, &self.probe].into_iter().flatten().map(Ward::news);
-        let all = [self.signals.as_fd(), self.timer.as_fd()].into_iter().chain(socket).chain(wards);
+        let reapers = [&self.command, &self.probe].into_iter().flatten().map(ReaperHandle::exit_fd);
+        let all = [self.signals.as_fd(), self.timer.as_fd()].into_iter().chain(socket).chain(reapers);
         let mut wakers: Vec<PollFd> = all.map(|file| PollFd::new(file, PollFlags::POLLIN)).collect();
         poll(&mut wakers, PollTimeout::NONE)?;
         while let Some(info) = self.signals.read_signal()? {
@@ -356,7 +357,7 @@ impl Guardian {
 
 /// Reaps exited children, and returns true if no child remains. A subreaper without children has no
 /// descendants.
-fn is_alone() -> io::Result<bool> {
+fn reap_children() -> io::Result<bool> {
     loop {
         match wait(WaitOptions::NOHANG) {
             Ok(Some(_)) | Err(Errno::INTR) => {}

@@ -14,17 +14,17 @@ use rustix::process::getuid;
 use tokio::io::AsyncReadExt;
 
 use super::tree::Tree;
-use super::wire::{Lines, News, Order, line, send_file};
+use super::wire::{Event, LineBuffer, Order, line, send_file};
 
 /// The delay between rounds of SIGKILL.
-const KILL_AGAIN: Duration = Duration::from_millis(2);
+const KILL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The connection to a running guardian.
 pub(crate) struct GuardianHandle {
     tree: Tree,
     orders: UnixStream,
-    news: tokio::net::UnixStream,
-    lines: Lines,
+    events: tokio::net::UnixStream,
+    lines: LineBuffer,
 }
 
 /// A guardian that is not yet registered with a runtime.
@@ -48,32 +48,32 @@ impl GuardianHandle {
     }
 
     /// Registers the guardian's socket with the current runtime.
-    pub(crate) fn read(GuardianProcess { tree, socket }: GuardianProcess) -> io::Result<GuardianHandle> {
-        let news = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
-        Ok(GuardianHandle { tree, orders: socket, news, lines: Lines::default() })
+    pub(crate) fn register(GuardianProcess { tree, socket }: GuardianProcess) -> io::Result<GuardianHandle> {
+        let events = tokio::net::UnixStream::from_std(socket.try_clone()?)?;
+        Ok(GuardianHandle { tree, orders: socket, events, lines: LineBuffer::default() })
     }
 
     /// Waits for the guardian to start. Returns false if it failed; the cause is then on stderr.
     pub(crate) async fn is_ready(&mut self) -> bool {
-        self.next().await == Some(News::Ready)
+        self.next().await == Some(Event::Ready)
     }
 
     /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a missing
     /// acknowledgement reveals a stopped one.
-    pub(crate) fn tell(&mut self, order: &Order) {
+    pub(crate) fn send(&mut self, order: &Order) {
         if let Ok(line) = line(order) {
             let _ = self.orders.write_all(&line);
         }
     }
 
     /// Receives the next event, or `None` if the guardian has exited. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Option<News> {
+    pub(crate) async fn next(&mut self) -> Option<Event> {
         loop {
-            if let Some(news) = self.lines.next() {
-                return news.ok();
+            if let Some(event) = self.lines.next() {
+                return event.ok();
             }
             let mut bytes = [0; 4096];
-            match self.news.read(&mut bytes).await {
+            match self.events.read(&mut bytes).await {
                 Ok(0) | Err(_) => return None,
                 Ok(read) => self.lines.push(&bytes[..read]),
             }
@@ -91,7 +91,7 @@ impl GuardianHandle {
             if left.is_empty() || now() >= until {
                 return Ok(left);
             }
-            std::thread::sleep(KILL_AGAIN);
+            std::thread::sleep(KILL_INTERVAL);
         }
     }
 }

@@ -63,7 +63,7 @@ use crate::still_held::explain_timeout;
 use crate::wait_notice::{self, Notice};
 
 use guardian_handle::GuardianHandle;
-use signals::{Came, Signals};
+use signals::{ReceivedSignal, Signals};
 use supervisor::Supervisor;
 
 /// The first argument with which this binary starts its helper processes.
@@ -132,7 +132,7 @@ pub(crate) struct Run {
 }
 
 /// Runs the guardian, reaper or child if this process was started as one of them.
-pub(crate) fn part(args: &[OsString]) -> Option<ExitCode> {
+pub(crate) fn run_internal(args: &[OsString]) -> Option<ExitCode> {
     let (part, rest) = args.get(1..)?.split_first()?;
     match part.to_str()? {
         REAPER => Some(reaper::run(rest).into()),
@@ -170,20 +170,20 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     let mut signals = Signals::block().map_err(cannot)?;
     let guardian = GuardianHandle::start(args.pid_namespace).map_err(cannot)?;
     runtime()?.block_on(async {
-        let mut guardian = GuardianHandle::read(guardian).map_err(cannot)?;
+        let mut guardian = GuardianHandle::register(guardian).map_err(cannot)?;
         if !guardian.is_ready().await {
             return Err(guardian_failed(args));
         }
         let session = tokio::select! {
             session = args.reach.connect_aloud() => session?,
-            came = stop(&mut signals) => return Err(left_line(args, came)),
+            received = stop(&mut signals) => return Err(interrupted(args, received)),
         };
         let held = tokio::select! {
             held = hold(args, &session) => held?,
-            came = stop(&mut signals) => {
+            received = stop(&mut signals) => {
                 // Leave the queue now, instead of when the cluster notices the disconnect.
                 session.close().await;
-                return Err(left_line(args, came));
+                return Err(interrupted(args, received));
             }
         };
         Supervisor::new(args, held, guardian, signals).run().await
@@ -212,14 +212,14 @@ fn check(args: &Run) -> Result<(), Failure> {
 }
 
 /// An acquired lease, and the session that extends it.
-struct Held {
+struct HeldLease {
     holder: String,
     session: Session,
     guard: Guard,
 }
 
 /// Acquires the lease, waiting in its queue if necessary.
-async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
+async fn hold(args: &Run, session: &Session) -> Result<HeldLease, Failure> {
     let holder = args.holder.clone().unwrap_or_else(holder_default);
     let acquire = Acquire {
         namespace: args.reach.namespace.clone(),
@@ -241,24 +241,24 @@ async fn hold(args: &Run, session: &Session) -> Result<Held, Failure> {
     if notice == Notice::Printed {
         say(format!("holding {} under token {}", quoted(&args.name), guard.token()));
     }
-    Ok(Held { holder, session: session.clone(), guard })
+    Ok(HeldLease { holder, session: session.clone(), guard })
 }
 
-async fn stop(signals: &mut Signals) -> Came {
+async fn stop(signals: &mut Signals) -> ReceivedSignal {
     loop {
-        let came = signals.next().await;
-        if came.ends() {
-            return came;
+        let received = signals.next().await;
+        if received.ends() {
+            return received;
         }
     }
 }
 
-fn left_line(args: &Run, came: Came) -> Failure {
+fn interrupted(args: &Run, received: ReceivedSignal) -> Failure {
     let message = format!(
         "{} interrupted the wait for {}. tenure has left the queue; the command was not run, and no \
          cleanup is needed",
-        came.signal,
+        received.signal,
         quoted(&args.name)
     );
-    Failure::interrupted(came.signal, message)
+    Failure::interrupted(received.signal, message)
 }

@@ -32,24 +32,24 @@ const KILLED: u8 = 128 + 9;
 
 /// The bounds of the delay between rounds of SIGKILL. The delay doubles, because a process in
 /// uninterruptible sleep may linger.
-const KILL_AGAIN_MIN: Duration = Duration::from_millis(2);
-const KILL_AGAIN_MAX: Duration = Duration::from_secs(1);
+const KILL_INTERVAL_MIN: Duration = Duration::from_millis(2);
+const KILL_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// The guardian's handle to a reaper, which runs the command or a health check.
-pub(crate) struct Ward {
+pub(crate) struct ReaperHandle {
     /// The reaper's process.
     pub(crate) reaper: Pid,
     socket: UnixStream,
 }
 
-impl Ward {
+impl ReaperHandle {
     /// Starts a reaper, which starts the program with this stdin. A variable without a value is
     /// removed.
     pub(crate) fn start(
         program: &[OsString],
         environment: &[(String, Option<String>)],
         stdin: impl AsFd,
-    ) -> io::Result<Ward> {
+    ) -> io::Result<ReaperHandle> {
         let (socket, theirs) = UnixStream::pair()?;
         send_file(&socket, stdin)?;
         socket.set_nonblocking(true)?;
@@ -62,7 +62,7 @@ impl Ward {
             };
         }
         reaper.stdin(Stdio::from(OwnedFd::from(theirs)));
-        Ok(Ward { reaper: pid_of(&reaper.spawn()?), socket })
+        Ok(ReaperHandle { reaper: pid_of(&reaper.spawn()?), socket })
     }
 
     /// The program's exit code, if it has exited.
@@ -77,7 +77,7 @@ impl Ward {
     }
 
     /// A descriptor that becomes readable when the program exits.
-    pub(crate) fn news(&self) -> BorrowedFd<'_> {
+    pub(crate) fn exit_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
     }
 }
@@ -91,7 +91,7 @@ pub(crate) fn run(args: &[OsString]) -> u8 {
     };
     if let Err(error) = reap(Pid::from_raw(guardian), &args[1..], &socket) {
         say(format!("error[unavailable]: cannot supervise the command: {error}"));
-        tell(&socket, child::CANNOT_RUN);
+        send(&socket, child::CANNOT_RUN);
     }
     0
 }
@@ -108,7 +108,7 @@ fn reap(guardian: Pid, program: &[OsString], socket: &UnixStream) -> io::Result<
         match wait(WaitOptions::NOHANG) {
             Ok(Some((pid, status))) if pid.as_raw_nonzero().get() == command.as_raw() => {
                 if let Some(code) = exit_code(status) {
-                    tell(socket, code);
+                    send(socket, code);
                 }
             }
             Ok(Some(_)) | Err(Errno::INTR) => {}
@@ -134,7 +134,7 @@ fn start(program: &[OsString], socket: &UnixStream) -> io::Result<Pid> {
 }
 
 /// Sends the exit code to the guardian, if it is still alive.
-fn tell(mut socket: &UnixStream, code: u8) {
+fn send(mut socket: &UnixStream, code: u8) {
     let _ = socket.write_all(&[code]);
 }
 
@@ -153,10 +153,10 @@ fn leave_group() -> io::Result<Option<i32>> {
 }
 
 fn end_all(tree: &Tree) -> io::Result<()> {
-    let mut pause = KILL_AGAIN_MIN;
+    let mut pause = KILL_INTERVAL_MIN;
     while !tree.kill()?.is_empty() {
         std::thread::sleep(pause);
-        pause = (pause * 2).min(KILL_AGAIN_MAX);
+        pause = (pause * 2).min(KILL_INTERVAL_MAX);
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ impl Belief {
     }
 
     /// When `tenure` takes over from an unresponsive guardian: shortly after `kill_at`.
-    pub(crate) fn backup_at(self) -> Instant {
+    pub(crate) fn takeover_at(self) -> Instant {
         before(self.safe_until, self.kill_margin() * 3 / 4)
     }
 
@@ -70,7 +70,7 @@ mod tests {
         let belief = belief(20_000, 10_000);
         assert_eq!(belief.term_at(), Instant::from_millis(18_000));
         assert_eq!(belief.kill_at(), Instant::from_millis(19_500));
-        assert!(belief.kill_at() < belief.backup_at() && belief.backup_at() < belief.safe_until);
+        assert!(belief.kill_at() < belief.takeover_at() && belief.takeover_at() < belief.safe_until);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use super::wire::Recipients;
 
 /// The signals that are forwarded to the command.
-pub(crate) const PASSED_ON: [Signal; 6] =
+pub(crate) const FORWARDED: [Signal; 6] =
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2, Signal::SIGQUIT];
 
 /// The `si_code` of signals from the kernel, such as those for Ctrl-C or a terminal hangup.
@@ -19,51 +19,51 @@ const SI_KERNEL: i32 = 0x80;
 
 /// A received signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Came {
+pub(crate) struct ReceivedSignal {
     pub(crate) signal: Signal,
     /// The processes that received it.
     pub(crate) recipients: Recipients,
 }
 
-impl Came {
+impl ReceivedSignal {
     /// Whether the signal requests termination.
     pub(crate) fn ends(self) -> bool {
         !matches!(self.signal, Signal::SIGUSR1 | Signal::SIGUSR2)
     }
 }
 
-/// A stream of the signals in [`PASSED_ON`].
-pub(crate) struct Signals(UnboundedReceiver<Came>);
+/// A stream of the signals in [`FORWARDED`].
+pub(crate) struct Signals(UnboundedReceiver<ReceivedSignal>);
 
 impl Signals {
     /// Blocks the signals in this thread and its future threads, and starts a thread that reads
     /// them.
     pub(crate) fn block() -> io::Result<Signals> {
         let mut set = SigSet::empty();
-        PASSED_ON.iter().for_each(|signal| set.add(*signal));
+        FORWARDED.iter().for_each(|signal| set.add(*signal));
         set.thread_block()?;
         let signals = SignalFd::with_flags(&set, SfdFlags::SFD_CLOEXEC)?;
-        let (told, came) = unbounded_channel();
+        let (sender, received) = unbounded_channel();
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             while let Ok(Some(info)) = signals.read_signal() {
-                if to_came(&info).is_some_and(|came| told.send(came).is_err()) {
+                if parse_siginfo(&info).is_some_and(|received| sender.send(received).is_err()) {
                     return;
                 }
             }
         })?;
-        Ok(Signals(came))
+        Ok(Signals(received))
     }
 
     /// Receives the next signal. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Came {
+    pub(crate) async fn next(&mut self) -> ReceivedSignal {
         match self.0.recv().await {
-            Some(came) => came,
+            Some(received) => received,
             None => std::future::pending().await,
         }
     }
 }
 
-fn to_came(info: &siginfo) -> Option<Came> {
+fn parse_siginfo(info: &siginfo) -> Option<ReceivedSignal> {
     let signal = Signal::try_from(i32::try_from(info.ssi_signo).ok()?).ok()?;
     let recipients = match info.ssi_code {
         // A terminal hangup signals only the session leader. Under `ssh -t host 'tenure run …'`,
@@ -72,5 +72,5 @@ fn to_came(info: &siginfo) -> Option<Came> {
         SI_KERNEL => Recipients::Group,
         _ => Recipients::Unknown,
     };
-    Some(Came { signal, recipients })
+    Some(ReceivedSignal { signal, recipients })
 }

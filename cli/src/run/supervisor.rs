@@ -9,8 +9,8 @@ use tokio::time::MissedTickBehavior;
 use super::guardian_handle::GuardianHandle;
 use super::schedule::Belief;
 use super::signals::Signals;
-use super::wire::{News, Order, Program, Remaining};
-use super::{Held, Run, revocation};
+use super::wire::{Event, Order, Program, RemainingTime};
+use super::{HeldLease, Run, revocation};
 use crate::credentials;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
@@ -58,7 +58,7 @@ pub(crate) struct Supervisor<'a> {
 impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         args: &'a Run,
-        Held { holder, session, guard }: Held,
+        HeldLease { holder, session, guard }: HeldLease,
         guardian: GuardianHandle,
         signals: Signals,
     ) -> Supervisor<'a> {
@@ -84,8 +84,8 @@ impl<'a> Supervisor<'a> {
     /// Runs the command until it exits or the lease ends.
     pub(crate) async fn run(mut self) -> Result<Exit, Failure> {
         self.send_belief();
-        let program = Program { words: self.args.command.clone(), environment: self.environment() };
-        self.guardian.tell(&Order::Start(program));
+        let program = Program { argv: self.args.command.clone(), environment: self.environment() };
+        self.guardian.send(&Order::Start(program));
         let mut poll = tokio::time::interval((self.hold / 40).clamp(POLL_MIN, POLL_MAX));
         poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let lost = self.guard.lost();
@@ -95,9 +95,9 @@ impl<'a> Supervisor<'a> {
         loop {
             tokio::select! {
                 biased;
-                news = self.guardian.next() => match news {
-                    Some(News::Gone) => return self.end().await,
-                    Some(news) => self.on_event(news).await,
+                event = self.guardian.next() => match event {
+                    Some(Event::Gone) => return self.end().await,
+                    Some(event) => self.on_event(event).await,
                     None => return self.take_over().await,
                 },
                 Lost { why, .. } = &mut lost, if !is_lost => {
@@ -108,13 +108,13 @@ impl<'a> Supervisor<'a> {
                     is_lost = true;
                     self.lost(why);
                 }
-                came = self.signals.next() => {
-                    self.guardian.tell(&Order::Signal(came.signal as i32, came.recipients));
+                received = self.signals.next() => {
+                    self.guardian.send(&Order::Signal(received.signal as i32, received.recipients));
                 }
                 _ = poll.tick() => {
                     self.send_belief();
                     self.poll_health().await;
-                    if self.acknowledged.is_some_and(|acknowledged| self.session.now() >= acknowledged.backup_at()) {
+                    if self.acknowledged.is_some_and(|acknowledged| self.session.now() >= acknowledged.takeover_at()) {
                         return self.take_over().await;
                     }
                 }
@@ -124,7 +124,7 @@ impl<'a> Supervisor<'a> {
 
     fn environment(&self) -> Vec<(String, Option<String>)> {
         let grant = self.guard.grant();
-        let sent = [
+        let variables = [
             ("TENURE_TOKEN", grant.token().to_string()),
             ("TENURE_LEASE", grant.name().to_owned()),
             ("TENURE_NAMESPACE", grant.namespace().to_owned()),
@@ -135,7 +135,7 @@ impl<'a> Supervisor<'a> {
         // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
         let paths = self.args.reach.credentials.environment();
         let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
-        let set = sent.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
+        let set = variables.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
         // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
         // in a separate variable.
         set.chain([(credentials::CREDENTIAL.to_owned(), self.args.reach.credentials.credential())]).collect()
@@ -149,8 +149,8 @@ impl<'a> Supervisor<'a> {
             return;
         }
         // If the clock fails, the session's clock fails too and it reports the lease as lost.
-        if let Ok(remaining) = Remaining::of(belief, || self.session.now()) {
-            self.guardian.tell(&Order::Held(remaining));
+        if let Ok(remaining) = RemainingTime::of(belief, || self.session.now()) {
+            self.guardian.send(&Order::Deadline(remaining));
             self.sent = Some(belief);
             self.acknowledged.get_or_insert(belief);
         }
@@ -160,18 +160,18 @@ impl<'a> Supervisor<'a> {
         self.why.is_some() || self.exit_code.is_some()
     }
 
-    async fn on_event(&mut self, news: News) {
-        match news {
-            News::Ready | News::Gone => {}
-            News::Noted => self.acknowledged = self.sent,
-            News::Ending => self.set_reason(StopReason::NotExtended),
-            News::Exited(code) => {
+    async fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Ready | Event::Gone => {}
+            Event::Ack => self.acknowledged = self.sent,
+            Event::Ending => self.set_reason(StopReason::NotExtended),
+            Event::Exited(code) => {
                 if self.why.is_none() {
                     self.exit_code = Some(code);
                 }
             }
-            News::Probed(true) => self.health.started_at = None,
-            News::Probed(false) => self.on_unhealthy("failed").await,
+            Event::Probed(true) => self.health.started_at = None,
+            Event::Probed(false) => self.on_unhealthy("failed").await,
         }
     }
 
@@ -187,7 +187,7 @@ impl<'a> Supervisor<'a> {
         if matches!(self.why, Some(StopReason::Unhealthy(_))) {
             return;
         }
-        self.guardian.tell(&Order::Kill);
+        self.guardian.send(&Order::Kill);
         if self.exit_code.is_none() {
             self.why = Some(StopReason::Lost(why));
         }
@@ -200,7 +200,7 @@ impl<'a> Supervisor<'a> {
         let now = self.session.now();
         match self.health.due(now) {
             HealthAction::Nothing => {}
-            HealthAction::Run(script) => self.guardian.tell(&Order::Probe(script)),
+            HealthAction::Run(script) => self.guardian.send(&Order::Probe(script)),
             HealthAction::TimedOut => self.on_unhealthy("took longer than --health-every").await,
         }
     }
@@ -213,7 +213,7 @@ impl<'a> Supervisor<'a> {
         }
         let script = self.args.health.as_deref().unwrap_or_default();
         self.set_reason(StopReason::Unhealthy(format!("the health check {} {how}", quoted(script))));
-        self.guardian.tell(&Order::End);
+        self.guardian.send(&Order::End);
         self.session.clone().close().await;
     }
 
@@ -269,9 +269,9 @@ impl<'a> Supervisor<'a> {
             say(format!("could not release {name}, so it will expire after its ttl: {}", failure.message));
         }
         match (why, self.exit_code) {
-            (Some(why), _) => Err(ended(&name, &why)),
+            (Some(why), _) => Err(stop_failure(&name, &why)),
             (None, Some(code)) => Ok(Exit::Command(code)),
-            (None, None) => Err(ended(&name, &StopReason::GuardianFailed)),
+            (None, None) => Err(stop_failure(&name, &StopReason::GuardianFailed)),
         }
     }
 }
@@ -290,9 +290,11 @@ async fn release_in_new_session(args: &Run, session: &Session, guard: &Guard) ->
     Ok(())
 }
 
-fn ended(name: &str, why: &StopReason) -> Failure {
+fn stop_failure(name: &str, why: &StopReason) -> Failure {
     let (exit, code, why) = match why {
-        StopReason::Lost(why) => (exit_of(why), "lost", format!("lease {name} was lost: {}", how(why))),
+        StopReason::Lost(why) => {
+            (exit_of(why), "lost", format!("lease {name} was lost: {}", describe_loss(why)))
+        }
         StopReason::NotExtended => {
             let why = "no extend succeeded in time, or this process was suspended";
             (Exit::Unavailable, "lost", format!("lease {name} ran out: {why}"))
@@ -308,7 +310,7 @@ fn ended(name: &str, why: &StopReason) -> Failure {
 }
 
 /// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
-fn how(why: &LostWhy) -> String {
+fn describe_loss(why: &LostWhy) -> String {
     match why.end().map(|end| end.why.as_str()) {
         Some("released") => "released by another client".to_owned(),
         _ => why.to_string(),

@@ -20,16 +20,16 @@ use rustix::process::{Pid, PidfdFlags, WaitOptions, pidfd_open, pidfd_send_signa
 pub(crate) struct Stat {
     pub(crate) parent: i32,
     /// The start time in clock ticks. Together with the pid, it identifies a process.
-    pub(crate) began: u64,
+    pub(crate) start_time: u64,
     /// False for a zombie.
-    pub(crate) lives: bool,
+    pub(crate) is_alive: bool,
 }
 
 /// The descendants of a process, except for its earlier children and their descendants.
 pub(crate) struct Tree {
     root: i32,
     /// The start time of each earlier child, by pid.
-    elders: BTreeMap<i32, u64>,
+    preexisting: BTreeMap<i32, u64>,
 }
 
 impl Tree {
@@ -40,7 +40,7 @@ impl Tree {
     pub(crate) fn of_this_process() -> io::Result<Tree> {
         let root = i32::try_from(std::process::id()).unwrap_or(i32::MAX);
         let children = all()?.into_iter().filter(|(_, stat)| stat.parent == root);
-        Ok(Tree { root, elders: children.map(|(pid, stat)| (pid, stat.began)).collect() })
+        Ok(Tree { root, preexisting: children.map(|(pid, stat)| (pid, stat.start_time)).collect() })
     }
 
     /// The pids of the live processes.
@@ -50,7 +50,7 @@ impl Tree {
     pub(crate) fn living(&self) -> io::Result<Vec<i32>> {
         let all = all()?;
         let below = |pid: &i32| self.has(*pid, |pid| all.get(&pid).copied());
-        Ok(all.iter().filter(|(_, stat)| stat.lives).map(|(pid, _)| *pid).filter(below).collect())
+        Ok(all.iter().filter(|(_, stat)| stat.is_alive).map(|(pid, _)| *pid).filter(below).collect())
     }
 
     /// Signals all live processes, and returns their pids.
@@ -87,7 +87,7 @@ impl Tree {
     pub(crate) fn children(&self) -> io::Result<Vec<i32>> {
         let all = all()?;
         let children =
-            all.iter().filter(|(pid, stat)| stat.parent == self.root && !self.is_elder(**pid, stat));
+            all.iter().filter(|(pid, stat)| stat.parent == self.root && !self.is_preexisting(**pid, stat));
         Ok(children.map(|(pid, _)| *pid).collect())
     }
 
@@ -95,7 +95,7 @@ impl Tree {
     pub(crate) fn first_child(&self, parent: nix::unistd::Pid) -> Option<i32> {
         let all = all().ok()?;
         let children = all.iter().filter(|(_, stat)| stat.parent == parent.as_raw());
-        children.min_by_key(|(pid, stat)| (stat.began, **pid)).map(|(pid, _)| *pid)
+        children.min_by_key(|(pid, stat)| (stat.start_time, **pid)).map(|(pid, _)| *pid)
     }
 
     /// Signals `pid` if it is in the tree. Errors are ignored: the process has either exited, or
@@ -112,13 +112,13 @@ impl Tree {
 
     fn has(&self, pid: i32, stat: impl Fn(i32) -> Option<Stat>) -> bool {
         leads_to(pid, self.root, |pid| {
-            let stat = stat(pid).filter(|stat| !self.is_elder(pid, stat));
+            let stat = stat(pid).filter(|stat| !self.is_preexisting(pid, stat));
             stat.map(|stat| stat.parent)
         })
     }
 
-    fn is_elder(&self, pid: i32, stat: &Stat) -> bool {
-        self.elders.get(&pid) == Some(&stat.began)
+    fn is_preexisting(&self, pid: i32, stat: &Stat) -> bool {
+        self.preexisting.get(&pid) == Some(&stat.start_time)
     }
 }
 
@@ -164,8 +164,8 @@ fn parse(line: &str) -> Option<Stat> {
     let parent = fields.get(1)?.parse().ok()?;
     // The main thread can be a zombie while other threads still run.
     let threads: u32 = fields.get(17)?.parse().ok()?;
-    let began = fields.get(19)?.parse().ok()?;
-    Some(Stat { parent, began, lives: !ended || threads > 1 })
+    let start_time = fields.get(19)?.parse().ok()?;
+    Some(Stat { parent, start_time, is_alive: !ended || threads > 1 })
 }
 
 #[cfg(test)]
@@ -183,7 +183,7 @@ mod tests {
         for name in ["sh", "a b", ") Z 1 (", "", "((("] {
             assert_eq!(
                 parse(&line(name, "S", 1)),
-                Some(Stat { parent: 7, began: 99, lives: true }),
+                Some(Stat { parent: 7, start_time: 99, is_alive: true }),
                 "{name}"
             );
         }
@@ -192,10 +192,10 @@ mod tests {
 
     #[test]
     fn zombie_is_dead_unless_a_thread_runs() {
-        assert!(parse(&line("a", "Z", 1)).is_some_and(|stat| !stat.lives));
-        assert!(parse(&line("a", "Z", 2)).is_some_and(|stat| stat.lives));
-        assert!(parse(&line("a", "D", 1)).is_some_and(|stat| stat.lives));
-        assert!(parse(&line("a", "T", 1)).is_some_and(|stat| stat.lives));
+        assert!(parse(&line("a", "Z", 1)).is_some_and(|stat| !stat.is_alive));
+        assert!(parse(&line("a", "Z", 2)).is_some_and(|stat| stat.is_alive));
+        assert!(parse(&line("a", "D", 1)).is_some_and(|stat| stat.is_alive));
+        assert!(parse(&line("a", "T", 1)).is_some_and(|stat| stat.is_alive));
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
         let (mut one, mut other) = (sleeper(), sleeper());
         let one_pid = one.id() as i32;
         assert!(tree.living().unwrap().contains(&one_pid));
-        let below_other = Tree { root: other.id() as i32, elders: BTreeMap::new() };
+        let below_other = Tree { root: other.id() as i32, preexisting: BTreeMap::new() };
         assert!(below_other.living().unwrap().is_empty());
         // A process outside the tree is not signalled.
         below_other.signal_one(one_pid, Signal::SIGKILL);

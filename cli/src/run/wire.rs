@@ -26,7 +26,7 @@ use super::schedule::Belief;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Order {
     /// A new deadline. The guardian acknowledges it.
-    Held(Remaining),
+    Deadline(RemainingTime),
     /// Start the command.
     Start(Program),
     /// Forward this signal, unless the command has already received it.
@@ -43,14 +43,14 @@ pub(crate) enum Order {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Program {
     /// The program and its arguments.
-    pub(crate) words: Vec<OsString>,
+    pub(crate) argv: Vec<OsString>,
     /// Variables to set, or to remove if the value is `None`.
     pub(crate) environment: Vec<(String, Option<String>)>,
 }
 
 impl fmt::Debug for Program {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Program({:?}, …)", self.words)
+        write!(f, "Program({:?}, …)", self.argv)
     }
 }
 
@@ -69,11 +69,11 @@ pub(crate) enum Recipients {
 /// From the guardian to its `tenure`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum News {
+pub(crate) enum Event {
     /// The guardian has started and is a subreaper.
     Ready,
     /// Acknowledges the last deadline.
-    Noted,
+    Ack,
     /// The lease was not extended in time, and the tree is being stopped.
     Ending,
     /// The command has exited with this shell-style code.
@@ -87,20 +87,20 @@ pub(crate) enum News {
 /// The remaining time of a lease, with a timestamp so that the receiver can subtract any delay.
 /// CLOCK_BOOTTIME is shared by all processes, and advances during suspend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Remaining {
+pub(crate) struct RemainingTime {
     hold_ns: u64,
     remaining_ns: u64,
     boottime_ns: u64,
 }
 
-impl Remaining {
+impl RemainingTime {
     /// Converts a belief from the sender's clock.
-    pub(crate) fn of(belief: Belief, clock: impl FnOnce() -> Instant) -> io::Result<Remaining> {
+    pub(crate) fn of(belief: Belief, clock: impl FnOnce() -> Instant) -> io::Result<RemainingTime> {
         // Take the timestamp first, so that a delay between the two readings can only shorten the
         // result.
         let boottime_ns = boottime_ns()?;
         let remaining = clock().until(belief.safe_until);
-        Ok(Remaining { hold_ns: nanos(belief.hold), remaining_ns: nanos(remaining), boottime_ns })
+        Ok(RemainingTime { hold_ns: nanos(belief.hold), remaining_ns: nanos(remaining), boottime_ns })
     }
 
     /// Converts back to a belief on the receiver's clock.
@@ -121,9 +121,9 @@ pub(crate) fn line(message: &impl Serialize) -> io::Result<Vec<u8>> {
 
 /// Reassembles messages from the bytes of a socket.
 #[derive(Debug, Default)]
-pub(crate) struct Lines(Vec<u8>);
+pub(crate) struct LineBuffer(Vec<u8>);
 
-impl Lines {
+impl LineBuffer {
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.0.extend_from_slice(bytes);
     }
@@ -185,9 +185,9 @@ mod tests {
         let (here, there) = (HolderClock::start().unwrap(), HolderClock::start().unwrap());
         let hold = Duration::from_secs(10);
         let belief = Belief { safe_until: here.now().after(hold), hold };
-        let told = Remaining::of(belief, || here.now()).unwrap();
+        let sent = RemainingTime::of(belief, || here.now()).unwrap();
         std::thread::sleep(Duration::from_millis(30));
-        let known = told.on(&there).unwrap();
+        let known = sent.on(&there).unwrap();
         let (left, known) = (here.now().until(belief.safe_until), there.now().until(known.safe_until));
         assert!(known <= left + Duration::from_millis(1), "{known:?} of {left:?}");
         assert!(known + Duration::from_secs(1) > left, "{known:?} of {left:?}");
@@ -195,10 +195,10 @@ mod tests {
 
     #[test]
     fn split_messages_are_reassembled() {
-        let mut lines = Lines::default();
+        let mut lines = LineBuffer::default();
         let environment = vec![("A".into(), Some("b\nc".into())), ("B".into(), None)];
-        let words = vec!["a b".into(), OsString::from_vec(vec![b'c', 0xff])];
-        let start = Order::Start(Program { words, environment });
+        let argv = vec!["a b".into(), OsString::from_vec(vec![b'c', 0xff])];
+        let start = Order::Start(Program { argv, environment });
         let sent = [Order::Signal(15, Recipients::Group), start, Order::End];
         let bytes: Vec<u8> = sent.iter().flat_map(|order| line(order).unwrap()).collect();
         let mut seen = Vec::new();
