@@ -1,8 +1,8 @@
 //! `tenure bench`: the flags of the benchmarks, which are implemented in the crate `loadtest`.
 
 mod compare;
-mod crowds;
 mod growth;
+mod scale;
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -44,11 +44,11 @@ enum What {
     Extend(compare::Extend),
     Claim(compare::Claim),
     Storm(compare::Storm),
-    Bulk(crowds::Bulk),
-    Memory(crowds::Memory),
-    Overload(crowds::Overload),
+    Bulk(scale::Bulk),
+    Memory(scale::Memory),
+    Overload(scale::Overload),
     Growth(growth::Growth),
-    Million(crowds::Million),
+    Million(scale::Million),
 }
 
 /// The servers to measure.
