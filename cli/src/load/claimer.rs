@@ -13,7 +13,7 @@ use loadtest::credential::Credential;
 use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
 use loadtest::{LinesTo, Run, RunError, Style};
 
-use super::{JsonOutput, Wire, tls_files};
+use super::{JsonOutput, Protocol, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, end_of};
@@ -62,8 +62,8 @@ pub(crate) struct Claimer {
     #[arg(long, value_name = "F", default_value_t = 1.0, value_parser = scale)]
     scale_time: f64,
     /// The protocol to use. With juju, the server can be Tenure or a Juju controller.
-    #[arg(long, value_name = "WIRE", default_value = "tenure")]
-    target: Wire,
+    #[arg(long, value_name = "PROTOCOL", default_value = "tenure")]
+    target: Protocol,
     /// Print short lines, and omit denied claims and waits.
     #[arg(long)]
     quiet: bool,
@@ -121,7 +121,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
     if args.child {
         return loadtest::child().map(|()| Exit::Done).map_err(Failure::unavailable);
     }
-    args.check_place()?;
+    args.check_servers()?;
     let mut json = JsonOutput::open(args.json.as_deref())?;
     let run = Run {
         workload: workload(args)?,
@@ -146,7 +146,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
 impl Claimer {
     /// Rejects `--endpoints` together with `--embedded` or `--hosts`. TENURE_ENDPOINTS is only a
     /// default, so it does not conflict.
-    fn check_place(&self) -> Result<(), Failure> {
+    fn check_servers(&self) -> Result<(), Failure> {
         let places = [(self.embedded, "--embedded"), (self.hosts.is_some(), "--hosts")];
         match places.into_iter().find(|(is_named, _)| *is_named) {
             Some((_, flag)) if is_given("--endpoints") => {
@@ -157,7 +157,7 @@ impl Claimer {
     }
 
     /// The endpoints, unless `--embedded` or `--hosts` overrides them.
-    fn named(&self) -> Option<&[Endpoint]> {
+    fn explicit_endpoints(&self) -> Option<&[Endpoint]> {
         let Endpoints(endpoints) = self.endpoints.as_ref()?;
         (!self.embedded && self.hosts.is_none()).then_some(endpoints)
     }
@@ -180,20 +180,20 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
         scale: args.scale_time,
     };
     let (endpoints, trust, token, juju) = match args.target {
-        Wire::Tenure if args.no_tls => {
+        Protocol::Tenure if args.no_tls => {
             return Err(Failure::usage(
                 "--no-tls requires --target juju; with --target tenure, only https:// endpoints use TLS",
             ));
         }
-        Wire::Tenure if args.embedded => (endpoints(args)?, None, None, None),
-        Wire::Tenure => {
+        Protocol::Tenure if args.embedded => (endpoints(args)?, None, None, None),
+        Protocol::Tenure => {
             let endpoints = endpoints(args)?;
             let trust = tls_files(&args.credentials, &endpoints)?;
             let token = args.credentials.secret(&endpoints)?.map(Credential);
             (endpoints, trust, token, None)
         }
-        Wire::Juju => {
-            let (endpoints, trust, login) = juju::reached(args)?;
+        Protocol::Juju => {
+            let (endpoints, trust, login) = juju::resolve(args)?;
             // Juju's protocol sends the token as the password.
             (endpoints, trust, None, Some(login))
         }
@@ -203,7 +203,7 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
 }
 
 fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {
-    match (args.named(), &args.hosts) {
+    match (args.explicit_endpoints(), &args.hosts) {
         (Some(endpoints), _) => Ok(endpoints.to_vec()),
         (None, None) => parse_hosts(ENDPOINTS_DEFAULT),
         (None, Some(hosts)) => parse_hosts(&at_port(hosts, "", args.port.unwrap_or(api::PORT_DEFAULT))),

@@ -3,21 +3,21 @@
 use clap::{Args, ValueEnum};
 use loadtest::bench::{At, Contender, Door, claim, extend, storm};
 
-use super::{Common, Target, Where};
+use super::{OutputArgs, ServerArgs, Target};
 use crate::exit::{Exit, Failure};
 use crate::parse;
 
 /// The default number of rounds, without and with `--vs`.
 const RUNS: u32 = 1;
-const RUNS_BESIDE: u32 = 3;
+const RUNS_COMPARED: u32 = 3;
 
 /// The flags of a comparison.
 #[derive(Debug, Args)]
-struct Beside {
+struct ComparisonArgs {
     /// Also measure this service, in alternating rounds. It must be installed. It runs with three
     /// members, real disk syncs and no TLS.
     #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
-    vs: Option<Vs>,
+    vs: Option<OtherService>,
     /// Number of rounds, each on fresh servers; medians are reported [default: 1, or 3 with --vs].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: Option<u32>,
@@ -27,18 +27,18 @@ struct Beside {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Vs {
+enum OtherService {
     /// The etcd in PATH, such as the one from Debian's etcd-server.
     Etcd,
 }
 
-impl Beside {
+impl ComparisonArgs {
     fn vs(&self) -> Option<Contender> {
-        self.vs.map(|Vs::Etcd| Contender::Etcd)
+        self.vs.map(|OtherService::Etcd| Contender::Etcd)
     }
 
     fn runs(&self) -> u32 {
-        self.runs.unwrap_or(if self.vs.is_some() { RUNS_BESIDE } else { RUNS })
+        self.runs.unwrap_or(if self.vs.is_some() { RUNS_COMPARED } else { RUNS })
     }
 }
 
@@ -57,26 +57,26 @@ pub(super) struct Extend {
     #[arg(long, value_name = "N", default_value = "5", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     #[command(flatten)]
-    beside: Beside,
+    comparison: ComparisonArgs,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Extend {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = self.at.at()?;
+        let at = self.servers.resolve()?;
         let extend = extend::Extend {
             leases: self.leases.unwrap_or(self.holders) as usize,
             // Every holder needs at least one lease.
             holders: self.leases.map_or(self.holders, |leases| leases.min(self.holders)) as usize,
             seconds: self.seconds,
-            runs: self.beside.runs(),
-            members: self.beside.members,
-            vs: self.beside.vs(),
+            runs: self.comparison.runs(),
+            members: self.comparison.members,
+            vs: self.comparison.vs(),
         };
-        self.common.run(|program| extend::measure(extend, &at, program))
+        self.output.run(|program| extend::measure(extend, &at, program))
     }
 }
 
@@ -95,25 +95,25 @@ pub(super) struct Claim {
     #[arg(long, value_name = "N", default_value = "5", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     #[command(flatten)]
-    beside: Beside,
+    comparison: ComparisonArgs,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Claim {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = self.at.at()?;
+        let at = self.servers.resolve()?;
         let claim = claim::Claim {
             leases: self.leases as usize,
             holders: self.holders.min(self.leases) as usize,
             seconds: self.seconds,
-            runs: self.beside.runs(),
-            members: self.beside.members,
-            vs: self.beside.vs(),
+            runs: self.comparison.runs(),
+            members: self.comparison.members,
+            vs: self.comparison.vs(),
         };
-        self.common.run(|program| claim::measure(claim, &at, program))
+        self.output.run(|program| claim::measure(claim, &at, program))
     }
 }
 
@@ -141,16 +141,16 @@ pub(super) struct Storm {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
-    beside: Beside,
+    comparison: ComparisonArgs,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Storm {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = At { door: self.target.door(), ..self.at.at()? };
+        let at = At { door: self.target.door(), ..self.servers.resolve()? };
         // External servers may have the Juju protocol disabled or rate-limited.
         if at.door == Door::Juju && !at.endpoints.is_empty() {
             return Err(Failure::usage(
@@ -163,11 +163,11 @@ impl Storm {
             holders: self.holders as usize,
             ttl_s: self.ttl,
             seconds: self.seconds,
-            runs: self.beside.runs(),
-            members: self.beside.members,
+            runs: self.comparison.runs(),
+            members: self.comparison.members,
             observers: self.observers,
-            vs: self.beside.vs(),
+            vs: self.comparison.vs(),
         };
-        self.common.run(|program| storm::measure(storm, &at, program))
+        self.output.run(|program| storm::measure(storm, &at, program))
     }
 }

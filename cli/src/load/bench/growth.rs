@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use loadtest::RunError;
 use loadtest::bench::Report;
-use loadtest::bench::growth::{self, Growth as Wanted};
+use loadtest::bench::growth::{self, Growth as GrowthParams};
 
-use super::Common;
+use super::OutputArgs;
 use crate::exit::{Exit, Failure};
 
 /// Measure how cost grows with the number of leases and connections.
@@ -36,7 +36,7 @@ pub(super) struct Growth {
     #[arg(long, value_name = "DIR")]
     charts: Option<PathBuf>,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Growth {
@@ -46,14 +46,14 @@ impl Growth {
             let folder = folder.display();
             return Err(Failure::usage(format!("--charts {folder} is not a folder; create it first")));
         }
-        let growth = Wanted {
+        let growth = GrowthParams {
             leases: self.leases as usize,
             holders: self.holders as usize,
             connections: self.connections as usize,
             seconds: self.seconds,
             runs: self.runs,
         };
-        self.common.run(|program| {
+        self.output.run(|program| {
             let report = growth::measure(growth, program)?;
             if let Some(folder) = &self.charts {
                 draw(&report, folder)?;
@@ -63,7 +63,7 @@ impl Growth {
     }
 }
 
-fn draw(report: &Report<Wanted>, folder: &Path) -> Result<(), RunError> {
+fn draw(report: &Report<GrowthParams>, folder: &Path) -> Result<(), RunError> {
     for (file, chart) in growth::charts(report) {
         let path = folder.join(file);
         let written = fs::write(&path, chart.to_string());

@@ -16,7 +16,7 @@ use loadtest::bench::{At, Door, Report};
 use loadtest::credential::Credential;
 use serde::Serialize;
 
-use super::{JsonOutput, Wire, tls_files};
+use super::{JsonOutput, Protocol, tls_files};
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
@@ -33,11 +33,11 @@ const MANY: usize = 1_000;
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
     #[command(subcommand)]
-    what: What,
+    benchmark: Benchmark,
 }
 
 #[derive(Debug, Subcommand)]
-enum What {
+enum Benchmark {
     Handover(HandoverArgs),
     Failover(FailoverArgs),
     Expiry(ExpiryArgs),
@@ -53,7 +53,7 @@ enum What {
 
 /// The servers to measure.
 #[derive(Debug, Args)]
-struct Where {
+struct ServerArgs {
     /// Comma-separated server addresses: HOST:PORT, or https://HOST:PORT for TLS [default: start a
     /// temporary cluster].
     #[arg(long, value_parser = parse::endpoints())]
@@ -65,8 +65,8 @@ struct Where {
     tls: bool,
 }
 
-impl Where {
-    fn at(&self) -> Result<At, Failure> {
+impl ServerArgs {
+    fn resolve(&self) -> Result<At, Failure> {
         let Some(Endpoints(endpoints)) = &self.endpoints else {
             // Credentials in the environment are meant for other servers.
             return Ok(At { tls: self.tls, ..At::default() });
@@ -81,22 +81,22 @@ impl Where {
 #[derive(Debug, Args)]
 struct Target {
     /// The protocol to use with the temporary cluster.
-    #[arg(long, value_name = "WIRE", default_value = "tenure")]
-    target: Wire,
+    #[arg(long, value_name = "PROTOCOL", default_value = "tenure")]
+    target: Protocol,
 }
 
 impl Target {
     fn door(&self) -> Door {
         match self.target {
-            Wire::Tenure => Door::Session,
-            Wire::Juju => Door::Juju,
+            Protocol::Tenure => Door::Session,
+            Protocol::Juju => Door::Juju,
         }
     }
 }
 
 /// The `--json FILE` flag.
 #[derive(Debug, Args)]
-struct Common {
+struct OutputArgs {
     /// Write the results as JSON to FILE. With "-", JSON goes to stdout and the text to stderr.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -115,9 +115,9 @@ struct HandoverArgs {
     #[arg(long, value_name = "N", default_value = "1", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 /// Measure how leader crashes or waves of reconnects affect holders, on a temporary cluster.
@@ -142,7 +142,7 @@ struct FailoverArgs {
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -166,24 +166,24 @@ struct ExpiryArgs {
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 pub(crate) fn bench(args: &Bench) -> Result<Exit, Failure> {
-    match &args.what {
-        What::Handover(args) => handover(args),
-        What::Failover(args) => failover(args),
-        What::Expiry(args) => expiry(args),
-        What::Extend(args) => args.run(),
-        What::Claim(args) => args.run(),
-        What::Storm(args) => args.run(),
-        What::Bulk(args) => args.run(),
-        What::Memory(args) => args.run(),
-        What::Overload(args) => args.run(),
-        What::Growth(args) => args.run(),
-        What::Million(args) => args.run(),
+    match &args.benchmark {
+        Benchmark::Handover(args) => handover(args),
+        Benchmark::Failover(args) => failover(args),
+        Benchmark::Expiry(args) => expiry(args),
+        Benchmark::Extend(args) => args.run(),
+        Benchmark::Claim(args) => args.run(),
+        Benchmark::Storm(args) => args.run(),
+        Benchmark::Bulk(args) => args.run(),
+        Benchmark::Memory(args) => args.run(),
+        Benchmark::Overload(args) => args.run(),
+        Benchmark::Growth(args) => args.run(),
+        Benchmark::Million(args) => args.run(),
     }
 }
 
@@ -191,8 +191,8 @@ fn handover(args: &HandoverArgs) -> Result<Exit, Failure> {
     let waiters = args.waiters as usize;
     let runs = args.runs.unwrap_or(if waiters < MANY { RUNS } else { RUNS_OF_MANY });
     let handover = Handover { waiters, runs, members: args.members };
-    let at = args.at.at()?;
-    args.common.run(|program| handover::measure(handover, &at, program))
+    let at = args.servers.resolve()?;
+    args.output.run(|program| handover::measure(handover, &at, program))
 }
 
 fn failover(args: &FailoverArgs) -> Result<Exit, Failure> {
@@ -207,16 +207,16 @@ fn failover(args: &FailoverArgs) -> Result<Exit, Failure> {
         members: args.members,
     };
     let at = At { tls: args.tls, ..At::default() };
-    args.common.run(|program| failover::measure(failover, &at, program))
+    args.output.run(|program| failover::measure(failover, &at, program))
 }
 
 fn expiry(args: &ExpiryArgs) -> Result<Exit, Failure> {
     let expiry = Expiry { leases: args.leases as usize, runs: args.runs, members: args.members };
-    let at = args.at.at()?;
-    args.common.run(|program| expiry::measure(expiry, &at, program))
+    let at = args.servers.resolve()?;
+    args.output.run(|program| expiry::measure(expiry, &at, program))
 }
 
-impl Common {
+impl OutputArgs {
     fn run<P: Display + Serialize>(
         &self,
         measure: impl FnOnce(&std::path::Path) -> Result<Report<P>, RunError>,

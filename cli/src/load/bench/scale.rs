@@ -3,7 +3,7 @@
 use clap::Args;
 use loadtest::bench::{At, bulk, memory, million, overload};
 
-use super::{Common, Target, Where};
+use super::{OutputArgs, ServerArgs, Target};
 use crate::exit::{Exit, Failure};
 use crate::parse;
 
@@ -29,14 +29,14 @@ pub(super) struct Bulk {
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Bulk {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = self.at.at()?;
+        let at = self.servers.resolve()?;
         let bulk = bulk::Bulk {
             leases: self.leases as usize,
             holders: self.holders.min(self.leases) as usize,
@@ -45,7 +45,7 @@ impl Bulk {
             runs: self.runs,
             members: self.members,
         };
-        self.common.run(|program| bulk::measure(bulk, &at, program))
+        self.output.run(|program| bulk::measure(bulk, &at, program))
     }
 }
 
@@ -69,7 +69,7 @@ pub(super) struct Memory {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Memory {
@@ -80,7 +80,7 @@ impl Memory {
             members: self.members,
         };
         let at = At { tls: self.tls, door: self.target.door(), ..At::default() };
-        self.common.run(|program| memory::measure(memory, &at, program))
+        self.output.run(|program| memory::measure(memory, &at, program))
     }
 }
 
@@ -114,14 +114,14 @@ pub(super) struct Overload {
     #[arg(long, value_name = "N", default_value = "3", value_parser = parse::members(), conflicts_with = "endpoints")]
     members: u64,
     #[command(flatten)]
-    at: Where,
+    servers: ServerArgs,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Overload {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = self.at.at()?;
+        let at = self.servers.resolve()?;
         let overload = overload::Overload {
             leases: self.leases as usize,
             holders: self.holders.min(self.leases) as usize,
@@ -132,7 +132,7 @@ impl Overload {
             settle_s: self.settle,
             members: self.members,
         };
-        self.common.run(|program| overload::measure(overload, &at, program))
+        self.output.run(|program| overload::measure(overload, &at, program))
     }
 }
 
@@ -152,13 +152,13 @@ pub(super) struct Million {
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
-    common: Common,
+    output: OutputArgs,
 }
 
 impl Million {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
         let million = million::Million { leases: self.leases as usize, members: self.members };
         let at = At { tls: self.tls, ..At::default() };
-        self.common.run(|program| million::measure(million, &at, program))
+        self.output.run(|program| million::measure(million, &at, program))
     }
 }

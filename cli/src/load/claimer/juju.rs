@@ -19,9 +19,9 @@ const PORT: u16 = 17_070;
 const HOSTS_DEFAULT: &str = "localhost";
 
 /// The endpoints, the CA to verify them with, and the login.
-type Reached = (Vec<Endpoint>, Option<workload::Trust>, Login);
+type JujuTarget = (Vec<Endpoint>, Option<workload::Trust>, Login);
 
-pub(super) fn reached(args: &Claimer) -> Result<Reached, Failure> {
+pub(super) fn resolve(args: &Claimer) -> Result<JujuTarget, Failure> {
     check_claim_time(args)?;
     let endpoints = endpoints(args)?;
     let login = login(args, &endpoints)?;
@@ -40,7 +40,7 @@ pub(super) fn reached(args: &Claimer) -> Result<Reached, Failure> {
 }
 
 fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {
-    match (args.named(), &args.hosts) {
+    match (args.explicit_endpoints(), &args.hosts) {
         (Some(endpoints), _) => Ok(endpoints.to_vec()),
         (None, hosts) => {
             let scheme = if args.no_tls { "" } else { "https://" };
