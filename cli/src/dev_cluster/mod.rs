@@ -12,11 +12,11 @@
 //! If a member dies, this process reports it, and restarts it if `--restart` is set. Each member's
 //! stdin is a pipe from this process, so the members exit even if this process is killed.
 
+mod certificates;
 mod member;
 mod observers;
 mod plan;
 mod process;
-mod secured;
 
 use std::io;
 use std::path::PathBuf;

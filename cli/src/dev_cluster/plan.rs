@@ -10,8 +10,8 @@ use client::Tls;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpSocket;
 
+use super::certificates;
 use super::member::Member;
-use super::secured;
 use crate::exit::{Failure, quoted};
 
 const FILE: &str = "cluster.json";
@@ -84,7 +84,7 @@ impl Plan {
                 check_empty(&folder)?;
                 let (mut kept, ports) = Kept::new(wanted)?;
                 if kept.tls {
-                    kept.cluster = secured::make(&folder, &kept.members)?;
+                    kept.cluster = certificates::make(&folder, &kept.members)?;
                 }
                 (kept, ports)
             }
@@ -132,12 +132,12 @@ impl Plan {
 
     /// The operator's TLS configuration, if the cluster uses TLS.
     pub(super) fn trust(&self) -> Result<Option<Tls>, Failure> {
-        self.kept.tls.then(|| secured::operator(&self.folder)).transpose()
+        self.kept.tls.then(|| certificates::operator(&self.folder)).transpose()
     }
 
     /// The operator's environment file, if the cluster uses TLS.
     pub(super) fn environment_shown(&self) -> Option<PathBuf> {
-        self.kept.tls.then(|| secured::environment(&self.shown))
+        self.kept.tls.then(|| certificates::environment(&self.shown))
     }
 
     /// Writes `cluster.json` and each member's configuration.
@@ -153,7 +153,7 @@ impl Plan {
         let data =
             data.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8; use another folder"))?;
         let certificates =
-            if self.kept.tls { secured::settings(&self.folder, member) } else { String::new() };
+            if self.kept.tls { certificates::settings(&self.folder, member) } else { String::new() };
         let begins = match member.observer {
             true => "peer.join = true".to_owned(),
             false => format!("peer.voters = \"{}\"", self.voters()),
