@@ -28,7 +28,7 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     std::fs::create_dir_all(&tls)
         .map_err(|error| Failure::unavailable(format!("{}: {error}", tls.display())))?;
     let making = |member: &Member| Init {
-        folder: of(folder, member.id),
+        folder: member_folder(folder, member.id),
         hosts: HOSTS.iter().filter_map(|host| host.parse::<Host>().ok()).collect(),
         listen: Some(member.clients),
     };
@@ -40,40 +40,40 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     let made = making(first).cluster(OPERATOR, voters)?;
     for member in others {
         let further = if member.observer { Further::Joins } else { Further::New };
-        making(member).member(member.id, &of(folder, first.id), further)?;
+        making(member).member(member.id, &member_folder(folder, first.id), further)?;
     }
     Ok(format!("{:032x}", made.cluster))
 }
 
 /// A member's TLS settings as TOML. Paths are relative to the cluster's folder.
 pub(super) fn settings(folder: &Path, member: Member) -> String {
-    let first = of(folder, 1).join("tenure.toml");
+    let first = member_folder(folder, 1).join("tenure.toml");
     let first = std::fs::read_to_string(first).unwrap_or_default();
     // Accept the operator's token too. Folders from older versions have none.
     let token = first.lines().find_map(|line| line.strip_prefix("first_token = "));
     let token = token.map_or(String::new(), |token| format!("auth.first_token = {token}\n"));
-    let of = of(Path::new(""), member.id);
-    let of = of.display();
+    let member_folder = member_folder(Path::new(""), member.id);
+    let member_folder = member_folder.display();
     format!(
-        "tls.cert = \"{of}/node/server.crt\"\ntls.key = \"{of}/node/server.key\"\ntls.client_ca = \"{of}/ca/client.crt\"\n\
-         peer.tls.cert = \"{of}/node/peer.crt\"\npeer.tls.key = \"{of}/node/peer.key\"\npeer.tls.ca = \"{of}/ca/peer.crt\"\n{token}"
+        "tls.cert = \"{member_folder}/node/server.crt\"\ntls.key = \"{member_folder}/node/server.key\"\ntls.client_ca = \"{member_folder}/ca/client.crt\"\n\
+         peer.tls.cert = \"{member_folder}/node/peer.crt\"\npeer.tls.key = \"{member_folder}/node/peer.key\"\npeer.tls.ca = \"{member_folder}/ca/peer.crt\"\n{token}"
     )
 }
 
 /// The operator's TLS configuration.
 pub(super) fn operator(folder: &Path) -> Result<Tls, Failure> {
-    let of = of(folder, 1);
-    let own = |end: &str| of.join("operator").join(format!("{OPERATOR}.{end}"));
+    let member_folder = member_folder(folder, 1);
+    let own = |end: &str| member_folder.join("operator").join(format!("{OPERATOR}.{end}"));
     let own = OwnFiles { cert: own("crt"), key: own("key") };
-    Tls::load(TlsFiles { ca: of.join("ca/client.crt"), own: Some(own) })
+    Tls::load(TlsFiles { ca: member_folder.join("ca/client.crt"), own: Some(own) })
         .map_err(|error| Failure::usage(error.to_string()))
 }
 
 /// The file that a shell sources to act as the operator.
 pub(super) fn environment(folder: &Path) -> PathBuf {
-    of(folder, 1).join("operator.env")
+    member_folder(folder, 1).join("operator.env")
 }
 
-fn of(folder: &Path, member: u64) -> PathBuf {
+fn member_folder(folder: &Path, member: u64) -> PathBuf {
     folder.join(FOLDER).join(member.to_string())
 }

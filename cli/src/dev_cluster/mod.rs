@@ -29,8 +29,8 @@ use nix::unistd::Pid;
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, print_line, say};
 use crate::shell::{current_exe, source_path};
-use plan::{Plan, Wanted};
-use process::Running;
+use plan::{Plan, PlanOptions};
+use process::MemberProcess;
 
 /// The default of `--data`.
 const FOLDER: &str = "tenure-cluster";
@@ -81,8 +81,8 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
     // so that they can abort it; the members then exit by themselves.
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGCHLD);
-    hold_back(&signals)?;
-    let wanted = Wanted {
+    block(&signals)?;
+    let options = PlanOptions {
         members: args.members,
         observers: args.observers,
         listen_from: args.listen_from,
@@ -90,19 +90,19 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
         juju: args.juju,
         load_test_any_holder: args.load_test_any_holder,
     };
-    let plan = Plan::open(&args.data, wanted)?;
+    let plan = Plan::open(&args.data, options)?;
     let mut cluster = Cluster { args, program: current_exe()?, plan, running: Vec::new() };
     cluster.start()?;
     signals.add(Signal::SIGINT);
     signals.add(Signal::SIGTERM);
-    hold_back(&signals)?;
+    block(&signals)?;
     if args.until_stdin_ends {
         stop_when_stdin_ends();
     }
-    cluster.introduce()?;
+    cluster.print_instructions()?;
     loop {
         // Check before the first wait too: a member may have exited during startup.
-        cluster.look()?;
+        cluster.check_members()?;
         match signals.wait() {
             Ok(Signal::SIGCHLD) | Err(_) => {}
             Ok(_) => break,
@@ -114,7 +114,7 @@ pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn hold_back(signals: &SigSet) -> Result<(), Failure> {
+fn block(signals: &SigSet) -> Result<(), Failure> {
     let held = signals.thread_block();
     held.map_err(|errno| Failure::unavailable(format!("cannot block signals: {errno}")))
 }
@@ -130,7 +130,7 @@ struct Cluster<'a> {
     args: &'a DevCluster,
     program: PathBuf,
     plan: Plan,
-    running: Vec<Running>,
+    running: Vec<MemberProcess>,
 }
 
 const TITLES: [&str; 5] = ["MEMBER", "CLIENTS", "PEERS", "PID", "DATA"];
@@ -139,13 +139,13 @@ impl Cluster<'_> {
     /// Starts all members and waits until they listen.
     fn start(&mut self) -> Result<(), Failure> {
         for member in self.plan.members() {
-            self.running.push(Running::start(&self.program, &self.plan, member)?);
+            self.running.push(MemberProcess::start(&self.program, &self.plan, member)?);
         }
-        self.running.iter_mut().try_for_each(Running::until_it_listens)?;
+        self.running.iter_mut().try_for_each(MemberProcess::wait_until_listening)?;
         observers::add(&self.plan)
     }
 
-    fn introduce(&self) -> Result<(), Failure> {
+    fn print_instructions(&self) -> Result<(), Failure> {
         let rows: Vec<_> = self.running.iter().map(|running| running.row(&self.plan)).collect();
         let json: Vec<_> = self.running.iter().map(|running| running.shown(&self.plan)).collect();
         print(self.args.json.format(), &TITLES, &rows, &json)?;
@@ -171,7 +171,7 @@ impl Cluster<'_> {
             say("Kill a member, claim through the others, and restart it:");
             say(format!("  kill -9 {}", first.pid()));
             say(format!("  {tenure} claim try/more --holder me --ttl 10m --endpoints {all}"));
-            say(format!("  {tenure} {}", first.by_hand(&self.plan)));
+            say(format!("  {tenure} {}", first.start_args(&self.plan)));
         }
         say(match self.running.len() {
             1 => "Press Ctrl-C to stop the member.",
@@ -181,25 +181,25 @@ impl Cluster<'_> {
     }
 
     /// Reports members that have exited, and restarts them if `--restart` is set.
-    fn look(&mut self) -> Result<(), Failure> {
+    fn check_members(&mut self) -> Result<(), Failure> {
         for at in (0..self.running.len()).rev() {
-            let Some(status) = self.running[at].has_ended() else { continue };
+            let Some(status) = self.running[at].exit_status() else { continue };
             let mut ended = self.running.remove(at);
             let (id, pid) = (ended.id(), ended.pid());
             say(format!("member {id} (pid {pid}) exited: {status}; its log is {}", ended.log().display()));
             // A member that failed during startup would fail again.
             if self.args.restart && ended.has_served() {
-                self.start_again(&ended)?;
+                self.restart(&ended)?;
             } else {
                 let tenure = std::env::args().next().unwrap_or_else(|| "tenure".to_owned());
-                say(format!("restart it with: {tenure} {}", ended.by_hand(&self.plan)));
+                say(format!("restart it with: {tenure} {}", ended.start_args(&self.plan)));
             }
         }
         Ok(())
     }
 
-    fn start_again(&mut self, ended: &Running) -> Result<(), Failure> {
-        let again = Running::start(&self.program, &self.plan, ended.member())?;
+    fn restart(&mut self, ended: &MemberProcess) -> Result<(), Failure> {
+        let again = MemberProcess::start(&self.program, &self.plan, ended.member())?;
         // The cluster keeps running even if stdout is closed.
         print_line(self.args.json.format(), &again.row(&self.plan), &again.shown(&self.plan))?;
         self.running.push(again);
@@ -213,10 +213,10 @@ impl Cluster<'_> {
             [last] => say(format!("stopping member {}", last.id())),
             all => say(format!("stopping {} members", all.len())),
         }
-        self.running.iter_mut().for_each(Running::ask_to_stop);
+        self.running.iter_mut().for_each(MemberProcess::ask_to_stop);
         let began = Instant::now();
         while began.elapsed() < STOP_WITHIN {
-            self.running.retain_mut(|running| running.has_ended().is_none());
+            self.running.retain_mut(|running| running.exit_status().is_none());
             if self.running.is_empty() {
                 return;
             }

@@ -22,7 +22,7 @@ pub(super) const OBSERVERS_MAX: u64 = 9;
 /// The options from the command line. `None` means the saved value, or the default for a new
 /// cluster.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Wanted {
+pub(super) struct PlanOptions {
     /// The number of voters.
     pub(super) members: Option<u64>,
     pub(super) observers: Option<u64>,
@@ -41,16 +41,16 @@ pub(super) struct Plan {
     folder: PathBuf,
     /// The folder as the user typed it, for suggested commands.
     shown: PathBuf,
-    kept: Kept,
+    manifest: Manifest,
     /// Extra TOML for each member, from the options that are not saved.
-    more: String,
+    extra_settings: String,
     /// Bound sockets that do not listen. SO_REUSEADDR lets a member listen on the same port, and
     /// the kernel does not give the port away while the member is down.
     _ports: Vec<TcpSocket>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Kept {
+struct Manifest {
     cluster: String,
     members: Vec<Member>,
     /// Whether clients and peers use TLS.
@@ -58,7 +58,7 @@ struct Kept {
     tls: bool,
 }
 
-impl Wanted {
+impl PlanOptions {
     /// The TOML settings for `--juju`.
     fn juju(self) -> String {
         match self.juju {
@@ -73,30 +73,30 @@ impl Wanted {
 
 impl Plan {
     /// Loads the cluster in `folder`, or creates one.
-    pub(super) fn open(folder: &Path, wanted: Wanted) -> Result<Plan, Failure> {
+    pub(super) fn open(folder: &Path, options: PlanOptions) -> Result<Plan, Failure> {
         let failed = |error: io::Error| Failure::unavailable(format!("{}: {error}", folder.display()));
         fs::create_dir_all(folder).map_err(failed)?;
         let shown = folder.to_owned();
         let folder = folder.canonicalize().map_err(failed)?;
-        let (kept, ports) = match fs::read_to_string(folder.join(FILE)) {
-            Ok(text) => Kept::found(&folder, &text, wanted)?,
+        let (manifest, ports) = match fs::read_to_string(folder.join(FILE)) {
+            Ok(text) => Manifest::load(&folder, &text, options)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 check_empty(&folder)?;
-                let (mut kept, ports) = Kept::new(wanted)?;
-                if kept.tls {
-                    kept.cluster = certificates::make(&folder, &kept.members)?;
+                let (mut manifest, ports) = Manifest::new(options)?;
+                if manifest.tls {
+                    manifest.cluster = certificates::make(&folder, &manifest.members)?;
                 }
-                (kept, ports)
+                (manifest, ports)
             }
             Err(error) => return Err(failed(error)),
         };
-        let plan = Plan { folder, shown, kept, more: wanted.juju(), _ports: ports };
+        let plan = Plan { folder, shown, manifest, extra_settings: options.juju(), _ports: ports };
         plan.write().map_err(failed)?;
         Ok(plan)
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = Member> + use<> {
-        self.kept.members.clone().into_iter()
+        self.manifest.members.clone().into_iter()
     }
 
     /// The members that are added after bootstrap.
@@ -126,24 +126,24 @@ impl Plan {
 
     /// A member's address in the syntax of `--endpoints`.
     pub(super) fn endpoint(&self, member: Member) -> String {
-        let scheme = if self.kept.tls { "https://" } else { "" };
+        let scheme = if self.manifest.tls { "https://" } else { "" };
         format!("{scheme}{}", member.clients)
     }
 
     /// The operator's TLS configuration, if the cluster uses TLS.
     pub(super) fn trust(&self) -> Result<Option<Tls>, Failure> {
-        self.kept.tls.then(|| certificates::operator(&self.folder)).transpose()
+        self.manifest.tls.then(|| certificates::operator(&self.folder)).transpose()
     }
 
     /// The operator's environment file, if the cluster uses TLS.
     pub(super) fn environment_shown(&self) -> Option<PathBuf> {
-        self.kept.tls.then(|| certificates::environment(&self.shown))
+        self.manifest.tls.then(|| certificates::environment(&self.shown))
     }
 
     /// Writes `cluster.json` and each member's configuration.
     fn write(&self) -> io::Result<()> {
         let aside = self.folder.join(format!("{FILE}.tmp"));
-        fs::write(&aside, serde_json::to_string_pretty(&self.kept)? + "\n")?;
+        fs::write(&aside, serde_json::to_string_pretty(&self.manifest)? + "\n")?;
         fs::rename(&aside, self.folder.join(FILE))?;
         self.members().try_for_each(|member| fs::write(self.settings(member), self.toml(member)?))
     }
@@ -153,7 +153,7 @@ impl Plan {
         let data =
             data.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8; use another folder"))?;
         let certificates =
-            if self.kept.tls { certificates::settings(&self.folder, member) } else { String::new() };
+            if self.manifest.tls { certificates::settings(&self.folder, member) } else { String::new() };
         let begins = match member.observer {
             true => "peer.join = true".to_owned(),
             false => format!("peer.voters = \"{}\"", self.voters()),
@@ -165,10 +165,10 @@ impl Plan {
             // A JSON string is also a valid TOML string.
             serde_json::to_string(data)?,
             member.clients,
-            self.kept.cluster,
+            self.manifest.cluster,
             member.id,
             member.peers,
-            self.more,
+            self.extra_settings,
         ))
     }
 
@@ -178,11 +178,11 @@ impl Plan {
     }
 }
 
-impl Kept {
-    fn new(wanted: Wanted) -> Result<(Kept, Vec<TcpSocket>), Failure> {
-        let voters = wanted.members.unwrap_or(MEMBERS);
-        let count = voters + wanted.observers.unwrap_or(0);
-        let first = wanted.listen_from.unwrap_or(0);
+impl Manifest {
+    fn new(options: PlanOptions) -> Result<(Manifest, Vec<TcpSocket>), Failure> {
+        let voters = options.members.unwrap_or(MEMBERS);
+        let count = voters + options.observers.unwrap_or(0);
+        let first = options.listen_from.unwrap_or(0);
         let last = u64::from(first) + 2 * count - 1;
         if first > 0 && last > u64::from(u16::MAX) {
             return Err(Failure::usage(format!(
@@ -203,23 +203,23 @@ impl Kept {
             observer: id > voters,
         });
         let cluster = format!("{:032x}", rand::random::<u128>());
-        Ok((Kept { cluster, members: members.collect(), tls: wanted.tls }, sockets))
+        Ok((Manifest { cluster, members: members.collect(), tls: options.tls }, sockets))
     }
 
-    fn found(folder: &Path, text: &str, wanted: Wanted) -> Result<(Kept, Vec<TcpSocket>), Failure> {
+    fn load(folder: &Path, text: &str, options: PlanOptions) -> Result<(Manifest, Vec<TcpSocket>), Failure> {
         let unreadable = |cause: String| {
             let file = folder.join(FILE);
             Failure::usage(format!("cannot read {}: {cause}; use another folder", file.display()))
         };
-        let kept: Kept = serde_json::from_str(text).map_err(|error| unreadable(error.to_string()))?;
-        let Some(first) = kept.members.first() else {
+        let manifest: Manifest = serde_json::from_str(text).map_err(|error| unreadable(error.to_string()))?;
+        let Some(first) = manifest.members.first() else {
             return Err(unreadable("it has no members".to_owned()));
         };
-        let observers = kept.members.iter().filter(|member| member.observer).count() as u64;
-        let voters = kept.members.len() as u64 - observers;
-        let counts = [("members", wanted.members, voters), ("observers", wanted.observers, observers)];
-        for (what, wanted, count) in counts {
-            if wanted.is_some_and(|wanted| wanted != count) {
+        let observers = manifest.members.iter().filter(|member| member.observer).count() as u64;
+        let voters = manifest.members.len() as u64 - observers;
+        let counts = [("members", options.members, voters), ("observers", options.observers, observers)];
+        for (what, requested, count) in counts {
+            if requested.is_some_and(|requested| requested != count) {
                 // `members` counts the voters.
                 let counted = match (what, count) {
                     ("observers", 0) => "no observers".to_owned(),
@@ -234,13 +234,13 @@ impl Kept {
                 )));
             }
         }
-        if wanted.tls && !kept.tls {
+        if options.tls && !manifest.tls {
             return Err(Failure::usage(format!(
                 "{} contains a cluster without certificates; omit --tls, or use another folder",
                 folder.display()
             )));
         }
-        if wanted.listen_from.is_some_and(|from| from != first.clients.port()) {
+        if options.listen_from.is_some_and(|from| from != first.clients.port()) {
             return Err(Failure::usage(format!(
                 "{} contains a cluster with fixed ports starting at {}; omit --listen-from, or use \
                  another folder",
@@ -248,9 +248,9 @@ impl Kept {
                 first.clients.port()
             )));
         }
-        let ports = kept.members.iter().flat_map(|member| [member.clients.port(), member.peers.port()]);
+        let ports = manifest.members.iter().flat_map(|member| [member.clients.port(), member.peers.port()]);
         let sockets = ports.map(|port| reserve(port).map(|(_, socket)| socket)).collect::<Result<_, _>>()?;
-        Ok((kept, sockets))
+        Ok((manifest, sockets))
     }
 }
 

@@ -22,7 +22,7 @@ const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 const LOG_LINES_SHOWN: usize = 10;
 
 /// A member's process.
-pub(super) struct Running {
+pub(super) struct MemberProcess {
     member: Member,
     child: Child,
     log: PathBuf,
@@ -33,32 +33,32 @@ pub(super) struct Running {
 
 /// A member in the output of `--json`.
 #[derive(Serialize)]
-pub(super) struct Shown {
+pub(super) struct MemberOutput {
     #[serde(flatten)]
     member: Member,
     pid: u32,
     data: PathBuf,
 }
 
-impl Running {
+impl MemberProcess {
     /// Starts a member without waiting for it to listen.
-    pub(super) fn start(program: &Path, plan: &Plan, member: Member) -> Result<Running, Failure> {
+    pub(super) fn start(program: &Path, plan: &Plan, member: Member) -> Result<MemberProcess, Failure> {
         let log = plan.log(member);
         let started = OpenOptions::new().create(true).append(true).open(&log);
         let started = started.and_then(|log| spawn(program, &plan.settings(member), log));
         let (child, stdout) = started
             .map_err(|error| Failure::unavailable(format!("cannot start member {}: {error}", member.id)))?;
-        let (tell, first_line) = channel();
+        let (sender, first_line) = channel();
         std::thread::spawn(move || {
             let line = BufReader::new(stdout).lines().next();
             // The receiver may be gone, because a restart does not wait for this line.
-            drop(tell.send(line.and_then(Result::ok)));
+            drop(sender.send(line.and_then(Result::ok)));
         });
-        Ok(Running { member, child, log, first_line, has_served: false })
+        Ok(MemberProcess { member, child, log, first_line, has_served: false })
     }
 
     /// Waits until the member listens.
-    pub(super) fn until_it_listens(&mut self) -> Result<(), Failure> {
+    pub(super) fn wait_until_listening(&mut self) -> Result<(), Failure> {
         self.has_served = self.first_line.recv_timeout(LISTENS_WITHIN).is_ok_and(listens);
         match self.has_served {
             true => Ok(()),
@@ -97,7 +97,7 @@ impl Running {
     }
 
     /// The arguments that start this member manually.
-    pub(super) fn by_hand(&self, plan: &Plan) -> String {
+    pub(super) fn start_args(&self, plan: &Plan) -> String {
         format!("serve --dev --config {}", plan.settings_shown(self.member).display())
     }
 
@@ -107,18 +107,18 @@ impl Running {
         vec![id.to_string(), clients.to_string(), peers.to_string(), self.pid().to_string(), data]
     }
 
-    pub(super) fn shown(&self, plan: &Plan) -> Shown {
-        Shown { member: self.member, pid: self.pid(), data: plan.data(self.member) }
+    pub(super) fn shown(&self, plan: &Plan) -> MemberOutput {
+        MemberOutput { member: self.member, pid: self.pid(), data: plan.data(self.member) }
     }
 
     /// The exit status, if the process has exited.
-    pub(super) fn has_ended(&mut self) -> Option<ExitStatus> {
+    pub(super) fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
     /// Requests a graceful stop. The pid cannot be reused until we reap the process.
     pub(super) fn ask_to_stop(&mut self) {
-        if self.has_ended().is_none() {
+        if self.exit_status().is_none() {
             let _ = kill(Pid::from_raw(self.pid().cast_signed()), Signal::SIGTERM);
         }
     }
