@@ -8,7 +8,7 @@ use client::Session;
 use nix::sys::signal::Signal;
 
 use crate::claim_args::ClaimArgs;
-use crate::connect::Reach;
+use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
 use crate::output::JsonFlag;
@@ -37,7 +37,7 @@ pub(crate) struct Acquire {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse::timeout())]
     timeout: Option<Duration>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -51,11 +51,11 @@ pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
 async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     let request = &args.request;
     let holder = request.holder();
-    let session = args.reach.connect_aloud().await?;
+    let session = args.cluster.connect_reporting_outages().await?;
     let identity = request.identity(&session, holder);
     // Without `--instance`, the session fills in its own.
     let acquire = api::Acquire {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: request.name.clone(),
         holder: identity.holder.clone(),
         instance: request.instance,
@@ -69,7 +69,7 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
     let queued = |lease: &api::Lease| {
         format!("waiting in the queue for {}\n{}", quoted(&request.name), wait_notice::describe_holder(lease))
     };
-    let lease = (&session, args.reach.namespace.as_str(), request.name.as_str());
+    let lease = (&session, args.cluster.namespace.as_str(), request.name.as_str());
     let (reply, _) = wait_notice::with_notice(call, lease, Some(&identity.holder), queued).await;
     let reply = match reply {
         // The session confirms only grants for its own instance. A grant for `--instance` must be
@@ -77,7 +77,8 @@ async fn acquire_and_confirm(args: &Acquire) -> Result<Reply, Failure> {
         Ok(Reply::Granted(grant)) if !grant.confirmed => confirm(args, &session, &identity, &grant).await,
         reply => reply,
     };
-    match reply.map_err(|error| unknown_outcome::with_remedy(error, &args.reach, &request.name, &identity)) {
+    match reply.map_err(|error| unknown_outcome::with_remedy(error, &args.cluster, &request.name, &identity))
+    {
         Ok(reply) => Ok(reply),
         Err(failure) => Err(explain_timeout(failure, lease, "acquired").await),
     }
@@ -113,7 +114,7 @@ async fn confirm(
             deadline_ms: None,
         }),
     };
-    session.call(call, args.reach.patience).await
+    session.call(call, args.cluster.patience).await
 }
 
 fn interrupted(name: &str, signal: Signal) -> Failure {

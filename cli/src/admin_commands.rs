@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::connect::{Reach, host, misfit, runtime};
+use crate::connect::{NamespaceArgs, host, misfit, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::millis;
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
@@ -39,7 +39,7 @@ pub(crate) struct Transfer {
     #[arg(long, allow_hyphen_values = true, value_parser = parse::ttl())]
     ttl: Option<Duration>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -64,7 +64,7 @@ pub(crate) struct Revoke {
     #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the successor with --heir, or omit the flag"))]
     heir: Option<String>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -82,7 +82,7 @@ pub(crate) struct Pin {
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
     why: String,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -97,14 +97,14 @@ pub(crate) struct Unpin {
     #[arg(long, value_parser = parse::somebody(ENTITY_REMEDY))]
     entity: Option<String>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
 pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
-    let reply = args.reach.call(Call::Transfer(api::Transfer {
-        namespace: args.reach.namespace.clone(),
+    let reply = args.cluster.call(Call::Transfer(api::Transfer {
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token: args.token,
         instance: args.instance,
@@ -114,7 +114,7 @@ pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
         deadline_ms: None,
     }))?;
     let Reply::Released(released) = reply else { return Err(misfit()) };
-    print_end((&args.reach.namespace, &args.name), released.token, &released, args.json, "transferred")
+    print_end((&args.cluster.namespace, &args.name), released.token, &released, args.json, "transferred")
 }
 
 pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
@@ -122,8 +122,8 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
         Some(token) => token,
         None => current_token(args)?,
     };
-    let reply = args.reach.call(Call::Revoke(api::Revoke {
-        namespace: args.reach.namespace.clone(),
+    let reply = args.cluster.call(Call::Revoke(api::Revoke {
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token,
         why: args.why.clone(),
@@ -135,7 +135,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
     match reply {
         Reply::Released(released) => {
             let revoked = RevokeOutput { ending: false, reply: &released };
-            print_end((&args.reach.namespace, &args.name), released.token, &revoked, args.json, "revoked")
+            print_end((&args.cluster.namespace, &args.name), released.token, &revoked, args.json, "revoked")
         }
         Reply::Ending(ending) => {
             let row = vec![
@@ -146,7 +146,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
             ];
             let deed = format!("lease {} was revoked, token {}", args.name, ending.token);
             let revoked = RevokeOutput { ending: true, reply: &ending };
-            let of = Of { namespace: &args.reach.namespace, name: &args.name, reply: &revoked };
+            let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &revoked };
             print_done(args.json.format(), &["TOKEN", "NAME", "STATE", "REMAINING"], &[row], &of, &deed)?;
             Ok(Exit::Done)
         }
@@ -167,8 +167,8 @@ struct RevokeOutput<'a, T> {
 /// Reads the current grant's token. Revoking by token ensures that a later grant is not hit by
 /// accident.
 fn current_token(args: &Revoke) -> Result<u64, Failure> {
-    let get = api::Get { namespace: args.reach.namespace.clone(), name: args.name.clone(), stale: false };
-    let Reply::Lease(lease) = args.reach.call(Call::Get(get))? else { return Err(misfit()) };
+    let get = api::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
+    let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(misfit()) };
     match lease.held {
         Some(held) => {
             say(format!("revoking the grant of {}, token {}", quoted(&held.holder), held.token));
@@ -184,36 +184,36 @@ fn current_token(args: &Revoke) -> Result<u64, Failure> {
 
 pub(crate) fn pin(args: &Pin) -> Result<Exit, Failure> {
     let entity = args.entity.clone().unwrap_or_else(host);
-    let reply = args.reach.call(Call::Pin(api::Pin {
-        namespace: args.reach.namespace.clone(),
+    let reply = args.cluster.call(Call::Pin(api::Pin {
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         entity: entity.clone(),
         why: args.why.clone(),
         deadline_ms: None,
     }))?;
-    print_pin(reply, (&args.reach.namespace, &args.name), entity, args.json, ("pinned", json!({})))
+    print_pin(reply, (&args.cluster.namespace, &args.name), entity, args.json, ("pinned", json!({})))
 }
 
 pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
     let entity = args.entity.clone().unwrap_or_else(host);
     let (reply, before) = runtime()?.block_on(async {
-        let session = args.reach.connect().await?;
+        let session = args.cluster.connect().await?;
         // Read the pins first, because the reply to an unpin does not list them.
-        let before = session.get(&args.reach.namespace, &args.name).await.into_result()?;
+        let before = session.get(&args.cluster.namespace, &args.name).await.into_result()?;
         let unpin = api::Unpin {
-            namespace: args.reach.namespace.clone(),
+            namespace: args.cluster.namespace.clone(),
             name: args.name.clone(),
             entity: entity.clone(),
             deadline_ms: None,
         };
-        let reply = session.call(Call::Unpin(unpin), args.reach.patience).await?;
+        let reply = session.call(Call::Unpin(unpin), args.cluster.patience).await?;
         Ok::<_, Failure>((reply, before.pins.into_iter().map(|pin| pin.entity).collect::<Vec<_>>()))
     })?;
     let (own, others): (Vec<_>, Vec<_>) = before.into_iter().partition(|pin| *pin == entity);
     let was_pinned = !own.is_empty();
     report_pins(&args.name, &entity, was_pinned, &others);
     let more = json!({ "was_pinned": was_pinned, "pins": others });
-    print_pin(reply, (&args.reach.namespace, &args.name), entity, args.json, ("unpinned", more))
+    print_pin(reply, (&args.cluster.namespace, &args.name), entity, args.json, ("unpinned", more))
 }
 
 /// Reports the pins that still prevent expiry, and warns if `entity` had no pin.

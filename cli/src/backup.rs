@@ -14,7 +14,7 @@ use clap::Args;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
-use crate::connect::{Way, runtime};
+use crate::connect::{ClusterArgs, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, print, say};
 
@@ -40,7 +40,7 @@ pub(crate) struct Backup {
     #[arg(long, visible_alias = "verify")]
     check: bool,
     #[command(flatten)]
-    cluster: Way,
+    cluster: ClusterArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }

@@ -25,9 +25,9 @@ const PATIENCE_DEFAULT: &str = "5s";
 
 /// The connection flags and `--namespace`, for commands on leases.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Reach {
+pub(crate) struct NamespaceArgs {
     #[command(flatten)]
-    way: Way,
+    way: ClusterArgs,
     /// The lease's namespace.
     #[arg(long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
     pub(crate) namespace: String,
@@ -35,7 +35,7 @@ pub(crate) struct Reach {
 
 /// The connection flags.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Way {
+pub(crate) struct ClusterArgs {
     /// Comma-separated member addresses, tried in order: HOST:PORT, or https://HOST:PORT for TLS.
     #[arg(long, env = "TENURE_ENDPOINTS", default_value = ENDPOINTS_DEFAULT, value_parser = parse::endpoints())]
     endpoints: Endpoints,
@@ -51,25 +51,25 @@ pub(crate) struct Way {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Reached {
     #[command(flatten)]
-    pub(crate) way: Way,
+    pub(crate) way: ClusterArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
 /// The last reported state of a session's connection.
 const NEW: u8 = 0;
-const LINKED: u8 = 1;
+const CONNECTED: u8 = 1;
 const LOST: u8 = 2;
 
-impl Deref for Reach {
-    type Target = Way;
+impl Deref for NamespaceArgs {
+    type Target = ClusterArgs;
 
-    fn deref(&self) -> &Way {
+    fn deref(&self) -> &ClusterArgs {
         &self.way
     }
 }
 
-impl Way {
+impl ClusterArgs {
     /// The endpoints in the syntax of `--endpoints`.
     pub(crate) fn endpoints(&self) -> String {
         let endpoints = self.endpoints.0.iter().map(ToString::to_string);
@@ -98,21 +98,21 @@ impl Way {
 
     /// Opens a session.
     pub(crate) async fn connect(&self) -> Result<Session, Failure> {
-        self.connect_telling(None).await
+        self.connect_with(None).await
     }
 
     /// Opens a session that reports the start and the end of each outage on stderr.
-    pub(crate) async fn connect_aloud(&self) -> Result<Session, Failure> {
+    pub(crate) async fn connect_reporting_outages(&self) -> Result<Session, Failure> {
         let state = AtomicU8::new(NEW);
-        self.connect_telling(Some(Arc::new(move |news| match news {
+        self.connect_with(Some(Arc::new(move |news| match news {
             LinkNews::Reached { endpoint } => {
-                if state.swap(LINKED, Ordering::Relaxed) == LOST {
+                if state.swap(CONNECTED, Ordering::Relaxed) == LOST {
                     say(format!("reconnected to {endpoint}"));
                 }
             }
             LinkNews::Lost { endpoint, cause } => {
                 // A failed first connection is reported by the returned error.
-                if state.compare_exchange(LINKED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+                if state.compare_exchange(CONNECTED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
                     say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
                 }
             }
@@ -120,7 +120,7 @@ impl Way {
         .await
     }
 
-    async fn connect_telling(&self, on_link: Option<OnLink>) -> Result<Session, Failure> {
+    async fn connect_with(&self, on_link: Option<OnLink>) -> Result<Session, Failure> {
         let options = Options {
             agent: Some(concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned()),
             deadline: self.patience,
@@ -152,7 +152,7 @@ impl Failure {
                 Failure::new(Exit::Refused, "unauthenticated", Unavailable::Unreachable(tries).to_string())
             }
             client::Failure::Unavailable(cause) => Failure::unavailable(cause.to_string()),
-            client::Failure::Unknown(doubt) => Failure::unknown(unknown(&doubt) + remedy),
+            client::Failure::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
         }
     }
 }
@@ -163,12 +163,12 @@ fn are_strangers(tries: &[client::Try]) -> bool {
 }
 
 /// Describes a call with an unknown outcome.
-fn unknown(doubt: &Unknown) -> String {
-    let sent = match doubt.unanswered {
+fn unknown(outcome: &Unknown) -> String {
+    let sent = match outcome.unanswered {
         1 => "the request was sent but got no response".to_owned(),
         times => format!("the request was sent {times} times but got no response"),
     };
-    let last = doubt.last.as_ref().map(|problem| format!(" (a later response was: {problem})"));
+    let last = outcome.last.as_ref().map(|problem| format!(" (a later response was: {problem})"));
     format!("{sent}{}; it may have taken effect, or may do so later", last.unwrap_or_default())
 }
 

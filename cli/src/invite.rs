@@ -10,7 +10,7 @@ use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 
-use crate::connect::{Way, misfit};
+use crate::connect::{ClusterArgs, misfit};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
@@ -23,7 +23,7 @@ struct Invited {
 }
 
 /// Creates and prints a join token for member `id`.
-pub(crate) fn invite(id: u64, life: Duration, way: &Way, json: JsonFlag) -> Result<Exit, Failure> {
+pub(crate) fn invite(id: u64, life: Duration, way: &ClusterArgs, json: JsonFlag) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
     let Reply::Members(members) = way.call(call)? else { return Err(misfit()) };
     check(id, &members)?;

@@ -6,7 +6,7 @@ use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as Rele
 use clap::Args;
 
 use crate::claim_args::ClaimArgs;
-use crate::connect::{Reach, misfit, runtime};
+use crate::connect::{NamespaceArgs, misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, Of, format_millis, print_done, say};
 use crate::parse;
@@ -22,7 +22,7 @@ pub(crate) struct Claim {
     #[command(flatten)]
     request: ClaimArgs,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -44,7 +44,7 @@ pub(crate) struct Extend {
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Release {
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -72,11 +72,11 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
     let request = &args.request;
     let holder = request.holder();
     let reply = runtime()?.block_on(async {
-        let session = args.reach.connect().await?;
+        let session = args.cluster.connect().await?;
         let identity = request.identity(&session, holder);
         // Without `--instance`, the session fills in its own instance and sequence number.
         let claim = ClaimCall {
-            namespace: args.reach.namespace.clone(),
+            namespace: args.cluster.namespace.clone(),
             name: request.name.clone(),
             holder: identity.holder.clone(),
             instance: request.instance,
@@ -85,11 +85,11 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
             value: request.value.clone(),
             deadline_ms: None,
         };
-        match session.call(Call::Claim(claim), args.reach.patience).await {
+        match session.call(Call::Claim(claim), args.cluster.patience).await {
             Ok(reply) => Ok(reply),
             Err(failure) => {
-                let failure = unknown_outcome::with_remedy(failure, &args.reach, &request.name, &identity);
-                Err(with_pins(failure, &session, &args.reach.namespace, &request.name).await)
+                let failure = unknown_outcome::with_remedy(failure, &args.cluster, &request.name, &identity);
+                Err(with_pins(failure, &session, &args.cluster.namespace, &request.name).await)
             }
         }
     })?;
@@ -97,8 +97,8 @@ pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {
 }
 
 pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
-    let reply = args.reach.call(Call::Extend(ExtendCall {
-        namespace: args.reach.namespace.clone(),
+    let reply = args.cluster.call(Call::Extend(ExtendCall {
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token: args.token,
         instance: args.instance,
@@ -109,8 +109,8 @@ pub(crate) fn extend(args: &Extend) -> Result<Exit, Failure> {
 }
 
 pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
-    let reply = args.reach.call(Call::Release(ReleaseCall {
-        namespace: args.reach.namespace.clone(),
+    let reply = args.cluster.call(Call::Release(ReleaseCall {
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         token: args.token,
         instance: args.instance,
@@ -120,7 +120,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
         Reply::Released(released) => {
             let row = vec![released.token.to_string(), args.name.clone(), "released".to_owned()];
             let deed = format!("lease {} was released, token {}", args.name, released.token);
-            let of = Of { namespace: &args.reach.namespace, name: &args.name, reply: &released };
+            let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &released };
             print_done(args.json.format(), &["TOKEN", "NAME", "STATE"], &[row], &of, &deed)?;
             Ok(Exit::Done)
         }
@@ -135,11 +135,11 @@ fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
         return failure;
     }
     let get = Call::Get(api::Get {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         stale: false,
     });
-    if let Ok(Reply::Lease(lease)) = args.reach.call(get) {
+    if let Ok(Reply::Lease(lease)) = args.cluster.call(get) {
         let present = lease.held.map_or("it is not held now".to_owned(), |held| {
             format!("{} holds it now, under token {}", crate::exit::quoted(&held.holder), held.token)
         });

@@ -4,7 +4,7 @@ use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as List
 use clap::Args;
 use client::Session;
 
-use crate::connect::{Reach, misfit, runtime};
+use crate::connect::{NamespaceArgs, misfit, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, JsonFlag, format_millis, print, say};
 use crate::parse;
@@ -31,7 +31,7 @@ pub(crate) struct Get {
     #[command(flatten)]
     consistency: StaleFlag,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -74,7 +74,7 @@ pub(crate) struct List {
     #[command(flatten)]
     consistency: StaleFlag,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -87,18 +87,18 @@ pub(crate) struct Count {
     #[command(flatten)]
     consistency: StaleFlag,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
 
 pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
     let call = GetCall {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         stale: args.consistency.stale,
     };
-    let Reply::Lease(lease) = args.reach.call(Call::Get(call))? else { return Err(misfit()) };
+    let Reply::Lease(lease) = args.cluster.call(Call::Get(call))? else { return Err(misfit()) };
     report_stale(lease.stale);
     print(args.json.format(), TITLES, &[row(&lease)], &lease)?;
     Ok(Exit::Done)
@@ -108,7 +108,7 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
     args.filter.check()?;
     let mut leases = Vec::new();
     runtime()?.block_on(async {
-        let session = args.reach.connect().await?;
+        let session = args.cluster.connect().await?;
         let mut after = None;
         loop {
             let page = page(&session, args, after.clone()).await?;
@@ -134,7 +134,7 @@ pub(crate) fn list(args: &List) -> Result<Exit, Failure> {
 
 async fn page(session: &Session, args: &List, after: Option<String>) -> Result<Page, Failure> {
     let call = ListCall {
-        namespace: args.filter.namespace(&args.reach),
+        namespace: args.filter.namespace(&args.cluster),
         prefix: args.filter.prefix.clone(),
         holder: args.filter.holder.clone(),
         limit: Some(PAGE),
@@ -147,12 +147,12 @@ async fn page(session: &Session, args: &List, after: Option<String>) -> Result<P
 pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
     args.filter.check()?;
     let call = CountCall {
-        namespace: args.filter.namespace(&args.reach),
+        namespace: args.filter.namespace(&args.cluster),
         prefix: args.filter.prefix.clone(),
         holder: args.filter.holder.clone(),
         stale: args.consistency.stale,
     };
-    let Reply::Counted(counted) = args.reach.call(Call::Count(call))? else { return Err(misfit()) };
+    let Reply::Counted(counted) = args.cluster.call(Call::Count(call))? else { return Err(misfit()) };
     report_stale(counted.stale);
     let Counted { held, .. } = &counted;
     // A single number needs no header, even on a terminal.
@@ -179,8 +179,8 @@ pub(crate) fn report_stale(stale: Option<Stale>) {
 }
 
 impl Filter {
-    fn namespace(&self, reach: &Reach) -> Option<String> {
-        (!self.all_namespaces).then(|| reach.namespace.clone())
+    fn namespace(&self, cluster: &NamespaceArgs) -> Option<String> {
+        (!self.all_namespaces).then(|| cluster.namespace.clone())
     }
 
     /// Rejects `--all-namespaces` together with `--namespace`. TENURE_NAMESPACE is only a default,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::connect::{Way, runtime};
+use crate::connect::{ClusterArgs, runtime};
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
 
@@ -22,7 +22,7 @@ const REPORT_BYTES_MAX: usize = 1024 * 1024;
 #[derive(Debug, Args)]
 pub(crate) struct Report {
     #[command(flatten)]
-    cluster: Way,
+    cluster: ClusterArgs,
 }
 
 pub(crate) fn report(args: &Report) -> Result<Exit, Failure> {

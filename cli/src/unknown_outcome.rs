@@ -3,7 +3,7 @@
 
 use server::shell_quoted as word;
 
-use crate::connect::Reach;
+use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 
 /// The fields by which the cluster recognises a retry of a claim.
@@ -16,7 +16,7 @@ pub(crate) struct ClaimIdentity {
 /// Converts a failure, and adds the advice if the outcome is unknown.
 pub(crate) fn with_remedy(
     error: client::Failure,
-    reach: &Reach,
+    cluster: &NamespaceArgs,
     name: &str,
     identity: &ClaimIdentity,
 ) -> Failure {
@@ -25,7 +25,7 @@ pub(crate) fn with_remedy(
         return failure;
     }
     let ClaimIdentity { holder, instance, seq } = identity;
-    let namespace = match reach.namespace.as_str() {
+    let namespace = match cluster.namespace.as_str() {
         api::NAMESPACE_DEFAULT => String::new(),
         namespace => format!(" --namespace {}", word(namespace)),
     };
@@ -33,7 +33,7 @@ pub(crate) fn with_remedy(
         "lease {} at {}: {}. Check with `tenure get {}{namespace}`; to retry safely, add \
          --holder {} --instance {instance} --seq {seq}",
         quoted(name),
-        reach.endpoints(),
+        cluster.endpoints(),
         failure.message,
         word(name),
         word(holder),

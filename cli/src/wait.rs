@@ -6,7 +6,7 @@ use api::Free;
 use clap::Args;
 use nix::sys::signal::Signal;
 
-use crate::connect::Reach;
+use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, Of, print};
 use crate::parse;
@@ -30,7 +30,7 @@ pub(crate) struct Wait {
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]
     after: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -38,16 +38,16 @@ pub(crate) struct Wait {
 pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {
     let free = unless_ended(until_free(args), |signal| Err(interrupted(&args.name, signal)))?;
     let row = vec![args.name.clone(), "free".to_owned(), free.revision.to_string()];
-    let of = Of { namespace: &args.reach.namespace, name: &args.name, reply: &free };
+    let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &free };
     print(args.json.format(), &["NAME", "STATE", "REVISION"], &[row], &of)?;
     Ok(Exit::Done)
 }
 
 async fn until_free(args: &Wait) -> Result<Free, Failure> {
-    let session = args.reach.connect_aloud().await?;
+    let session = args.cluster.connect_reporting_outages().await?;
     let waiting = format!("waiting until {} is free", quoted(&args.name));
-    let free = session.wait(&args.reach.namespace, &args.name, args.after, args.timeout);
-    let lease = (&session, args.reach.namespace.as_str(), args.name.as_str());
+    let free = session.wait(&args.cluster.namespace, &args.name, args.after, args.timeout);
+    let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
     let (free, _) = wait_notice::with_notice(free, lease, None, |_| waiting).await;
     match free.into_result() {
         Ok(free) => Ok(free),

@@ -3,7 +3,7 @@
 use api::{Call, Event, Reply, What};
 use clap::Args;
 
-use crate::connect::{Reach, misfit};
+use crate::connect::{NamespaceArgs, misfit};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, Next, format_millis, print, print_line, say};
 use crate::parse;
@@ -31,7 +31,7 @@ pub(crate) struct Watch {
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]
     after: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -51,7 +51,7 @@ pub(crate) struct History {
     #[arg(long, value_name = "NUMBER", default_value = "100", allow_negative_numbers = true, value_parser = parse::limit(1_000))]
     limit: u64,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -69,7 +69,7 @@ pub(crate) struct Check {
     #[arg(long = "token", value_name = "TOKEN", allow_hyphen_values = true, value_parser = parse::token(), conflicts_with = "token")]
     as_flag: Option<u64>,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -80,9 +80,9 @@ pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {
 }
 
 async fn follow(args: &Watch) -> Result<Exit, Failure> {
-    let session = args.reach.connect_aloud().await?;
+    let session = args.cluster.connect_reporting_outages().await?;
     let watch = api::Watch {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         prefix: args.prefix.clone(),
         after: args.after,
@@ -110,7 +110,7 @@ fn describe_filter(args: &Watch) -> String {
         (None, Some(prefix)) => format!("every lease with prefix {}", quoted(prefix)),
         (None, None) => "every lease".to_owned(),
     };
-    format!("{what} in namespace {}", quoted(&args.reach.namespace))
+    format!("{what} in namespace {}", quoted(&args.cluster.namespace))
 }
 
 fn row(event: &Event) -> Vec<String> {
@@ -140,11 +140,11 @@ fn describe_end(end: &api::End) -> String {
 
 pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
     let call = api::History {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         limit: Some(args.limit),
     };
-    let Reply::Ends(ends) = args.reach.call(Call::History(call))? else { return Err(misfit()) };
+    let Reply::Ends(ends) = args.cluster.call(Call::History(call))? else { return Err(misfit()) };
     let rows: Vec<Vec<String>> = ends
         .ends
         .iter()
@@ -173,8 +173,8 @@ pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
     let Some(token) = args.token.or(args.as_flag) else {
         return Err(Failure::usage("the token to check is missing; give it after the lease's name"));
     };
-    let call = api::Check { namespace: args.reach.namespace.clone(), name: args.name.clone(), token };
-    let Reply::Checked(checked) = args.reach.call(Call::Check(call))? else { return Err(misfit()) };
+    let call = api::Check { namespace: args.cluster.namespace.clone(), name: args.name.clone(), token };
+    let Reply::Checked(checked) = args.cluster.call(Call::Check(call))? else { return Err(misfit()) };
     let remaining = format_millis(checked.remaining_ms);
     let row = vec![checked.token.to_string(), args.name.clone(), checked.holder.clone(), remaining];
     print(args.json.format(), &["TOKEN", "NAME", "HOLDER", "REMAINING"], &[row], &checked)?;

@@ -55,7 +55,7 @@ use input::duration::GoDuration;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
 
-use crate::connect::{Reach, holder_default, runtime};
+use crate::connect::{NamespaceArgs, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 use crate::parse;
@@ -125,7 +125,7 @@ pub(crate) struct Run {
     #[arg(long)]
     pid_namespace: bool,
     #[command(flatten)]
-    reach: Reach,
+    cluster: NamespaceArgs,
     /// The command and its arguments, after `--`.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -175,7 +175,7 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
             return Err(guardian_failed(args));
         }
         let session = tokio::select! {
-            session = args.reach.connect_aloud() => session?,
+            session = args.cluster.connect_reporting_outages() => session?,
             received = stop(&mut signals) => return Err(interrupted(args, received)),
         };
         let held = tokio::select! {
@@ -222,7 +222,7 @@ struct HeldLease {
 async fn hold(args: &Run, session: &Session) -> Result<HeldLease, Failure> {
     let holder = args.holder.clone().unwrap_or_else(holder_default);
     let acquire = Acquire {
-        namespace: args.reach.namespace.clone(),
+        namespace: args.cluster.namespace.clone(),
         name: args.name.clone(),
         holder: holder.clone(),
         ttl: args.ttl,
@@ -232,7 +232,7 @@ async fn hold(args: &Run, session: &Session) -> Result<HeldLease, Failure> {
     let queued = |lease: &api::Lease| {
         format!("waiting in the queue for {}: {}", quoted(&args.name), wait_notice::describe_holder(lease))
     };
-    let lease = (session, args.reach.namespace.as_str(), args.name.as_str());
+    let lease = (session, args.cluster.namespace.as_str(), args.name.as_str());
     let (guard, notice) = wait_notice::with_notice(session.hold(acquire), lease, Some(&holder), queued).await;
     let guard = match guard.into_result() {
         Ok(guard) => guard,

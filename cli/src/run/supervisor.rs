@@ -130,15 +130,16 @@ impl<'a> Supervisor<'a> {
             ("TENURE_NAMESPACE", grant.namespace().to_owned()),
             ("TENURE_HOLDER", self.holder.clone()),
             // A `tenure` started by the command cannot see our flags.
-            ("TENURE_ENDPOINTS", self.args.reach.endpoints()),
+            ("TENURE_ENDPOINTS", self.args.cluster.endpoints()),
         ];
         // Paths that are not UTF-8 are skipped; the command inherits those variables unchanged.
-        let paths = self.args.reach.credentials.environment();
+        let paths = self.args.cluster.credentials.environment();
         let paths = paths.filter_map(|(name, path)| Some((name, path.to_str()?.to_owned())));
         let set = variables.into_iter().chain(paths).map(|(name, value)| (name.to_owned(), Some(value)));
         // TENURE_TOKEN now holds the fencing token, which scripts print. The secret therefore goes
         // in a separate variable.
-        set.chain([(credentials::CREDENTIAL.to_owned(), self.args.reach.credentials.credential())]).collect()
+        set.chain([(credentials::CREDENTIAL.to_owned(), self.args.cluster.credentials.credential())])
+            .collect()
     }
 
     /// Sends a changed `safe_until` to the guardian, unless the command is being stopped.
@@ -285,7 +286,7 @@ async fn release_in_new_session(args: &Run, session: &Session, guard: &Guard) ->
         instance: Some(session.instance()),
         deadline_ms: None,
     };
-    let another = args.reach.connect().await?;
+    let another = args.cluster.connect().await?;
     another.call(api::Call::Release(release), RELEASE_MAX).await?;
     Ok(())
 }
