@@ -18,11 +18,11 @@ use crate::shell::quoted_path;
 #[derive(Debug, Args)]
 pub(crate) struct Ca {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Step 1: create new CAs, and trust them in addition to the old ones.
     Add(Folder),
     /// Step 2: sign new certificates with the new CAs.
@@ -39,8 +39,8 @@ struct Folder {
 }
 
 pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
-    match &args.verb {
-        Verb::Add(Folder { folder }) => {
+    match &args.command {
+        Command::Add(Folder { folder }) => {
             add_authorities(folder)?;
             let dir = quoted_path(folder);
             say(format!(
@@ -50,7 +50,7 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
             ));
             write_out(format!("  tenure ca switch {dir}\n").as_bytes())?;
         }
-        Verb::Switch(Folder { folder }) => {
+        Command::Switch(Folder { folder }) => {
             switch_authorities(folder)?;
             let dir = quoted_path(folder);
             say("The new CAs now sign certificates. Replace the certificates of every member and \
@@ -64,7 +64,7 @@ pub(crate) fn ca(args: &Ca) -> Result<Exit, Failure> {
                 .as_bytes(),
             )?;
         }
-        Verb::Retire(Folder { folder }) => {
+        Command::Retire(Folder { folder }) => {
             retire_authorities(folder)?;
             let dir = quoted_path(folder);
             say(format!(

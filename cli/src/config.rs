@@ -15,11 +15,11 @@ const TITLES: &[&str] = &["LINE", "MISTAKE"];
 #[derive(Debug, Args)]
 pub(crate) struct Config {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// List every mistake in a configuration file; the exit code is 2 if there are any.
     ///
     /// Also reads the certificates and keys that the file names. Flags and TENURE_… variables are
@@ -37,7 +37,7 @@ enum Verb {
 
 impl Config {
     pub(crate) fn json(&self) -> bool {
-        let Verb::Check { json, .. } = &self.verb;
+        let Command::Check { json, .. } = &self.command;
         json.json
     }
 }
@@ -56,7 +56,7 @@ struct Shown {
 }
 
 pub(crate) fn config(args: &Config) -> Result<Exit, Failure> {
-    let Verb::Check { file, json } = &args.verb;
+    let Command::Check { file, json } = &args.command;
     check(file, *json)
 }
 

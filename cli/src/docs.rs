@@ -17,7 +17,7 @@ pub(crate) struct Completions {
 #[derive(Debug, Args)]
 pub(crate) struct Man {
     /// The command [default: the overview page].
-    verb: Option<String>,
+    command: Option<String>,
 }
 
 pub(crate) fn completions(args: &Completions) -> Result<Exit, Failure> {
@@ -29,13 +29,13 @@ pub(crate) fn completions(args: &Completions) -> Result<Exit, Failure> {
 pub(crate) fn man(args: &Man) -> Result<Exit, Failure> {
     let mut tenure = crate::Cli::command();
     tenure.build();
-    let page = match &args.verb {
+    let page = match &args.command {
         None => tenure,
-        Some(verb) => {
-            let found = tenure.find_subcommand(verb).cloned();
+        Some(command) => {
+            let found = tenure.find_subcommand(command).cloned();
             found.ok_or_else(|| {
-                let verb = crate::exit::quoted(verb);
-                Failure::usage(format!("unknown command {verb}; `tenure --help` lists the commands"))
+                let command = crate::exit::quoted(command);
+                Failure::usage(format!("unknown command {command}; `tenure --help` lists the commands"))
             })?
         }
     };

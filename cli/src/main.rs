@@ -83,11 +83,11 @@ use crate::usage::Parsed;
 #[command(name = "tenure", version, arg_required_else_help = true, subcommand_required = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     Serve(serve::Serve),
     DevCluster(dev_cluster::DevCluster),
     Init(init::Init),
@@ -142,97 +142,98 @@ fn main() -> ExitCode {
         }
         Parsed::Wrong(failure) => return end(Err(failure), wants_json),
     };
-    let json = cli.verb.json();
-    warn_of_misspelt_variables(&cli.verb);
-    end(cli.verb.run(), json)
+    let json = cli.command.json();
+    warn_of_misspelt_variables(&cli.command);
+    end(cli.command.run(), json)
 }
 
 /// `serve` rejects misspelt variables itself, because it could run misconfigured for months. Other
 /// commands only warn.
-fn warn_of_misspelt_variables(verb: &Verb) {
+fn warn_of_misspelt_variables(command: &Command) {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    if let (Some((name, meant)), false) = (server::misspelt_env(names), matches!(verb, Verb::Serve(_))) {
+    if let (Some((name, meant)), false) = (server::misspelt_env(names), matches!(command, Command::Serve(_)))
+    {
         say(format!("ignoring unknown variable {}; did you mean {meant}?", quoted(&name)));
     }
 }
 
-impl Verb {
+impl Command {
     fn run(&self) -> Result<Exit, Failure> {
         match self {
-            Verb::Serve(args) => serve::serve(args),
-            Verb::DevCluster(args) => dev_cluster::dev_cluster(args),
-            Verb::Init(args) => init::init(args),
-            Verb::Ca(args) => ca::ca(args),
-            Verb::Config(args) => config::config(args),
-            Verb::Join(args) => join::join(args),
-            Verb::Claim(args) => lease_commands::claim(args),
-            Verb::Extend(args) => lease_commands::extend(args),
-            Verb::Release(args) => lease_commands::release(args),
-            Verb::Acquire(args) => acquire::acquire(args),
-            Verb::Wait(args) => wait::wait(args),
-            Verb::Transfer(args) => admin_commands::transfer(args),
-            Verb::Revoke(args) => admin_commands::revoke(args),
-            Verb::Pin(args) => admin_commands::pin(args),
-            Verb::Unpin(args) => admin_commands::unpin(args),
-            Verb::Get(args) => read_commands::get(args),
-            Verb::List(args) => read_commands::list(args),
-            Verb::Count(args) => read_commands::count(args),
-            Verb::Members(args) => members::members(args),
-            Verb::Token(args) => token::token(args),
-            Verb::Namespace(args) => namespace::namespace(args),
-            Verb::Run(args) => run::run(args),
-            Verb::Watch(args) => watch_commands::watch(args),
-            Verb::History(args) => watch_commands::history(args),
-            Verb::Check(args) => watch_commands::check(args),
-            Verb::Backup(args) => backup::backup(args),
-            Verb::Restore(args) => restore::restore(args),
-            Verb::Recover(args) => recover::recover(args),
-            Verb::Juju(args) => juju::juju(args),
-            Verb::Report(args) => report::report(args),
-            Verb::Claimer(args) => claimer::run(args),
-            Verb::Bench(args) => bench::bench(args),
-            Verb::Completions(args) => docs::completions(args),
-            Verb::Man(args) => docs::man(args),
+            Command::Serve(args) => serve::serve(args),
+            Command::DevCluster(args) => dev_cluster::dev_cluster(args),
+            Command::Init(args) => init::init(args),
+            Command::Ca(args) => ca::ca(args),
+            Command::Config(args) => config::config(args),
+            Command::Join(args) => join::join(args),
+            Command::Claim(args) => lease_commands::claim(args),
+            Command::Extend(args) => lease_commands::extend(args),
+            Command::Release(args) => lease_commands::release(args),
+            Command::Acquire(args) => acquire::acquire(args),
+            Command::Wait(args) => wait::wait(args),
+            Command::Transfer(args) => admin_commands::transfer(args),
+            Command::Revoke(args) => admin_commands::revoke(args),
+            Command::Pin(args) => admin_commands::pin(args),
+            Command::Unpin(args) => admin_commands::unpin(args),
+            Command::Get(args) => read_commands::get(args),
+            Command::List(args) => read_commands::list(args),
+            Command::Count(args) => read_commands::count(args),
+            Command::Members(args) => members::members(args),
+            Command::Token(args) => token::token(args),
+            Command::Namespace(args) => namespace::namespace(args),
+            Command::Run(args) => run::run(args),
+            Command::Watch(args) => watch_commands::watch(args),
+            Command::History(args) => watch_commands::history(args),
+            Command::Check(args) => watch_commands::check(args),
+            Command::Backup(args) => backup::backup(args),
+            Command::Restore(args) => restore::restore(args),
+            Command::Recover(args) => recover::recover(args),
+            Command::Juju(args) => juju::juju(args),
+            Command::Report(args) => report::report(args),
+            Command::Claimer(args) => claimer::run(args),
+            Command::Bench(args) => bench::bench(args),
+            Command::Completions(args) => docs::completions(args),
+            Command::Man(args) => docs::man(args),
         }
     }
 
     /// Whether to also print a failure as JSON on stdout.
     fn json(&self) -> bool {
         match self {
-            Verb::DevCluster(args) => args.json.json,
-            Verb::Join(args) => args.json.json,
-            Verb::Config(args) => args.json(),
-            Verb::Claim(args) => args.json.json,
-            Verb::Extend(args) => args.json.json,
-            Verb::Release(args) => args.json.json,
-            Verb::Acquire(args) => args.json.json,
-            Verb::Wait(args) => args.json.json,
-            Verb::Transfer(args) => args.json.json,
-            Verb::Revoke(args) => args.json.json,
-            Verb::Pin(args) => args.json.json,
-            Verb::Unpin(args) => args.json.json,
-            Verb::Get(args) => args.json.json,
-            Verb::List(args) => args.json.json,
-            Verb::Count(args) => args.json.json,
-            Verb::Members(args) => args.json(),
-            Verb::Token(args) => args.json(),
-            Verb::Namespace(args) => args.json(),
-            Verb::Watch(args) => args.json.json,
-            Verb::History(args) => args.json.json,
-            Verb::Check(args) => args.json.json,
-            Verb::Backup(args) => args.json.json,
-            Verb::Restore(args) => args.json.json,
-            Verb::Recover(args) => args.json.json,
-            Verb::Juju(args) => args.json(),
-            Verb::Serve(_)
-            | Verb::Init(_)
-            | Verb::Ca(_)
-            | Verb::Run(_)
-            | Verb::Report(_)
-            | Verb::Claimer(_)
-            | Verb::Bench(_)
-            | Verb::Completions(_)
-            | Verb::Man(_) => false,
+            Command::DevCluster(args) => args.json.json,
+            Command::Join(args) => args.json.json,
+            Command::Config(args) => args.json(),
+            Command::Claim(args) => args.json.json,
+            Command::Extend(args) => args.json.json,
+            Command::Release(args) => args.json.json,
+            Command::Acquire(args) => args.json.json,
+            Command::Wait(args) => args.json.json,
+            Command::Transfer(args) => args.json.json,
+            Command::Revoke(args) => args.json.json,
+            Command::Pin(args) => args.json.json,
+            Command::Unpin(args) => args.json.json,
+            Command::Get(args) => args.json.json,
+            Command::List(args) => args.json.json,
+            Command::Count(args) => args.json.json,
+            Command::Members(args) => args.json(),
+            Command::Token(args) => args.json(),
+            Command::Namespace(args) => args.json(),
+            Command::Watch(args) => args.json.json,
+            Command::History(args) => args.json.json,
+            Command::Check(args) => args.json.json,
+            Command::Backup(args) => args.json.json,
+            Command::Restore(args) => args.json.json,
+            Command::Recover(args) => args.json.json,
+            Command::Juju(args) => args.json(),
+            Command::Serve(_)
+            | Command::Init(_)
+            | Command::Ca(_)
+            | Command::Run(_)
+            | Command::Report(_)
+            | Command::Claimer(_)
+            | Command::Bench(_)
+            | Command::Completions(_)
+            | Command::Man(_) => false,
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::read_commands::report_stale;
 #[derive(Debug, Args)]
 pub(crate) struct Members {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 /// The default of `--expires`.
@@ -30,7 +30,7 @@ const _: () =
     assert!(JOIN_TOKEN_LIFE_DEFAULT.as_millis() == 60 * 60 * 1_000, "must match the default of --expires");
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// List the members as the leader sees them.
     ///
     /// Columns: ID; PART (leader, voter or observer, and whether it is draining); ADDRESS (for
@@ -136,21 +136,23 @@ impl Members {
     }
 
     fn asked(&self) -> (&Reached, Option<MemberChange>) {
-        match &self.verb {
-            Verb::List { reached, .. } | Verb::Invite { reached, .. } => (reached, None),
-            Verb::Add { id, address, reached } => {
+        match &self.command {
+            Command::List { reached, .. } | Command::Invite { reached, .. } => (reached, None),
+            Command::Add { id, address, reached } => {
                 (reached, Some(MemberChange::Add { id: *id, address: address.clone() }))
             }
-            Verb::Promote { ids, reached } => (reached, Some(MemberChange::Promote { ids: ids.clone() })),
-            Verb::Remove { ids, reached } => (reached, Some(MemberChange::Remove { ids: ids.clone() })),
-            Verb::Replace { old, new, reached } => {
+            Command::Promote { ids, reached } => (reached, Some(MemberChange::Promote { ids: ids.clone() })),
+            Command::Remove { ids, reached } => (reached, Some(MemberChange::Remove { ids: ids.clone() })),
+            Command::Replace { old, new, reached } => {
                 (reached, Some(MemberChange::Replace { old: *old, new: *new }))
             }
-            Verb::SetAddress { id, address, reached } => {
+            Command::SetAddress { id, address, reached } => {
                 (reached, Some(MemberChange::SetAddress { id: *id, address: address.clone() }))
             }
-            Verb::Drain { id, end, reached } => (reached, Some(MemberChange::Drain { id: *id, end: *end })),
-            Verb::TransferLeadership { to, reached } => {
+            Command::Drain { id, end, reached } => {
+                (reached, Some(MemberChange::Drain { id: *id, end: *end }))
+            }
+            Command::TransferLeadership { to, reached } => {
                 (reached, Some(MemberChange::TransferLeadership { to: *to }))
             }
         }
@@ -159,14 +161,14 @@ impl Members {
 
 pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
     let (reached, change) = args.asked();
-    if let Verb::Invite { id, expires, .. } = &args.verb {
+    if let Command::Invite { id, expires, .. } = &args.command {
         return invite::invite(*id, *expires, &reached.way, reached.json);
     }
-    let stale = matches!(args.verb, Verb::List { stale: true, .. });
+    let stale = matches!(args.command, Command::List { stale: true, .. });
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });
     let done = reached.way.call_with_remedy(call, ". Check with `tenure members list`");
     let done = done.map_err(|mut failure| {
-        if failure.code == api::Code::NoLeader.as_str() && matches!(args.verb, Verb::List { .. }) {
+        if failure.code == api::Code::NoLeader.as_str() && matches!(args.command, Command::List { .. }) {
             failure.message.push_str("; or use --stale for one member's local view");
         }
         failure

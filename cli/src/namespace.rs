@@ -14,11 +14,11 @@ use crate::parse;
 #[derive(Debug, Args)]
 pub(crate) struct Namespace {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// List the namespaces with non-default limits.
     List {
         #[command(flatten)]
@@ -55,16 +55,25 @@ enum Verb {
 
 impl Namespace {
     pub(crate) fn json(&self) -> bool {
-        let (Verb::List { reached } | Verb::Set { reached, .. }) = &self.verb;
+        let (Command::List { reached } | Command::Set { reached, .. }) = &self.command;
         reached.json.json
     }
 }
 
 pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
     let millis = |time: &Option<Duration>| time.map(|time| time.as_millis() as u64);
-    let (reached, change) = match &args.verb {
-        Verb::List { reached } => (reached, None),
-        Verb::Set { namespace, ttl_min, ttl_max, cooldown, leases_max, history_max, defaults, reached } => {
+    let (reached, change) = match &args.command {
+        Command::List { reached } => (reached, None),
+        Command::Set {
+            namespace,
+            ttl_min,
+            ttl_max,
+            cooldown,
+            leases_max,
+            history_max,
+            defaults,
+            reached,
+        } => {
             let change = NamespaceChange {
                 namespace: namespace.clone(),
                 from_defaults: *defaults,

@@ -24,11 +24,11 @@ const ROLES: [&str; 6] = ["unit", "app-admin", "reader", "operator", "auditor", 
 #[derive(Debug, Args)]
 pub(crate) struct Token {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Create a bearer token and print it. It cannot be shown again.
     ///
     /// A unit can claim, extend and wait for its own leases, under its own name only. For example,
@@ -91,11 +91,11 @@ enum Verb {
 
 impl Token {
     pub(crate) fn json(&self) -> bool {
-        match &self.verb {
-            Verb::Create { reached, .. }
-            | Verb::List { reached }
-            | Verb::Revoke { reached, .. }
-            | Verb::Forget { reached, .. } => reached.json.json,
+        match &self.command {
+            Command::Create { reached, .. }
+            | Command::List { reached }
+            | Command::Revoke { reached, .. }
+            | Command::Forget { reached, .. } => reached.json.json,
         }
     }
 }
@@ -109,19 +109,19 @@ struct Made<'a> {
 }
 
 pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
-    match &args.verb {
-        Verb::List { reached } => show(&ask(reached, None)?, reached.json),
-        Verb::Revoke { id, reached } => {
+    match &args.command {
+        Command::List { reached } => show(&ask(reached, None)?, reached.json),
+        Command::Revoke { id, reached } => {
             ask(reached, Some(TokenChange::Revoke { id: id.clone() }))?;
             say(format!("revoked token {id}"));
             Ok(Exit::Done)
         }
-        Verb::Forget { id, reached } => {
+        Command::Forget { id, reached } => {
             ask(reached, Some(TokenChange::Forget { id: id.clone() }))?;
             say(format!("removed token {id}; it is no longer valid"));
             Ok(Exit::Done)
         }
-        Verb::Create { principal, role, namespace, lease, expires, claims_per_second, out, reached } => {
+        Command::Create { principal, role, namespace, lease, expires, claims_per_second, out, reached } => {
             let secret = Secret::draw();
             // Save the secret first, so that a write error does not leave a valid but unusable
             // token.

@@ -55,7 +55,7 @@ pub(crate) fn is_given(flag: &str) -> bool {
 /// Whether a possibly invalid command line asks for JSON. For the load tools, `--json` names a file
 /// instead.
 pub(crate) fn wants_json(args: &[OsString]) -> bool {
-    let of_load_tool = args.get(1).is_some_and(|verb| verb == "claimer" || verb == "bench");
+    let of_load_tool = args.get(1).is_some_and(|command| command == "claimer" || command == "bench");
     !of_load_tool && !occurrences("--json", false, args).is_empty()
 }
 
@@ -81,8 +81,8 @@ fn worded(error: &Error, args: &[OsString]) -> Failure {
         }
         None => {
             let unknown = invalid_arg.filter(|_| error.kind() == ErrorKind::UnknownArgument);
-            let verb = context(error, ContextKind::InvalidSubcommand);
-            let meant = unknown.and_then(|arg| meant(&arg, args)).or_else(|| synonym(&verb?));
+            let command = context(error, ContextKind::InvalidSubcommand);
+            let meant = unknown.and_then(|arg| meant(&arg, args)).or_else(|| synonym(&command?));
             Failure::usage(meant.unwrap_or_else(|| claps_words(error, args)))
         }
     }
@@ -90,8 +90,8 @@ fn worded(error: &Error, args: &[OsString]) -> Failure {
 
 /// Explains common mistakes for which clap has no useful suggestion.
 fn meant(arg: &str, args: &[OsString]) -> Option<String> {
-    let verb = args.get(1)?.to_str()?;
-    match (verb, plain(arg)) {
+    let command = args.get(1)?.to_str()?;
+    match (command, plain(arg)) {
         ("revoke" | "pin", "--reason") => {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }
@@ -105,8 +105,8 @@ fn meant(arg: &str, args: &[OsString]) -> Option<String> {
 
 /// Maps the command names of other services to ours. clap suggests by spelling, and would offer
 /// `revoke` for `renew`.
-fn synonym(verb: &str) -> Option<String> {
-    let remedy = match verb {
+fn synonym(command: &str) -> Option<String> {
+    let remedy = match command {
         "renew" | "refresh" | "keepalive" | "keep-alive" => {
             "`tenure extend` renews a lease, and `tenure init --renew` renews a member's certificates"
         }
@@ -116,7 +116,7 @@ fn synonym(verb: &str) -> Option<String> {
         "unlock" | "free" | "drop" => "`tenure release` ends a grant",
         _ => return None,
     };
-    Some(format!("unknown command {verb}: {remedy}"))
+    Some(format!("unknown command {command}: {remedy}"))
 }
 
 /// Flags with secret values, which messages must not quote.
