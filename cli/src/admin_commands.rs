@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::connect::{NamespaceArgs, host, misfit, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::millis;
-use crate::output::{JsonFlag, Of, format_millis, print_done, say};
+use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
 use crate::parse;
 
 const ENTITY_REMEDY: &str = "give the pin's owner with --entity, or omit the flag to use the host name";
@@ -144,10 +144,16 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
                 "ending".to_owned(),
                 format_millis(ending.remaining_ms),
             ];
-            let deed = format!("lease {} was revoked, token {}", args.name, ending.token);
+            let summary = format!("lease {} was revoked, token {}", args.name, ending.token);
             let revoked = RevokeOutput { ending: true, reply: &ending };
-            let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &revoked };
-            print_done(args.json.format(), &["TOKEN", "NAME", "STATE", "REMAINING"], &[row], &of, &deed)?;
+            let output = LeaseReply { namespace: &args.cluster.namespace, name: &args.name, reply: &revoked };
+            print_done(
+                args.json.format(),
+                &["TOKEN", "NAME", "STATE", "REMAINING"],
+                &[row],
+                &output,
+                &summary,
+            )?;
             Ok(Exit::Done)
         }
         _ => Err(misfit()),
@@ -239,9 +245,9 @@ fn print_end(
     state: &str,
 ) -> Result<Exit, Failure> {
     let row = vec![token.to_string(), name.to_owned(), state.to_owned()];
-    let deed = format!("lease {name} was {state}, token {token}");
-    let of = Of { namespace, name, reply };
-    print_done(json.format(), &["TOKEN", "NAME", "STATE"], &[row], &of, &deed)?;
+    let summary = format!("lease {name} was {state}, token {token}");
+    let output = LeaseReply { namespace, name, reply };
+    print_done(json.format(), &["TOKEN", "NAME", "STATE"], &[row], &output, &summary)?;
     Ok(Exit::Done)
 }
 
@@ -253,12 +259,12 @@ fn print_pin(
     (state, more): (&str, Value),
 ) -> Result<Exit, Failure> {
     let Reply::Done = reply else { return Err(misfit()) };
-    let deed = format!("lease {name} was {state} by {entity}");
+    let summary = format!("lease {name} was {state} by {entity}");
     let mut body = json!({"namespace": namespace, "name": name, "entity": entity, "state": state});
     if let (Value::Object(body), Value::Object(more)) = (&mut body, more) {
         body.extend(more);
     }
     let row = vec![name.to_owned(), entity, state.to_owned()];
-    print_done(json.format(), &["NAME", "ENTITY", "STATE"], &[row], &body, &deed)?;
+    print_done(json.format(), &["NAME", "ENTITY", "STATE"], &[row], &body, &summary)?;
     Ok(Exit::Done)
 }

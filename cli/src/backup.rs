@@ -19,7 +19,7 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, print, say};
 
 /// The download fails if the member sends nothing for this long.
-const SILENT_MAX: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 const TITLES: &[&str] = &["FILE", "CLUSTER", "REVISION", "HELD", "BYTES"];
 
@@ -47,7 +47,7 @@ pub(crate) struct Backup {
 
 /// The summary of a backup, for `--json`.
 #[derive(Debug, Serialize)]
-struct Held {
+struct BackupSummary {
     file: String,
     cluster: String,
     member: String,
@@ -66,74 +66,74 @@ pub(crate) fn backup(args: &Backup) -> Result<Exit, Failure> {
         }
         (true, false) => {
             let backup = server::read_backup(&args.file)?;
-            tell(args, &held(&args.file, &backup))?;
+            print_summary(args, &summarize(&args.file, &backup))?;
             Ok(Exit::Done)
         }
-        (false, true) => keep_on_stdout(args),
-        (false, false) => keep_in_file(args),
+        (false, true) => save_to_stdout(args),
+        (false, false) => save_to_file(args),
     }
 }
 
-fn keep_in_file(args: &Backup) -> Result<Exit, Failure> {
+fn save_to_file(args: &Backup) -> Result<Exit, Failure> {
     // Fail before the download. The final rename checks again, atomically.
     if args.file.symlink_metadata().is_ok() {
-        return Err(there_already(&args.file));
+        return Err(already_exists(&args.file));
     }
     let folder = match args.file.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),
     };
-    let unwritten = |error: &io::Error| unwritten(&args.file, error);
-    let aside = tempfile::Builder::new().prefix(".tenure-backup-").suffix(".tmp").tempfile_in(folder);
-    let mut aside = aside.map_err(|error| unwritten(&error))?;
-    take(args, aside.as_file_mut())?;
-    let backup = server::read_backup(aside.path())?;
-    aside.as_file().sync_all().map_err(|error| unwritten(&error))?;
-    name(aside, &args.file)?;
-    File::open(folder).and_then(|folder| folder.sync_all()).map_err(|error| unwritten(&error))?;
-    tell(args, &held(&args.file, &backup))?;
+    let write_error = |error: &io::Error| write_error(&args.file, error);
+    let temporary = tempfile::Builder::new().prefix(".tenure-backup-").suffix(".tmp").tempfile_in(folder);
+    let mut temporary = temporary.map_err(|error| write_error(&error))?;
+    download(args, temporary.as_file_mut())?;
+    let backup = server::read_backup(temporary.path())?;
+    temporary.as_file().sync_all().map_err(|error| write_error(&error))?;
+    persist(temporary, &args.file)?;
+    File::open(folder).and_then(|folder| folder.sync_all()).map_err(|error| write_error(&error))?;
+    print_summary(args, &summarize(&args.file, &backup))?;
     Ok(Exit::Done)
 }
 
-fn name(aside: NamedTempFile, file: &Path) -> Result<(), Failure> {
-    match aside.persist_noclobber(file) {
+fn persist(temporary: NamedTempFile, file: &Path) -> Result<(), Failure> {
+    match temporary.persist_noclobber(file) {
         Ok(_) => Ok(()),
-        Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Err(there_already(file)),
-        Err(error) => Err(unwritten(file, &error.error)),
+        Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Err(already_exists(file)),
+        Err(error) => Err(write_error(file, &error.error)),
     }
 }
 
 /// Goes through a temporary file, so that only a verified backup reaches the pipe.
-fn keep_on_stdout(args: &Backup) -> Result<Exit, Failure> {
-    let unwritten = |error: io::Error| unwritten(&std::env::temp_dir(), &error);
-    let mut aside = NamedTempFile::new().map_err(unwritten)?;
-    take(args, aside.as_file_mut())?;
-    let backup = server::read_backup(aside.path())?;
-    aside.as_file_mut().rewind().map_err(unwritten)?;
+fn save_to_stdout(args: &Backup) -> Result<Exit, Failure> {
+    let write_error = |error: io::Error| write_error(&std::env::temp_dir(), &error);
+    let mut temporary = NamedTempFile::new().map_err(write_error)?;
+    download(args, temporary.as_file_mut())?;
+    let backup = server::read_backup(temporary.path())?;
+    temporary.as_file_mut().rewind().map_err(write_error)?;
     let mut out = io::stdout().lock();
-    io::copy(&mut aside.as_file().take(backup.bytes()), &mut out).and_then(|_| out.flush())?;
-    say(row(&held(Path::new("-"), &backup)).join("\t"));
+    io::copy(&mut temporary.as_file().take(backup.bytes()), &mut out).and_then(|_| out.flush())?;
+    say(row(&summarize(Path::new("-"), &backup)).join("\t"));
     Ok(Exit::Done)
 }
 
 /// Downloads a backup into a file.
-fn take(args: &Backup, into: &mut File) -> Result<(), Failure> {
+fn download(args: &Backup, into: &mut File) -> Result<(), Failure> {
     runtime()?.block_on(async {
         let mut fetched = args.cluster.fetch("/v1/backup").await?;
         let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
-        while let Some(piece) = fetched.piece(SILENT_MAX).await.map_err(broken)? {
-            into.write_all(&piece).map_err(|error| unwritten(&args.file, &error))?;
+        while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {
+            into.write_all(&piece).map_err(|error| write_error(&args.file, &error))?;
         }
         Ok(())
     })
 }
 
-fn there_already(file: &Path) -> Failure {
+fn already_exists(file: &Path) -> Failure {
     let file = quoted(&file.display().to_string());
     Failure::usage(format!("{file} already exists; nothing was changed. Choose another name"))
 }
 
-fn unwritten(file: &Path, error: &io::Error) -> Failure {
+fn write_error(file: &Path, error: &io::Error) -> Failure {
     let file = quoted(&file.display().to_string());
     let message =
         format!("cannot write the backup to {file}: {error}; choose a writable folder with enough space");
@@ -145,8 +145,8 @@ fn unwritten(file: &Path, error: &io::Error) -> Failure {
     }
 }
 
-fn held(file: &Path, backup: &server::Backup) -> Held {
-    Held {
+fn summarize(file: &Path, backup: &server::Backup) -> BackupSummary {
+    BackupSummary {
         file: file.display().to_string(),
         cluster: format!("{:032x}", backup.cluster()),
         member: backup.member().to_string(),
@@ -158,11 +158,11 @@ fn held(file: &Path, backup: &server::Backup) -> Held {
     }
 }
 
-fn row(held: &Held) -> Vec<String> {
-    let (file, cluster, revision) = (held.file.clone(), held.cluster.clone(), held.revision.clone());
-    vec![file, cluster, revision, held.held.to_string(), held.bytes.to_string()]
+fn row(summary: &BackupSummary) -> Vec<String> {
+    let (file, cluster, revision) = (summary.file.clone(), summary.cluster.clone(), summary.revision.clone());
+    vec![file, cluster, revision, summary.held.to_string(), summary.bytes.to_string()]
 }
 
-fn tell(args: &Backup, held: &Held) -> io::Result<()> {
-    print(args.json.format(), TITLES, &[row(held)], held)
+fn print_summary(args: &Backup, summary: &BackupSummary) -> io::Result<()> {
+    print(args.json.format(), TITLES, &[row(summary)], summary)
 }

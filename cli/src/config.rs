@@ -44,12 +44,12 @@ impl Config {
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
-struct Checked {
-    mistakes: Vec<Shown>,
+struct CheckOutput {
+    mistakes: Vec<MistakeOutput>,
 }
 
 #[derive(Debug, Serialize)]
-struct Shown {
+struct MistakeOutput {
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
     message: String,
@@ -67,10 +67,12 @@ fn check(file: &Path, json: JsonFlag) -> Result<Exit, Failure> {
     if mistakes.len() < all {
         say("the file sets no data folder: set `data`, or start the member with --data DIR or TENURE_DATA");
     }
-    let mistakes: Vec<Shown> = mistakes.iter().map(shown).collect();
-    let row = |it: &Shown| vec![it.line.map_or("-".to_owned(), |line| line.to_string()), it.message.clone()];
+    let mistakes: Vec<MistakeOutput> = mistakes.iter().map(to_output).collect();
+    let row = |it: &MistakeOutput| {
+        vec![it.line.map_or("-".to_owned(), |line| line.to_string()), it.message.clone()]
+    };
     let rows: Vec<Vec<String>> = mistakes.iter().map(row).collect();
-    let found = Checked { mistakes };
+    let found = CheckOutput { mistakes };
     if !rows.is_empty() || json.json {
         print(json.format(), TITLES, &rows, &found)?;
     }
@@ -83,11 +85,11 @@ fn check(file: &Path, json: JsonFlag) -> Result<Exit, Failure> {
     Ok(if rows.is_empty() { Exit::Done } else { Exit::Usage })
 }
 
-fn shown(mistake: &Mistake) -> Shown {
+fn to_output(mistake: &Mistake) -> MistakeOutput {
     let line = mistake.at.as_ref().and_then(|origin| origin.line());
     let message = mistake.error.to_string();
     // The line number has its own column.
     let place = mistake.at.as_ref().map(|origin| format!("{origin}: "));
     let message = place.and_then(|place| message.strip_prefix(&place)).unwrap_or(&message);
-    Shown { line, message: escaped(&input::secret::hidden(message)) }
+    MistakeOutput { line, message: escaped(&input::secret::hidden(message)) }
 }

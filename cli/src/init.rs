@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{FOLDER_DEFAULT, Further, Host, Init as Making, InitError, Made, Renew};
+use server::{FOLDER_DEFAULT, Further, Host, Init as InitParams, InitError, Made, Renew};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
@@ -71,10 +71,10 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
         (Some(from), Some(node), _) if args.renew => renewed(args, node, from),
         (Some(from), Some(node), _) => {
             let further = if args.join { Further::Joins } else { Further::New };
-            member(&args.making(Some(node.to_string())).member(node, from, further)?, further)
+            member(&args.params(Some(node.to_string())).member(node, from, further)?, further)
         }
         (Some(from), None, Some(name)) => {
-            let folder = args.making(Some(name.clone())).folder;
+            let folder = args.params(Some(name.clone())).folder;
             server::init_operator(name, &folder, from)?;
             operator(&folder, name)
         }
@@ -83,7 +83,7 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
         )),
         (None, _, name) => {
             let voters = args.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
-            cluster(&args.making(None).cluster(name.as_deref().unwrap_or(OPERATOR_DEFAULT), voters)?)
+            cluster(&args.params(None).cluster(name.as_deref().unwrap_or(OPERATOR_DEFAULT), voters)?)
         }
     }
 }
@@ -97,8 +97,8 @@ impl Init {
         self.folder.clone().unwrap_or_else(default)
     }
 
-    fn making(&self, of: Option<String>) -> Making {
-        Making {
+    fn params(&self, of: Option<String>) -> InitParams {
+        InitParams {
             folder: self.folder(of),
             hosts: if self.hosts.is_empty() { hosts_default() } else { self.hosts.clone() },
             // The default hosts include this machine's name, which must not open the port to the

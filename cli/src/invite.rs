@@ -16,29 +16,37 @@ use crate::output::{JsonFlag, print, say};
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
-struct Invited {
+struct InviteOutput {
     member: String,
     token: String,
     expires_in_ms: u64,
 }
 
 /// Creates and prints a join token for member `id`.
-pub(crate) fn invite(id: u64, life: Duration, way: &ClusterArgs, json: JsonFlag) -> Result<Exit, Failure> {
+pub(crate) fn invite(
+    id: u64,
+    lifetime: Duration,
+    way: &ClusterArgs,
+    json: JsonFlag,
+) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
     let Reply::Members(members) = way.call(call)? else { return Err(misfit()) };
     check(id, &members)?;
     let cluster = u128::from_str_radix(&members.cluster, 16).map_err(|_| misfit())?;
-    let until = server::wall_seconds() + life.as_secs();
+    let until = server::wall_seconds() + lifetime.as_secs();
     let voters = members.members.iter().filter(|member| member.voter);
     let voters = voters.map(|member| (member.id, member.address.clone())).collect();
     let token = JoinToken::new(cluster, id, until, &members.peer_ca, voters)
         .map_err(|error| refused(error.to_string()))?;
-    let invited =
-        Invited { member: id.to_string(), token: token.to_string(), expires_in_ms: life.as_millis() as u64 };
-    print(json.format(), &["TOKEN"], &[vec![invited.token.clone()]], &invited)?;
+    let output = InviteOutput {
+        member: id.to_string(),
+        token: token.to_string(),
+        expires_in_ms: lifetime.as_millis() as u64,
+    };
+    print(json.format(), &["TOKEN"], &[vec![output.token.clone()]], &output)?;
     say(format!(
         "The token lets member {id} join once, within {}. Run on its machine:",
-        GoDuration::from(life)
+        GoDuration::from(lifetime)
     ));
     let at = if members.peer_ca.is_empty() { "--data DIR" } else { "--config tenure.toml" };
     say(format!("  tenure join {at} --address HOST:PORT --token TOKEN"));

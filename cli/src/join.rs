@@ -55,7 +55,7 @@ pub(crate) struct Join {
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct JoinOutput {
     member: String,
     cluster: String,
     data: String,
@@ -77,13 +77,13 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
         config,
         patience: args.patience,
     })?;
-    let shown = Shown {
+    let output = JoinOutput {
         member: member.to_string(),
         cluster: format!("{cluster:032x}"),
         data: data.display().to_string(),
     };
-    let row = vec![shown.member.clone(), shown.cluster.clone(), shown.data.clone()];
-    print(args.json.format(), TITLES, &[row], &shown)?;
+    let row = vec![output.member.clone(), output.cluster.clone(), output.data.clone()];
+    print(args.json.format(), TITLES, &[row], &output)?;
     match is_served {
         true => say("joined as an observer; the server is already running and needs no restart"),
         false => say(format!(

@@ -8,7 +8,7 @@ use clap::Args;
 use crate::claim_args::ClaimArgs;
 use crate::connect::{NamespaceArgs, misfit, runtime};
 use crate::exit::{Exit, Failure};
-use crate::output::{JsonFlag, Of, format_millis, print_done, say};
+use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
 use crate::parse;
 use crate::still_held::with_pins;
 use crate::unknown_outcome;
@@ -119,9 +119,10 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
     match reply.map_err(|failure| with_current_holder(failure, args))? {
         Reply::Released(released) => {
             let row = vec![released.token.to_string(), args.name.clone(), "released".to_owned()];
-            let deed = format!("lease {} was released, token {}", args.name, released.token);
-            let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &released };
-            print_done(args.json.format(), &["TOKEN", "NAME", "STATE"], &[row], &of, &deed)?;
+            let summary = format!("lease {} was released, token {}", args.name, released.token);
+            let output =
+                LeaseReply { namespace: &args.cluster.namespace, name: &args.name, reply: &released };
+            print_done(args.json.format(), &["TOKEN", "NAME", "STATE"], &[row], &output, &summary)?;
             Ok(Exit::Done)
         }
         _ => Err(misfit()),
@@ -154,8 +155,8 @@ pub(crate) fn print_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Ex
     if !grant.confirmed {
         say("the grant is not confirmed yet: extend it before you act on it");
     }
-    let deed = format!("lease {} was {done}, token {}", grant.name, grant.token);
-    print_done(json.format(), &["TOKEN", "NAME", "TTL", "HOLD"], &[row(&grant)], &grant, &deed)?;
+    let summary = format!("lease {} was {done}, token {}", grant.name, grant.token);
+    print_done(json.format(), &["TOKEN", "NAME", "TTL", "HOLD"], &[row(&grant)], &grant, &summary)?;
     Ok(Exit::Done)
 }
 

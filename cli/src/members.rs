@@ -132,10 +132,10 @@ enum Command {
 
 impl Members {
     pub(crate) fn json(&self) -> bool {
-        self.asked().0.json.json
+        self.request().0.json.json
     }
 
-    fn asked(&self) -> (&Reached, Option<MemberChange>) {
+    fn request(&self) -> (&Reached, Option<MemberChange>) {
         match &self.command {
             Command::List { reached, .. } | Command::Invite { reached, .. } => (reached, None),
             Command::Add { id, address, reached } => {
@@ -160,7 +160,7 @@ impl Members {
 }
 
 pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
-    let (reached, change) = args.asked();
+    let (reached, change) = args.request();
     if let Command::Invite { id, expires, .. } = &args.command {
         return invite::invite(*id, *expires, &reached.way, reached.json);
     }

@@ -44,7 +44,7 @@ impl JsonFlag {
 
 /// A reply together with its lease's namespace and name, for `--json`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Of<'a, T> {
+pub(crate) struct LeaseReply<'a, T> {
     pub(crate) namespace: &'a str,
     pub(crate) name: &'a str,
     #[serde(flatten)]
@@ -66,11 +66,11 @@ pub(crate) fn print(
 
 /// The state of stdout after a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum PipeState {
     /// The write succeeded.
-    More,
+    Open,
     /// The reader has closed the pipe.
-    Enough,
+    Closed,
 }
 
 /// Prints one row of a stream, tab-separated or as JSON. Columns are not aligned, because later
@@ -78,19 +78,19 @@ pub(crate) enum Next {
 ///
 /// # Errors
 /// If stdout cannot be written. A closed pipe is not an error.
-pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) -> io::Result<Next> {
+pub(crate) fn print_line(format: Format, row: &[String], json: &impl Serialize) -> io::Result<PipeState> {
     let line = match format {
         Format::Json => json_line(json)?,
         Format::Table | Format::Plain => plain(&[row.to_vec()]),
     };
     match try_write_out(line.as_bytes()) {
-        Ok(()) => Ok(Next::More),
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Next::Enough),
+        Ok(()) => Ok(PipeState::Open),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(PipeState::Closed),
         Err(error) => Err(error),
     }
 }
 
-/// Like [`print()`], for the result of a change. If stdout fails, stderr gets `deed`, such as
+/// Like [`print()`], for the result of a change. If stdout fails, stderr gets `summary`, such as
 /// `lease a was claimed, token 43`.
 ///
 /// # Errors
@@ -100,15 +100,18 @@ pub(crate) fn print_done(
     titles: &[&str],
     rows: &[Vec<String>],
     json: &impl Serialize,
-    deed: &str,
+    summary: &str,
 ) -> Result<(), Failure> {
     match try_write_out(text(format, titles, rows, json)?.as_bytes()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-            say(format!("{}; stdout was closed before the result was written", crate::exit::escaped(deed)));
+            say(format!(
+                "{}; stdout was closed before the result was written",
+                crate::exit::escaped(summary)
+            ));
             Ok(())
         }
-        Err(error) => Err(Failure::unknown(format!("{deed}; its result could not be written: {error}"))),
+        Err(error) => Err(Failure::unknown(format!("{summary}; its result could not be written: {error}"))),
     }
 }
 

@@ -47,7 +47,7 @@ pub(crate) struct Recover {
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
-struct Made {
+struct RecoverOutput {
     data: String,
     cluster: String,
     member: String,
@@ -70,7 +70,7 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
     let (old, new): (Survivor, NewCluster) =
         server::recover(&server::Recover { survivor, new: beginning.clone() })?;
     let voters: Vec<String> = old.voters.iter().map(u64::to_string).collect();
-    let made = Made {
+    let output = RecoverOutput {
         data: new.data.display().to_string(),
         cluster: format!("{:032x}", new.cluster),
         member: new.member.to_string(),
@@ -82,22 +82,22 @@ pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
         next_token: new.restored.next_token.as_u64().to_string(),
     };
     let row = vec![
-        made.data.clone(),
-        made.cluster.clone(),
-        made.member.clone(),
-        format!("{}/{}", made.last_term, made.last_index),
-        made.held.to_string(),
-        made.next_token.clone(),
+        output.data.clone(),
+        output.cluster.clone(),
+        output.member.clone(),
+        format!("{}/{}", output.last_term, output.last_index),
+        output.held.to_string(),
+        output.next_token.clone(),
     ];
-    print(args.json.format(), TITLES, &[row], &made)?;
+    print(args.json.format(), TITLES, &[row], &output)?;
     say(format!(
         "recovered member {} of voters {} of cluster {} as a new cluster, at entry {}/{}. Start it \
          with `{}`. Never start a member of the old cluster again",
-        made.member,
+        output.member,
         voters.join(", "),
-        made.old_cluster,
-        made.last_term,
-        made.last_index,
+        output.old_cluster,
+        output.last_term,
+        output.last_index,
         args.destination.start_command(&beginning)
     ));
     args.destination.print_next_steps(&beginning, &new);

@@ -9,7 +9,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::write_out;
 
 /// The download fails if the member sends nothing for this long.
-const SILENT_MAX: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The size limit, far above the report of a cluster with 64 members.
 const REPORT_BYTES_MAX: usize = 1024 * 1024;
 
@@ -26,16 +26,16 @@ pub(crate) struct Report {
 }
 
 pub(crate) fn report(args: &Report) -> Result<Exit, Failure> {
-    let text = runtime()?.block_on(take(args))?;
+    let text = runtime()?.block_on(download(args))?;
     write_out(&text)?;
     Ok(Exit::Done)
 }
 
-async fn take(args: &Report) -> Result<Vec<u8>, Failure> {
+async fn download(args: &Report) -> Result<Vec<u8>, Failure> {
     let mut fetched = args.cluster.fetch("/depengine").await?;
     let mut text = Vec::new();
     let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
-    while let Some(piece) = fetched.piece(SILENT_MAX).await.map_err(broken)? {
+    while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {
         text.extend_from_slice(&piece);
         if text.len() > REPORT_BYTES_MAX {
             return Err(Failure::unavailable(format!(

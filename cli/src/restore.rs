@@ -54,7 +54,7 @@ pub(crate) struct Restore {
 
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
-struct Made {
+struct RestoreOutput {
     data: String,
     cluster: String,
     member: String,
@@ -74,7 +74,7 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
         keep_tokens: args.keep_tokens,
     })?;
     let restored = cluster.restored;
-    let made = Made {
+    let output = RestoreOutput {
         data: cluster.data.display().to_string(),
         cluster: format!("{:032x}", cluster.cluster),
         member: cluster.member.to_string(),
@@ -83,17 +83,17 @@ pub(crate) fn restore(args: &Restore) -> Result<Exit, Failure> {
         next_token: restored.next_token.as_u64().to_string(),
         forgotten_tokens: restored.forgotten as u64,
     };
-    let counts = [made.ended, made.unclaimable].map(|count| count.to_string());
+    let counts = [output.ended, output.unclaimable].map(|count| count.to_string());
     let [ended, unclaimable] = counts;
     let row = vec![
-        made.data.clone(),
-        made.cluster.clone(),
-        made.member.clone(),
+        output.data.clone(),
+        output.cluster.clone(),
+        output.member.clone(),
         ended,
         unclaimable,
-        made.next_token.clone(),
+        output.next_token.clone(),
     ];
-    print(args.json.format(), TITLES, &[row], &made)?;
+    print(args.json.format(), TITLES, &[row], &output)?;
     say(format!("restored; start the member with `{}`", args.destination.start_command(&new)));
     args.destination.print_next_steps(&new, &cluster);
     if restored.forgotten > 0 {

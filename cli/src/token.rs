@@ -102,7 +102,7 @@ impl Token {
 
 /// The `--json` output of `token create`.
 #[derive(serde::Serialize)]
-struct Made<'a> {
+struct CreateOutput<'a> {
     id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     token: Option<&'a str>,
@@ -110,14 +110,14 @@ struct Made<'a> {
 
 pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
     match &args.command {
-        Command::List { reached } => show(&ask(reached, None)?, reached.json),
+        Command::List { reached } => show(&call_tokens(reached, None)?, reached.json),
         Command::Revoke { id, reached } => {
-            ask(reached, Some(TokenChange::Revoke { id: id.clone() }))?;
+            call_tokens(reached, Some(TokenChange::Revoke { id: id.clone() }))?;
             say(format!("revoked token {id}"));
             Ok(Exit::Done)
         }
         Command::Forget { id, reached } => {
-            ask(reached, Some(TokenChange::Forget { id: id.clone() }))?;
+            call_tokens(reached, Some(TokenChange::Forget { id: id.clone() }))?;
             say(format!("removed token {id}; it is no longer valid"));
             Ok(Exit::Done)
         }
@@ -125,7 +125,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
             let secret = Secret::draw();
             // Save the secret first, so that a write error does not leave a valid but unusable
             // token.
-            out.as_deref().map(|path| keep(path, &secret)).transpose()?;
+            out.as_deref().map(|path| save(path, &secret)).transpose()?;
             let create = CreateToken {
                 id: secret.id().to_string(),
                 hash: secret.hash_hex(),
@@ -133,10 +133,10 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 role: role.clone(),
                 namespace: namespace.clone(),
                 lease: lease.clone(),
-                valid_for_ms: expires.map(|life| life.as_millis() as u64),
+                valid_for_ms: expires.map(|lifetime| lifetime.as_millis() as u64),
                 claims_per_second: *claims_per_second,
             };
-            let made = ask(reached, Some(TokenChange::Create(create)));
+            let made = call_tokens(reached, Some(TokenChange::Create(create)));
             if let (Err(failure), Some(path)) = (&made, out)
                 && failure.exit != Exit::Unknown
             {
@@ -144,16 +144,16 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 let _ = std::fs::remove_file(path);
             }
             made?;
-            tell(&secret, out.as_deref(), reached.json)
+            print_token(&secret, out.as_deref(), reached.json)
         }
     }
 }
 
-fn tell(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<Exit, Failure> {
+fn print_token(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<Exit, Failure> {
     let text = secret.reveal();
     let id = secret.id().to_string();
     let (title, shown) = if out.is_some() { ("ID", &id) } else { ("TOKEN", &text) };
-    let made = Made { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
+    let made = CreateOutput { id: id.clone(), token: out.is_none().then_some(text.as_str()) };
     print(json.format(), &[title], &[vec![shown.clone()]], &made)?;
     match out {
         Some(path) => say(format!(
@@ -167,7 +167,7 @@ fn tell(secret: &Secret, out: Option<&Path>, json: JsonFlag) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-fn keep(path: &Path, secret: &Secret) -> Result<(), Failure> {
+fn save(path: &Path, secret: &Secret) -> Result<(), Failure> {
     let written =
         OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).and_then(|mut file| {
             writeln!(file, "{}", secret.reveal())?;
@@ -181,7 +181,7 @@ fn keep(path: &Path, secret: &Secret) -> Result<(), Failure> {
     })
 }
 
-fn ask(reached: &Reached, change: Option<TokenChange>) -> Result<Tokens, Failure> {
+fn call_tokens(reached: &Reached, change: Option<TokenChange>) -> Result<Tokens, Failure> {
     let call = Call::Tokens(ChangeTokens { change, deadline_ms: None });
     let answer = reached.way.call_with_remedy(call, ". Check with `tenure token list`")?;
     match answer {
@@ -192,7 +192,7 @@ fn ask(reached: &Reached, change: Option<TokenChange>) -> Result<Tokens, Failure
 
 fn show(tokens: &Tokens, json: JsonFlag) -> Result<Exit, Failure> {
     let dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    let good = |token: &TokenView| match (token.revoked, token.expires_in_ms) {
+    let validity = |token: &TokenView| match (token.revoked, token.expires_in_ms) {
         (true, _) => "revoked".to_owned(),
         (false, Some(0)) => "expired".to_owned(),
         (false, Some(millis)) => format_millis(millis),
@@ -203,7 +203,7 @@ fn show(tokens: &Tokens, json: JsonFlag) -> Result<Exit, Failure> {
         .iter()
         .map(|it| {
             let (namespace, lease) = (dash(&it.namespace), dash(&it.lease));
-            vec![it.id.clone(), it.principal.clone(), it.role.clone(), namespace, lease, good(it)]
+            vec![it.id.clone(), it.principal.clone(), it.role.clone(), namespace, lease, validity(it)]
         })
         .collect();
     print(json.format(), &["ID", "PRINCIPAL", "ROLE", "NAMESPACE", "LEASE", "GOOD"], &rows, tokens)?;

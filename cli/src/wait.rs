@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 
 use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{JsonFlag, Of, print};
+use crate::output::{JsonFlag, LeaseReply, print};
 use crate::parse;
 use crate::signals::unless_ended;
 use crate::still_held::explain_timeout;
@@ -38,8 +38,8 @@ pub(crate) struct Wait {
 pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {
     let free = unless_ended(until_free(args), |signal| Err(interrupted(&args.name, signal)))?;
     let row = vec![args.name.clone(), "free".to_owned(), free.revision.to_string()];
-    let of = Of { namespace: &args.cluster.namespace, name: &args.name, reply: &free };
-    print(args.json.format(), &["NAME", "STATE", "REVISION"], &[row], &of)?;
+    let output = LeaseReply { namespace: &args.cluster.namespace, name: &args.name, reply: &free };
+    print(args.json.format(), &["NAME", "STATE", "REVISION"], &[row], &output)?;
     Ok(Exit::Done)
 }
 

@@ -5,7 +5,7 @@ use clap::Args;
 
 use crate::connect::{NamespaceArgs, misfit};
 use crate::exit::{Exit, Failure, quoted};
-use crate::output::{Format, JsonFlag, Next, format_millis, print, print_line, say};
+use crate::output::{Format, JsonFlag, PipeState, format_millis, print, print_line, say};
 use crate::parse;
 use crate::signals::unless_ended;
 
@@ -96,7 +96,7 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
     while let Some(event) = watcher.next().await {
         let event = event?;
         // A closed pipe ends the watch.
-        if print_line(format, &row(&event), &event)? == Next::Enough {
+        if print_line(format, &row(&event), &event)? == PipeState::Closed {
             break;
         }
     }
