@@ -13,7 +13,7 @@ use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::{millis, print_grant};
 use crate::output::JsonFlag;
 use crate::parse;
-use crate::signals::unless_ended;
+use crate::signals::run_interruptible;
 use crate::still_held::explain_timeout;
 use crate::unknown_outcome::{self, ClaimIdentity};
 use crate::wait_notice;
@@ -44,7 +44,7 @@ pub(crate) struct Acquire {
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {
     let reply =
-        unless_ended(acquire_and_confirm(args), |signal| Err(interrupted(&args.request.name, signal)))?;
+        run_interruptible(acquire_and_confirm(args), |signal| Err(interrupted(&args.request.name, signal)))?;
     print_grant(reply, args.json, "acquired")
 }
 

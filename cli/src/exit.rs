@@ -51,7 +51,7 @@ impl Exit {
             Exit::Unavailable => 3,
             Exit::Unknown => 4,
             Exit::Command(code) => code,
-            Exit::Signal(signal) => end_of(signal),
+            Exit::Signal(signal) => exit_by_signal(signal),
         }
     }
 }
@@ -177,7 +177,7 @@ pub(crate) fn escaped(text: &str) -> String {
 }
 
 /// Terminates the process with `signal`.
-pub(crate) fn end_of(signal: Signal) -> ! {
+pub(crate) fn exit_by_signal(signal: Signal) -> ! {
     let mut alone = SigSet::empty();
     alone.add(signal);
     let _ = alone.thread_unblock();

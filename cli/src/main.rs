@@ -129,7 +129,7 @@ fn main() -> ExitCode {
     if let Some(code) = run::run_internal(&args) {
         return code;
     }
-    signals::let_through();
+    signals::unblock();
     let wants_json = usage::wants_json(&args);
     let cli: Cli = match usage::read(args) {
         Parsed::Run(cli) => cli,

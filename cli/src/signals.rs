@@ -13,21 +13,21 @@ use crate::exit::Failure;
 
 /// SIGINT and SIGTERM, blocked in all threads.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Held(SigSet);
+pub(crate) struct BlockedSignals(SigSet);
 
 /// Unblocks both signals, in case the parent process had blocked them.
-pub(crate) fn let_through() {
+pub(crate) fn unblock() {
     let _ = both().thread_unblock();
 }
 
-impl Held {
+impl BlockedSignals {
     /// Blocks both signals. Call this before any thread is started, so that all threads inherit the
     /// mask.
-    pub(crate) fn hold() -> Held {
+    pub(crate) fn block() -> BlockedSignals {
         let signals = both();
         // If this fails, the signals terminate the process as usual.
         let _ = signals.thread_block();
-        Held(signals)
+        BlockedSignals(signals)
     }
 
     /// Waits for the next signal.
@@ -41,23 +41,23 @@ impl Held {
 
     /// Delivers the next signal through a channel.
     pub(crate) fn next(self) -> oneshot::Receiver<Signal> {
-        let (told, heard) = oneshot::channel();
-        std::thread::spawn(move || told.send(self.wait()));
-        heard
+        let (sender, receiver) = oneshot::channel();
+        std::thread::spawn(move || sender.send(self.wait()));
+        receiver
     }
 }
 
 /// Runs `work` on a new runtime. If a signal arrives first, drops `work` and returns the result of
-/// `ended`.
-pub(crate) fn unless_ended<T>(
+/// `on_signal`.
+pub(crate) fn run_interruptible<T>(
     work: impl Future<Output = Result<T, Failure>>,
-    ended: impl FnOnce(Signal) -> Result<T, Failure>,
+    on_signal: impl FnOnce(Signal) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let signal = Held::hold().next();
+    let signal = BlockedSignals::block().next();
     runtime()?.block_on(async {
         tokio::select! {
             done = work => done,
-            Ok(signal) = signal => ended(signal),
+            Ok(signal) = signal => on_signal(signal),
         }
     })
 }

@@ -10,7 +10,7 @@ use crate::connect::NamespaceArgs;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{JsonFlag, LeaseReply, print};
 use crate::parse;
-use crate::signals::unless_ended;
+use crate::signals::run_interruptible;
 use crate::still_held::explain_timeout;
 use crate::wait_notice;
 
@@ -36,7 +36,7 @@ pub(crate) struct Wait {
 }
 
 pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {
-    let free = unless_ended(until_free(args), |signal| Err(interrupted(&args.name, signal)))?;
+    let free = run_interruptible(until_free(args), |signal| Err(interrupted(&args.name, signal)))?;
     let row = vec![args.name.clone(), "free".to_owned(), free.revision.to_string()];
     let output = LeaseReply { namespace: &args.cluster.namespace, name: &args.name, reply: &free };
     print(args.json.format(), &["NAME", "STATE", "REVISION"], &[row], &output)?;

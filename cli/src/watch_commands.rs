@@ -7,7 +7,7 @@ use crate::connect::{NamespaceArgs, misfit};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, PipeState, format_millis, print, print_line, say};
 use crate::parse;
-use crate::signals::unless_ended;
+use crate::signals::run_interruptible;
 
 const TITLES: &[&str] = &["REVISION", "NAME", "EVENT", "TOKEN", "DETAIL"];
 
@@ -76,7 +76,7 @@ pub(crate) struct Check {
 
 pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {
     // A signal is the normal way to end a watch, so it needs no message.
-    unless_ended(follow(args), |signal| Ok(Exit::Signal(signal)))
+    run_interruptible(follow(args), |signal| Ok(Exit::Signal(signal)))
 }
 
 async fn follow(args: &Watch) -> Result<Exit, Failure> {

@@ -16,11 +16,11 @@ use loadtest::{LinesTo, Run, RunError, Style};
 use super::{JsonOutput, Protocol, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
-use crate::exit::{Exit, Failure, end_of};
+use crate::exit::{Exit, Failure, exit_by_signal};
 use crate::output::say;
 use crate::parse::{self, Endpoints};
 use crate::shell::current_exe;
-use crate::signals::Held;
+use crate::signals::BlockedSignals;
 use crate::usage::is_given;
 
 /// Run a load test in which holders compete for leases.
@@ -225,12 +225,12 @@ fn parse_hosts(list: &str) -> Result<Vec<Endpoint>, Failure> {
 fn stop_on_signal() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let raised = stop.clone();
-    let signals = Held::hold();
+    let signals = BlockedSignals::block();
     std::thread::spawn(move || {
         signals.wait();
         say("stopping; press Ctrl-C again to stop at once");
         raised.store(true, Ordering::Relaxed);
-        end_of(signals.wait())
+        exit_by_signal(signals.wait())
     });
     stop
 }
