@@ -30,7 +30,7 @@ pub(crate) struct Transfer {
     #[arg(long, allow_negative_numbers = true, value_parser = parse::instance())]
     instance: u64,
     /// The new holder. The first waiter with this name gets the lease.
-    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the new holder with --to"))]
+    #[arg(long, value_name = "HOLDER", value_parser = parse::identity_name("give the new holder with --to"))]
     to: String,
     /// Transfer even if the new holder is not waiting. Its first claim takes over the grant.
     #[arg(long)]
@@ -61,7 +61,7 @@ pub(crate) struct Revoke {
     #[arg(long)]
     now: bool,
     /// The successor: the holder that gets the lease when the grant ends.
-    #[arg(long, value_name = "HOLDER", value_parser = parse::somebody("give the successor with --heir, or omit the flag"))]
+    #[arg(long, value_name = "HOLDER", value_parser = parse::identity_name("give the successor with --heir, or omit the flag"))]
     heir: Option<String>,
     #[command(flatten)]
     cluster: NamespaceArgs,
@@ -76,7 +76,7 @@ pub(crate) struct Pin {
     #[arg(value_parser = parse::name())]
     name: String,
     /// The pin's owner [default: this machine's host name].
-    #[arg(long, value_parser = parse::somebody(ENTITY_REMEDY))]
+    #[arg(long, value_parser = parse::identity_name(ENTITY_REMEDY))]
     entity: Option<String>,
     /// The reason for the pin.
     #[arg(long, value_name = "REASON", default_value = "", value_parser = parse::reason())]
@@ -94,7 +94,7 @@ pub(crate) struct Unpin {
     #[arg(value_parser = parse::name())]
     name: String,
     /// The pin's owner [default: this machine's host name].
-    #[arg(long, value_parser = parse::somebody(ENTITY_REMEDY))]
+    #[arg(long, value_parser = parse::identity_name(ENTITY_REMEDY))]
     entity: Option<String>,
     #[command(flatten)]
     cluster: NamespaceArgs,

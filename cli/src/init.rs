@@ -45,7 +45,7 @@ pub(crate) struct Init {
     #[arg(long, value_name = "VOTERS", conflicts_with = "from", value_parser = parse::voters())]
     voters: Option<Voters>,
     /// The name in the operator's client certificate [default: admin].
-    #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::prefix())]
+    #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::any_text())]
     operator: Option<String>,
     /// Create the folder for member N of an existing cluster.
     #[arg(long, value_name = "N", requires = "from", value_parser = parse::member())]

@@ -73,7 +73,7 @@ use clap::{Parser, Subcommand};
 use crate::exit::{Exit, Failure, quoted};
 use crate::load::{bench, claimer};
 use crate::output::{say, write_out};
-use crate::usage::Parsed;
+use crate::usage::ParseOutcome;
 
 /// A lease service: claim, extend and wait for named leases, with at most one holder at a time.
 ///
@@ -132,15 +132,15 @@ fn main() -> ExitCode {
     signals::unblock();
     let wants_json = usage::wants_json(&args);
     let cli: Cli = match usage::read(args) {
-        Parsed::Run(cli) => cli,
-        Parsed::Show(text) => {
+        ParseOutcome::Run(cli) => cli,
+        ParseOutcome::Show(text) => {
             return end(write_out(text.as_bytes()).map(|()| Exit::Done).map_err(Failure::from), false);
         }
-        Parsed::Help(text) => {
+        ParseOutcome::Help(text) => {
             say(text);
             return Exit::Usage.into();
         }
-        Parsed::Wrong(failure) => return end(Err(failure), wants_json),
+        ParseOutcome::Invalid(failure) => return end(Err(failure), wants_json),
     };
     let json = cli.command.json();
     warn_of_misspelt_variables(&cli.command);

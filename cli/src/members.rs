@@ -51,7 +51,7 @@ enum Command {
         #[arg(value_parser = parse::member())]
         id: u64,
         /// How long the token is valid.
-        #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::token_life())]
+        #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::join_token_lifetime())]
         expires: Duration,
         #[command(flatten)]
         reached: Reached,

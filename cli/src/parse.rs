@@ -79,14 +79,14 @@ pub(crate) fn namespace() -> impl TypedValueParser<Value = String> {
 
 /// The value of `--holder`.
 pub(crate) fn holder() -> impl TypedValueParser<Value = String> {
-    somebody(
+    identity_name(
         "give a holder of 1 to 256 bytes with --holder or TENURE_HOLDER, or omit both to generate a \
          unique name",
     )
 }
 
 /// A holder or pin owner. `remedy` names the flag.
-pub(crate) fn somebody(remedy: &'static str) -> impl TypedValueParser<Value = String> {
+pub(crate) fn identity_name(remedy: &'static str) -> impl TypedValueParser<Value = String> {
     text(move |value| checked(value, Holder::parse(value).map(drop), remedy))
 }
 
@@ -109,7 +109,7 @@ fn free_text(value: &str, result: Result<(), InvalidName>, limit: &str) -> Resul
 }
 
 /// Any UTF-8 text.
-pub(crate) fn prefix() -> impl TypedValueParser<Value = String> {
+pub(crate) fn any_text() -> impl TypedValueParser<Value = String> {
     text(|value| Ok(value.to_owned()))
 }
 
@@ -260,12 +260,12 @@ pub(crate) fn join_token() -> impl TypedValueParser<Value = JoinToken> {
 }
 
 /// The lifetime of a join token, from 1 s to 7 days.
-pub(crate) fn token_life() -> impl TypedValueParser<Value = Duration> {
+pub(crate) fn join_token_lifetime() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_secs(1), Duration::from_nanos(JOIN_TOKEN_LIFE_MAX.as_nanos()))
 }
 
 /// The lifetime of a bearer token, from 1 s to 100 years.
-pub(crate) fn credential_life() -> impl TypedValueParser<Value = Duration> {
+pub(crate) fn bearer_token_lifetime() -> impl TypedValueParser<Value = Duration> {
     between("bad_duration", Duration::from_secs(1), Duration::from_secs(100 * 366 * 24 * 60 * 60))
 }
 

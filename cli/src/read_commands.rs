@@ -49,10 +49,10 @@ struct StaleFlag {
 #[derive(Debug, Args)]
 struct Filter {
     /// Only leases with this name prefix.
-    #[arg(long, value_parser = parse::prefix())]
+    #[arg(long, value_parser = parse::any_text())]
     prefix: Option<String>,
     /// Only leases with this holder.
-    #[arg(long, value_parser = parse::somebody("give a holder with --holder, or omit the flag to include all holders"))]
+    #[arg(long, value_parser = parse::identity_name("give a holder with --holder, or omit the flag to include all holders"))]
     holder: Option<String>,
     /// Include all namespaces.
     #[arg(long)]

@@ -53,7 +53,7 @@ enum Command {
         #[arg(long)]
         lease: Option<String>,
         /// How long the token is valid [default: until it is revoked].
-        #[arg(long, value_name = "TIME", value_parser = parse::credential_life())]
+        #[arg(long, value_name = "TIME", value_parser = parse::bearer_token_lifetime())]
         expires: Option<Duration>,
         /// Rate limit for claims at each member, with a burst of five seconds' worth [default: no
         /// limit].

@@ -15,7 +15,7 @@ use crate::exit::{Failure, escaped, quoted};
 use crate::parse::BadValue;
 
 /// The result of parsing the command line.
-pub(crate) enum Parsed<T> {
+pub(crate) enum ParseOutcome<T> {
     /// A valid command.
     Run(T),
     /// The requested help or version text, for stdout.
@@ -23,26 +23,30 @@ pub(crate) enum Parsed<T> {
     /// No command was given: print this help on stderr, and exit with a usage error.
     Help(String),
     /// An invalid command line.
-    Wrong(Failure),
+    Invalid(Failure),
 }
 
 /// Reads the command line.
-pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> Parsed<T> {
+pub(crate) fn read<T: Parser>(mut args: Vec<OsString>) -> ParseOutcome<T> {
     loop {
         let mut error = match T::try_parse_from(&args) {
-            Ok(parsed) => return Parsed::Run(parsed),
+            Ok(parsed) => return ParseOutcome::Run(parsed),
             Err(error) => error,
         };
         nearest_first(&mut error);
         match error.kind() {
-            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => return Parsed::Show(error.to_string()),
-            ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => return Parsed::Help(error.to_string()),
+            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+                return ParseOutcome::Show(error.to_string());
+            }
+            ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                return ParseOutcome::Help(error.to_string());
+            }
             _ => {}
         }
         match repeated(&error, &args) {
-            Some(Repeated::Same(fewer)) => args = fewer,
-            Some(Repeated::Different(failure)) => return Parsed::Wrong(failure),
-            None => return Parsed::Wrong(worded(&error, &args)),
+            Some(Repetition::Same(fewer)) => args = fewer,
+            Some(Repetition::Different(failure)) => return ParseOutcome::Invalid(failure),
+            None => return ParseOutcome::Invalid(to_failure(&error, &args)),
         }
     }
 }
@@ -68,30 +72,30 @@ fn nearest_first(error: &mut Error) {
 }
 
 /// Converts a clap error.
-fn worded(error: &Error, args: &[OsString]) -> Failure {
+fn to_failure(error: &Error, args: &[OsString]) -> Failure {
     let invalid_arg = context(error, ContextKind::InvalidArg);
     let invalid_value = context(error, ContextKind::InvalidValue);
     match error.source().and_then(|source| source.downcast_ref::<BadValue>()) {
         Some(bad) => {
             // clap writes optional positional arguments in square brackets.
             let arg = invalid_arg.unwrap_or_default().replace('[', "<").replace(']', ">");
-            let value = shown(plain(&arg), &invalid_value.unwrap_or_default());
-            let message = format!("{} is {value}: {}", origin(plain(&arg), args), bad.message);
+            let value = shown(flag_name(&arg), &invalid_value.unwrap_or_default());
+            let message = format!("{} is {value}: {}", origin(flag_name(&arg), args), bad.message);
             Failure { code: bad.code.to_owned(), ..Failure::usage(message) }
         }
         None => {
             let unknown = invalid_arg.filter(|_| error.kind() == ErrorKind::UnknownArgument);
             let command = context(error, ContextKind::InvalidSubcommand);
-            let meant = unknown.and_then(|arg| meant(&arg, args)).or_else(|| synonym(&command?));
-            Failure::usage(meant.unwrap_or_else(|| claps_words(error, args)))
+            let hint = unknown.and_then(|arg| hint(&arg, args)).or_else(|| synonym(&command?));
+            Failure::usage(hint.unwrap_or_else(|| clap_message(error, args)))
         }
     }
 }
 
 /// Explains common mistakes for which clap has no useful suggestion.
-fn meant(arg: &str, args: &[OsString]) -> Option<String> {
+fn hint(arg: &str, args: &[OsString]) -> Option<String> {
     let command = args.get(1)?.to_str()?;
-    match (command, plain(arg)) {
+    match (command, flag_name(arg)) {
         ("revoke" | "pin", "--reason") => {
             Some("unknown flag --reason; give the reason with --why".to_owned())
         }
@@ -147,7 +151,7 @@ fn origin<'a>(flag: &'a str, args: &[OsString]) -> &'a str {
 }
 
 /// clap's message without the `error: ` prefix, and with user input escaped and truncated.
-fn claps_words(error: &Error, args: &[OsString]) -> String {
+fn clap_message(error: &Error, args: &[OsString]) -> String {
     let mut text = error.to_string();
     // clap's usage line shows flags set by variables as if they were required.
     for (flag, _) in VARIABLES.iter().filter(|(flag, _)| occurrences(flag, true, args).is_empty()) {
@@ -180,24 +184,24 @@ fn context(error: &Error, kind: ContextKind) -> Option<String> {
 }
 
 /// Reduces `--ttl <TTL>` to `--ttl`.
-fn plain(arg: &str) -> &str {
+fn flag_name(arg: &str) -> &str {
     arg.split([' ', '=']).next().unwrap_or(arg)
 }
 
-enum Repeated {
+enum Repetition {
     /// All values are equal. Contains the command line without the repeats.
     Same(Vec<OsString>),
     /// The values conflict.
     Different(Failure),
 }
 
-fn repeated(error: &Error, args: &[OsString]) -> Option<Repeated> {
+fn repeated(error: &Error, args: &[OsString]) -> Option<Repetition> {
     let arg = context(error, ContextKind::InvalidArg)?;
     let prior = context(error, ContextKind::PriorArg)?;
     if error.kind() != ErrorKind::ArgumentConflict || arg != prior || !arg.starts_with("--") {
         return None;
     }
-    let flag = plain(&arg);
+    let flag = flag_name(&arg);
     let found = occurrences(flag, arg.contains('<'), args);
     let ((_, first), others) = found.split_first()?;
     if others.is_empty() {
@@ -210,11 +214,11 @@ fn repeated(error: &Error, args: &[OsString]) -> Option<Repeated> {
             format!("as {} and as {}", quoted(&first.to_string_lossy()), quoted(&other.to_string_lossy()))
         };
         let message = format!("{flag} is given twice, {values}; give it once");
-        return Some(Repeated::Different(Failure::usage(message)));
+        return Some(Repetition::Different(Failure::usage(message)));
     }
     let extra: Vec<usize> = others.iter().flat_map(|(places, _)| places.clone()).collect();
     let kept = args.iter().enumerate().filter(|(place, _)| !extra.contains(place));
-    Some(Repeated::Same(kept.map(|(_, arg)| arg.clone()).collect()))
+    Some(Repetition::Same(kept.map(|(_, arg)| arg.clone()).collect()))
 }
 
 /// The position and value of each occurrence of `flag`.

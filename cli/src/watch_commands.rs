@@ -25,7 +25,7 @@ pub(crate) struct Watch {
     #[arg(value_parser = parse::name(), conflicts_with = "prefix")]
     name: Option<String>,
     /// Watch only leases with this name prefix.
-    #[arg(long, value_parser = parse::prefix())]
+    #[arg(long, value_parser = parse::any_text())]
     prefix: Option<String>,
     /// Start with the changes after this revision [default: the current revision].
     #[arg(long, value_name = "REVISION", allow_negative_numbers = true, value_parser = parse::number("a revision"))]

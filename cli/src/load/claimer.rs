@@ -34,7 +34,7 @@ use crate::usage::is_given;
 pub(crate) struct Claimer {
     /// Holders in the form app/N, which compete for the lease app [default: --unit, unless --leases
     /// is given].
-    #[arg(value_parser = parse::prefix())]
+    #[arg(value_parser = parse::any_text())]
     holders: Vec<String>,
     /// Generate N leases (a0000, a0001, …) with --units holders each.
     #[arg(long, value_name = "N", conflicts_with = "holders")]
@@ -74,7 +74,7 @@ pub(crate) struct Claimer {
     #[command(flatten)]
     credentials: CredentialArgs,
     /// Comma-separated server hosts, which all listen on --port.
-    #[arg(long, visible_alias = "host", value_name = "HOSTS", value_parser = parse::prefix())]
+    #[arg(long, visible_alias = "host", value_name = "HOSTS", value_parser = parse::any_text())]
     hosts: Option<String>,
     /// The port of --hosts [default: 7400, or 17070 with --target juju].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
@@ -89,7 +89,7 @@ pub(crate) struct Claimer {
     #[arg(long, default_value = "")]
     uuid: String,
     /// The Juju unit to log in as. It is also the default holder.
-    #[arg(long, default_value = "ubuntu-lite/0", value_parser = parse::prefix())]
+    #[arg(long, default_value = "ubuntu-lite/0", value_parser = parse::any_text())]
     unit: String,
     /// The unit's password [default: the token from --token-file, TENURE_CREDENTIAL or
     /// TENURE_TOKEN]. Other users of this machine can see command lines. Ignored with --target
