@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests panic on unexpected errors")]
 
 mod dev;
-mod given_up;
 mod join;
 mod juju;
 mod members;
@@ -11,6 +10,7 @@ mod recover;
 mod steps;
 #[path = "../../../server/tests/support/mod.rs"]
 mod support;
+mod timeouts;
 mod upgrade;
 
 use std::net::SocketAddr;
