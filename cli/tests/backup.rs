@@ -31,9 +31,9 @@ fn tenure(args: &[&str]) -> Output {
 }
 
 fn refused(output: &Output, code: i32) -> String {
-    let said = String::from_utf8(output.stderr.clone()).expect("messages are UTF-8");
-    assert_eq!(output.status.code(), Some(code), "{said}");
-    said
+    let stderr = String::from_utf8(output.stderr.clone()).expect("messages are UTF-8");
+    assert_eq!(output.status.code(), Some(code), "{stderr}");
+    stderr
 }
 
 fn path(folder: &TempDir, name: &str) -> String {
@@ -51,7 +51,7 @@ fn restored(file: &str, data: &str, more: &[&str]) -> Value {
 }
 
 /// Backs up a temporary node with two grants. Returns the file and the token of `db/primary`.
-fn kept(folder: &TempDir, ttl: &str) -> (String, u64) {
+fn create_backup(folder: &TempDir, ttl: &str) -> (String, u64) {
     let node = Node::start();
     claimed(&node, &["first", "--holder", "h1", "--ttl", "1h"]);
     node.done(&["pin", "first", "--entity", "machine-0", "--why", "repair"]);
@@ -67,7 +67,7 @@ fn kept(folder: &TempDir, ttl: &str) -> (String, u64) {
 #[test]
 fn restored_leases_are_unclaimable_for_their_ttl() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (file, old) = kept(&folder, "4s");
+    let (file, old) = create_backup(&folder, "4s");
     assert_eq!(fs::metadata(&file).expect("it exists").permissions().mode() & 0o777, 0o600, "it is a secret");
 
     let home = TempDir::new().expect("a temporary folder");
@@ -75,11 +75,11 @@ fn restored_leases_are_unclaimable_for_their_ttl() {
     assert_eq!((&made["ended"], &made["unclaimable"]), (&2.into(), &2.into()));
     let node = Node::start_in(home);
     let token = old.to_string();
-    let said = node.fails(&["extend", "db/primary", "--token", &token], 1);
-    assert!(said.contains("error[lost]: ") && said.contains("restored"), "{said}");
+    let stderr = node.fails(&["extend", "db/primary", "--token", &token], 1);
+    assert!(stderr.contains("error[lost]: ") && stderr.contains("restored"), "{stderr}");
     node.fails(&["check", "db/primary", &token], 1);
-    let said = node.fails(&["claim", "db/primary", "--holder", "h2"], 1);
-    assert!(said.contains("error[cooldown]: "), "{said}");
+    let stderr = node.fails(&["claim", "db/primary", "--holder", "h2"], 1);
+    assert!(stderr.contains("error[cooldown]: "), "{stderr}");
     let history = node.done(&["history", "db/primary"]);
     assert!(columns(&history).contains(&"restored"), "{history}");
     assert!(
@@ -98,7 +98,7 @@ fn restored_leases_are_unclaimable_for_their_ttl() {
 #[test]
 fn later_restore_has_higher_tokens_and_can_discard_grants() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (file, _) = kept(&folder, "1h");
+    let (file, _) = create_backup(&folder, "1h");
     let first = restored(&file, &path(&folder, "first"), &["--member", "3"]);
     let token = |made: &Value| made["next_token"].as_str().and_then(|token| token.parse::<u64>().ok());
     // The token epoch comes from the wall clock, so it rises only once a second.
@@ -123,8 +123,8 @@ fn backup_is_verified_and_never_overwrites() {
     let file = path(&folder, "backup");
     node.done(&["backup", &file]);
     let before = fs::read(&file).expect("it exists");
-    let said = node.fails(&["backup", &file], 2);
-    assert!(said.contains("nothing was changed"), "{said}");
+    let stderr = node.fails(&["backup", &file], 2);
+    assert!(stderr.contains("nothing was changed"), "{stderr}");
     assert_eq!(fs::read(&file).expect("it exists"), before);
     assert_eq!(files(folder.path()), [PathBuf::from("backup")], "no temporary file remains");
 
@@ -137,11 +137,11 @@ fn backup_is_verified_and_never_overwrites() {
     let copy = path(&folder, "copy");
     fs::write(&copy, &streamed.stdout).expect("the file is writable");
     assert!(tenure(&["backup", "--check", &copy]).status.success());
-    let said = String::from_utf8_lossy(&streamed.stderr).into_owned();
-    assert_eq!(columns(&said)[3], "1", "{said}");
+    let stderr = String::from_utf8_lossy(&streamed.stderr).into_owned();
+    assert_eq!(columns(&stderr)[3], "1", "{stderr}");
 
-    let said = node.fails(&["backup", &path(&folder, "no/such/folder")], 2);
-    assert!(said.contains("no/such/folder"), "{said}");
+    let stderr = node.fails(&["backup", &path(&folder, "no/such/folder")], 2);
+    assert!(stderr.contains("no/such/folder"), "{stderr}");
 }
 
 /// A file size limit simulates a disk that fills up during the download.
@@ -157,8 +157,8 @@ fn backup_to_a_full_disk_leaves_no_file() {
     let script = r#"trap '' XFSZ; ulimit -f 1; exec "$0" backup "$1" --endpoints "$2""#;
     let mut shell = Command::new("sh");
     shell.args(["-c", script, env!("CARGO_BIN_EXE_tenure"), &file, &node.address]);
-    let said = refused(&shell.output().expect("a shell"), 3);
-    assert!(said.contains("cannot write") && said.contains("enough space"), "{said}");
+    let stderr = refused(&shell.output().expect("a shell"), 3);
+    assert!(stderr.contains("cannot write") && stderr.contains("enough space"), "{stderr}");
     assert!(files(folder.path()).is_empty(), "{:?}", files(folder.path()));
     node.done(&["backup", &file]);
 }
@@ -168,15 +168,15 @@ fn backup_without_a_server_leaves_no_file() {
     let folder = TempDir::new().expect("a temporary folder");
     let mut node = Node::start();
     node.kill();
-    let said = node.fails(&["backup", &path(&folder, "backup"), "--patience", "500ms"], 3);
-    assert!(said.contains(&node.address) && said.contains("connection refused"), "{said}");
+    let stderr = node.fails(&["backup", &path(&folder, "backup"), "--patience", "500ms"], 3);
+    assert!(stderr.contains(&node.address) && stderr.contains("connection refused"), "{stderr}");
     assert!(files(folder.path()).is_empty());
 }
 
 #[test]
 fn invalid_backup_is_rejected_and_creates_no_folder() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (file, _) = kept(&folder, "1h");
+    let (file, _) = create_backup(&folder, "1h");
     let bytes = fs::read(&file).expect("it exists");
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 4;
@@ -188,27 +188,27 @@ fn invalid_backup_is_rejected_and_creates_no_folder() {
     for (name, bytes, words) in cases {
         let (bad, data) = (path(&folder, name), path(&folder, "data"));
         fs::write(&bad, bytes).expect("the file is writable");
-        let said = refused(&restore(&bad, &data, &[]), 1);
-        assert!(said.contains(&bad) && said.contains(words), "{said}");
+        let stderr = refused(&restore(&bad, &data, &[]), 1);
+        assert!(stderr.contains(&bad) && stderr.contains(words), "{stderr}");
         assert!(!Path::new(&data).exists(), "{name}: no folder is made");
         assert!(refused(&tenure(&["backup", "--check", &bad]), 1).contains(words));
     }
-    let said = refused(&restore(&path(&folder, "no-such"), &path(&folder, "data"), &[]), 2);
-    assert!(said.contains("no-such") && said.contains("name a backup"), "{said}");
+    let stderr = refused(&restore(&path(&folder, "no-such"), &path(&folder, "data"), &[]), 2);
+    assert!(stderr.contains("no-such") && stderr.contains("name a backup"), "{stderr}");
 }
 
 #[test]
 fn restore_leaves_a_non_empty_folder_unchanged() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (file, _) = kept(&folder, "1h");
+    let (file, _) = create_backup(&folder, "1h");
     let data = path(&folder, "data");
     restored(&file, &data, &[]);
     let before = files(Path::new(&data));
-    let said = refused(&restore(&file, &data, &[]), 2);
-    assert!(said.contains("is not empty") && said.contains("nothing was changed"), "{said}");
+    let stderr = refused(&restore(&file, &data, &[]), 2);
+    assert!(stderr.contains("is not empty") && stderr.contains("nothing was changed"), "{stderr}");
     assert_eq!(files(Path::new(&data)), before);
-    let said = refused(&restore(&file, &file, &[]), 2);
-    assert!(said.contains("is no folder"), "{said}");
+    let stderr = refused(&restore(&file, &file, &[]), 2);
+    assert!(stderr.contains("is no folder"), "{stderr}");
     // The folder of a running node is rejected too.
     let node = Node::start_in(TempDir::new().expect("a temporary folder"));
     assert!(refused(&restore(&file, &node.data(), &[]), 2).contains("is not empty"));
@@ -226,7 +226,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 #[test]
 fn restore_fills_a_folder_from_init() {
     let folder = TempDir::new().expect("a temporary folder");
-    let (file, _) = kept(&folder, "1h");
+    let (file, _) = create_backup(&folder, "1h");
     let new = path(&folder, "new");
     assert!(tenure(&["init", "--host", "localhost", &new]).status.success());
     let config = format!("{new}/tenure.toml");
@@ -243,8 +243,11 @@ fn restore_fills_a_folder_from_init() {
     assert_eq!(fs::read_to_string(format!("{new}/data/identity.toml")).ok(), Some(identity.clone()));
 
     let output = into(&config, &["--json"]);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success() && said.contains(&format!("tenure serve --config {config}")), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(
+        output.status.success() && stderr.contains(&format!("tenure serve --config {config}")),
+        "{stderr}"
+    );
     let made: Value = serde_json::from_slice(&output.stdout).expect("a document");
     let cluster = made["cluster"].as_str().expect("an id").to_owned();
     assert!(identity.contains(&cluster), "the cluster id matches the certificates");
@@ -259,11 +262,11 @@ fn restore_fills_a_folder_from_init() {
             .expect("it can be written");
         path
     };
-    let said = refused(&into(&other("old", &text.replace(&cluster, &old)), &[]), 1);
-    assert!(said.contains(&old) && said.contains("`tenure init`"), "{said}");
+    let stderr = refused(&into(&other("old", &text.replace(&cluster, &old)), &[]), 1);
+    assert!(stderr.contains(&old) && stderr.contains("`tenure init`"), "{stderr}");
     let joins = text.replace("[tls]", "[peer]\nlisten = \"127.0.0.1:7401\"\njoin = true\n\n[tls]");
-    let said = refused(&into(&other("joins", &joins), &[]), 2);
-    assert!(said.contains("peer.join"), "{said}");
+    let stderr = refused(&into(&other("joins", &joins), &[]), 2);
+    assert!(stderr.contains("peer.join"), "{stderr}");
 }
 
 /// The cluster id in a backup.

@@ -18,16 +18,16 @@ fn tenure<S: AsRef<OsStr>>(args: &[S]) -> Output {
 /// Runs a command, checks its exit code and that stdout is empty, and returns stderr.
 fn fails<S: AsRef<OsStr>>(args: &[S], code: i32) -> String {
     let output = tenure(args);
-    let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
-    assert_eq!(output.status.code(), Some(code), "{said}");
+    let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
+    assert_eq!(output.status.code(), Some(code), "{stderr}");
     assert!(output.stdout.is_empty(), "stdout is for data: {:?}", String::from_utf8_lossy(&output.stdout));
-    assert!(!said.contains("panicked"), "{said}");
-    said
+    assert!(!stderr.contains("panicked"), "{stderr}");
+    stderr
 }
 
-fn assert_says(said: &str, parts: &[&str]) {
+fn assert_says(stderr: &str, parts: &[&str]) {
     for part in parts {
-        assert!(said.contains(part), "{part:?} is not in {said:?}");
+        assert!(stderr.contains(part), "{part:?} is not in {stderr:?}");
     }
 }
 
@@ -39,10 +39,10 @@ fn missing_command_prints_help() {
 #[test]
 fn unknown_command_suggests_the_closest() {
     assert_says(&fails(&["exten"], 2), &["error[usage]: ", "'exten'", "'extend'"]);
-    let said = fails(&["clam"], 2);
+    let stderr = fails(&["clam"], 2);
     assert!(
-        said.find("'claim'") < said.find("'claimer'") && said.contains("'claim'"),
-        "the nearest first: {said}"
+        stderr.find("'claim'") < stderr.find("'claimer'") && stderr.contains("'claim'"),
+        "the nearest first: {stderr}"
     );
     let long = "x".repeat(500);
     assert!(fails(&[long.as_str()], 2).len() < 400, "a long command is truncated");
@@ -50,8 +50,8 @@ fn unknown_command_suggests_the_closest() {
 
 #[test]
 fn synonym_suggests_our_command() {
-    let said = fails(&["renew", "db/primary"], 2);
-    assert!(said.contains("`tenure extend`") && !said.contains("revoke"), "{said}");
+    let stderr = fails(&["renew", "db/primary"], 2);
+    assert!(stderr.contains("`tenure extend`") && !stderr.contains("revoke"), "{stderr}");
     assert_says(&fails(&["unlock", "a"], 2), &["`tenure release`"]);
 }
 
@@ -62,27 +62,27 @@ fn unknown_flag_suggests_the_closest() {
 
 #[test]
 fn common_mistakes_get_a_remedy() {
-    for verb in ["revoke", "pin"] {
-        let said = fails(&[verb, "a", "--reason=drill"], 2);
-        assert_eq!(said, "error[usage]: unknown flag --reason; give the reason with --why\n");
+    for subcommand in ["revoke", "pin"] {
+        let stderr = fails(&[subcommand, "a", "--reason=drill"], 2);
+        assert_eq!(stderr, "error[usage]: unknown flag --reason; give the reason with --why\n");
     }
-    let said = fails(&["run", "x", "echo", "hi"], 2);
+    let stderr = fails(&["run", "x", "echo", "hi"], 2);
     let remedy = "`tenure run NAME -- COMMAND`";
-    assert_eq!(said, format!("error[usage]: \"echo\" stands where no more is expected; {remedy}\n"));
-    let said = fails(&["run", "x", "--jsn", "--", "true"], 2);
-    assert_says(&said, &["unknown flag '--jsn'"]);
+    assert_eq!(stderr, format!("error[usage]: \"echo\" stands where no more is expected; {remedy}\n"));
+    let stderr = fails(&["run", "x", "--jsn", "--", "true"], 2);
+    assert_says(&stderr, &["unknown flag '--jsn'"]);
 }
 
 #[test]
 fn load_test_any_holder_requires_dev() {
-    let said = fails(&["serve", "--juju", "--load-test-any-holder", "--data", "none"], 2);
-    assert_says(&said, &["juju.load_test_any_holder", "(--load-test-any-holder)", "--dev"]);
+    let stderr = fails(&["serve", "--juju", "--load-test-any-holder", "--data", "none"], 2);
+    assert_says(&stderr, &["juju.load_test_any_holder", "(--load-test-any-holder)", "--dev"]);
 }
 
 #[test]
 fn conflicting_flag_values_are_both_named() {
-    let said = fails(&["claim", "a", "--ttl", "5s", "--ttl=6s"], 2);
-    assert_says(&said, &["error[usage]: ", "--ttl", "\"5s\"", "\"6s\"", "once"]);
+    let stderr = fails(&["claim", "a", "--ttl", "5s", "--ttl=6s"], 2);
+    assert_says(&stderr, &["error[usage]: ", "--ttl", "\"5s\"", "\"6s\"", "once"]);
 }
 
 #[test]
@@ -90,8 +90,8 @@ fn repeated_flag_with_equal_values_is_accepted() {
     let args = ["claim", "a", "--ttl", "5s", "--json", "--ttl=5s", "--json", "--endpoints", "127.0.0.1:1"];
     let output = tenure(&args);
     assert_eq!(output.status.code(), Some(3), "{output:?}");
-    let said = String::from_utf8(output.stderr).expect("UTF-8");
-    assert_says(&said, &["error[unavailable]: ", "127.0.0.1:1"]);
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
+    assert_says(&stderr, &["error[unavailable]: ", "127.0.0.1:1"]);
 }
 
 #[test]
@@ -126,18 +126,18 @@ fn json_flag_prints_usage_errors_on_stdout() {
 
 #[test]
 fn all_namespaces_conflicts_with_namespace() {
-    for verb in ["list", "count"] {
-        let said = fails(&[verb, "--all-namespaces", "--namespace", "x"], 2);
-        assert_says(&said, &["error[usage]: ", "--all-namespaces", "cannot be used with", "--namespace"]);
+    for subcommand in ["list", "count"] {
+        let stderr = fails(&[subcommand, "--all-namespaces", "--namespace", "x"], 2);
+        assert_says(&stderr, &["error[usage]: ", "--all-namespaces", "cannot be used with", "--namespace"]);
     }
 }
 
 #[test]
 fn duration_errors_state_forms_and_limits() {
     for wrong in ["5", "-5s", "0s", "0", "1e9h", "NaN", "", "25h", "100ms", "99999999999999999h"] {
-        let said = fails(&["claim", "a", "--ttl", wrong], 2);
+        let stderr = fails(&["claim", "a", "--ttl", wrong], 2);
         assert_says(
-            &said,
+            &stderr,
             &[
                 "error[bad_ttl]: --ttl is ",
                 wrong,
@@ -158,11 +158,11 @@ fn invalid_names_are_explained_and_truncated() {
     for empty in ["", " ", "\t "] {
         assert_says(&fails(&["claim", empty], 2), &["error[bad_name]: <NAME> is ", "empty"]);
     }
-    let said = fails(&["claim", &"n".repeat(300)], 2);
-    assert_says(&said, &["error[bad_name]: ", "it has 300 bytes, and the limit is 256"]);
-    assert!(!said.contains(&"n".repeat(65)), "cut at 64 characters");
-    let said = fails(&["claim", "a", "--namespace", &"n".repeat(65)], 2);
-    assert_says(&said, &["--namespace", "it has 65 bytes, and the limit is 64"]);
+    let stderr = fails(&["claim", &"n".repeat(300)], 2);
+    assert_says(&stderr, &["error[bad_name]: ", "it has 300 bytes, and the limit is 256"]);
+    assert!(!stderr.contains(&"n".repeat(65)), "cut at 64 characters");
+    let stderr = fails(&["claim", "a", "--namespace", &"n".repeat(65)], 2);
+    assert_says(&stderr, &["--namespace", "it has 65 bytes, and the limit is 64"]);
 }
 
 #[test]
@@ -173,25 +173,25 @@ fn forbidden_characters_are_reported_with_their_offset() {
         ("é\u{202e}x", "\\u{202e} at byte 2"),
         ("a/../b", "\"..\" at byte 2"),
     ] {
-        let said = fails(&["claim", name], 2);
-        assert_says(&said, &["error[bad_name]: ", what]);
+        let stderr = fails(&["claim", name], 2);
+        assert_says(&stderr, &["error[bad_name]: ", what]);
         let invisible = "remove control and invisible characters";
-        assert_eq!(said.contains(invisible), !name.contains('/'), "{said}");
-        assert_eq!(said.lines().count(), 1, "the name must not add a line: {said:?}");
-        assert!(!said.contains('\u{202e}') && !said.contains('\u{7f}'), "escaped: {said:?}");
+        assert_eq!(stderr.contains(invisible), !name.contains('/'), "{stderr}");
+        assert_eq!(stderr.lines().count(), 1, "the name must not add a line: {stderr:?}");
+        assert!(!stderr.contains('\u{202e}') && !stderr.contains('\u{7f}'), "escaped: {stderr:?}");
     }
-    let said = fails(&["claim", "a", "b\nc"], 2);
-    assert_says(&said, &["'b\\nc'"]);
-    let said = fails(&["claim", "a", "--value", &"v".repeat(5_000)], 2);
-    assert_says(&said, &["error[too_large]: --value is ", "5000 bytes, and the limit is 1024"]);
+    let stderr = fails(&["claim", "a", "b\nc"], 2);
+    assert_says(&stderr, &["'b\\nc'"]);
+    let stderr = fails(&["claim", "a", "--value", &"v".repeat(5_000)], 2);
+    assert_says(&stderr, &["error[too_large]: --value is ", "5000 bytes, and the limit is 1024"]);
     let broken = [OsStr::new("claim"), OsStr::from_bytes(b"ab\xff")];
     assert_says(&fails(&broken, 2), &["error[bad_name]: ", "UTF-8 at byte 2"]);
 }
 
 #[test]
 fn invalid_holder_names_flag_and_variable() {
-    let said = fails(&["claim", "a", "--holder", ""], 2);
-    assert_says(&said, &["--holder", "empty", "--holder or TENURE_HOLDER"]);
+    let stderr = fails(&["claim", "a", "--holder", ""], 2);
+    assert_says(&stderr, &["--holder", "empty", "--holder or TENURE_HOLDER"]);
 }
 
 #[test]
@@ -202,18 +202,18 @@ fn invalid_holder_in_another_flag_names_that_flag() {
         (&["pin", "a", "--entity", ""][..], "--entity"),
         (&["unpin", "a", "--entity", ""][..], "--entity"),
     ] {
-        let said = fails(args, 2);
-        assert_says(&said, &[&format!("error[bad_name]: {flag} is \"\": it is empty; give "), flag]);
-        assert!(!said.contains("--holder"), "{said}");
+        let stderr = fails(args, 2);
+        assert_says(&stderr, &[&format!("error[bad_name]: {flag} is \"\": it is empty; give "), flag]);
+        assert!(!stderr.contains("--holder"), "{stderr}");
     }
-    let said = fails(&["list", "--holder", ""], 2);
-    assert!(said.contains("give a holder with --holder") && !said.contains("TENURE_HOLDER"), "{said}");
+    let stderr = fails(&["list", "--holder", ""], 2);
+    assert!(stderr.contains("give a holder with --holder") && !stderr.contains("TENURE_HOLDER"), "{stderr}");
 }
 
 #[test]
 fn invalid_and_oversized_reasons_have_different_codes() {
-    let said = fails(&["revoke", "a", "--why", "a\nb"], 2);
-    assert_says(&said, &["error[bad_request]: --why is ", "at byte 1", "use one line"]);
+    let stderr = fails(&["revoke", "a", "--why", "a\nb"], 2);
+    assert_says(&stderr, &["error[bad_request]: --why is ", "at byte 1", "use one line"]);
     let long = "x".repeat(257);
     assert_says(&fails(&["pin", "a", "--why", &long], 2), &["error[too_large]: --why", "at most 256 bytes"]);
 }
@@ -221,8 +221,8 @@ fn invalid_and_oversized_reasons_have_different_codes() {
 #[test]
 fn malformed_endpoints_are_named_with_an_example() {
     for wrong in ["", "h:0", "h:70000", ":7400", "ftp://h:1", "a b:1", "127.0.0.1:7400,h:0"] {
-        let said = fails(&["get", "a", "--endpoints", wrong], 2);
-        assert_says(&said, &["error[bad_endpoint]: --endpoints is ", "127.0.0.1:7400"]);
+        let stderr = fails(&["get", "a", "--endpoints", wrong], 2);
+        assert_says(&stderr, &["error[bad_endpoint]: --endpoints is ", "127.0.0.1:7400"]);
     }
 }
 
@@ -234,15 +234,18 @@ fn invalid_or_misspelt_variables_are_named() {
         let output = command.args(args).output().expect("the binary runs");
         (output.status.code(), String::from_utf8(output.stderr).expect("UTF-8"))
     };
-    let (code, said) = run(&["get", "a"], "TENURE_ENDPOINTS", "bad:x");
+    let (code, stderr) = run(&["get", "a"], "TENURE_ENDPOINTS", "bad:x");
     assert_eq!(code, Some(2));
-    assert_says(&said, &["error[bad_endpoint]: TENURE_ENDPOINTS is \"bad:x\": "]);
-    let (code, said) = run(&["get", "a", "--endpoints", "127.0.0.1:1"], "TENURE_NAMESPCE", "x");
+    assert_says(&stderr, &["error[bad_endpoint]: TENURE_ENDPOINTS is \"bad:x\": "]);
+    let (code, stderr) = run(&["get", "a", "--endpoints", "127.0.0.1:1"], "TENURE_NAMESPCE", "x");
     assert_eq!(code, Some(3));
-    assert_says(&said, &["\"TENURE_NAMESPCE\", and it is ignored; did you mean TENURE_NAMESPACE?"]);
-    let (code, said) = run(&["serve", "--dev"], "TENURE_LISTN", "127.0.0.1:0");
+    assert_says(&stderr, &["\"TENURE_NAMESPCE\", and it is ignored; did you mean TENURE_NAMESPACE?"]);
+    let (code, stderr) = run(&["serve", "--dev"], "TENURE_LISTN", "127.0.0.1:0");
     assert_eq!(code, Some(2));
-    assert_says(&said, &["error[usage]: there is no variable \"TENURE_LISTN\"; did you mean TENURE_LISTEN?"]);
+    assert_says(
+        &stderr,
+        &["error[usage]: there is no variable \"TENURE_LISTN\"; did you mean TENURE_LISTEN?"],
+    );
 }
 
 #[test]
@@ -259,13 +262,13 @@ fn usage_line_omits_flags_set_by_variables() {
 #[test]
 fn tokens_are_decimal() {
     for wrong in ["x", "-1", "1.5", "0x10", "+1", "18446744073709551616", ""] {
-        let said = fails(&["release", "a", "--token", wrong], 2);
-        assert_says(&said, &["error[bad_number]: --token is ", "decimal"]);
+        let stderr = fails(&["release", "a", "--token", wrong], 2);
+        assert_says(&stderr, &["error[bad_number]: --token is ", "decimal"]);
     }
     assert_says(&fails(&["release", "a"], 2), &["--token"]);
-    for verb in ["release", "extend"] {
+    for subcommand in ["release", "extend"] {
         assert_says(
-            &fails(&[verb, "a", "--token", "0"], 2),
+            &fails(&[subcommand, "a", "--token", "0"], 2),
             &["error[bad_number]: --token is \"0\"", "from 1 to ", "`claim` printed"],
         );
     }
@@ -282,15 +285,15 @@ fn invalid_run_is_rejected_before_waiting() {
         &["error[usage]: the command is empty; nothing was claimed"],
     );
     for empty in ["", " "] {
-        let said = fails(&["run", "j", "--health", empty, "--", "true"], 2);
-        assert_says(&said, &["error[bad_request]: --health is ", "it is empty; give a shell command"]);
+        let stderr = fails(&["run", "j", "--health", empty, "--", "true"], 2);
+        assert_says(&stderr, &["error[bad_request]: --health is ", "it is empty; give a shell command"]);
     }
     let slow = ["run", "j", "--ttl", "10s", "--health", "true", "--health-every", "1m", "--", "true"];
     assert_says(&fails(&slow, 2), &["error[bad_duration]: --health-every is 1m0s, and --ttl is 10s: "]);
     for wrong in ["500ms", "5", "25h"] {
-        let said = fails(&["run", "j", "--ttl", wrong, "--", "true"], 2);
-        assert_says(&said, &["error[bad_ttl]: --ttl is ", wrong, "from 1s to 24h0m0s (1s: "]);
-        assert!(!said.contains("200ms"), "{said}");
+        let stderr = fails(&["run", "j", "--ttl", wrong, "--", "true"], 2);
+        assert_says(&stderr, &["error[bad_ttl]: --ttl is ", wrong, "from 1s to 24h0m0s (1s: "]);
+        assert!(!stderr.contains("200ms"), "{stderr}");
     }
 }
 
@@ -338,8 +341,8 @@ fn number_errors_state_the_range() {
 
 #[test]
 fn each_unreachable_endpoint_is_listed_with_its_cause() {
-    let said = fails(&["get", "a", "--endpoints", "127.0.0.1:1,no-such-host.invalid:7400"], 3);
-    assert_says(&said, &["error[unavailable]: ", "127.0.0.1:1 (", "no-such-host.invalid:7400 ("]);
+    let stderr = fails(&["get", "a", "--endpoints", "127.0.0.1:1,no-such-host.invalid:7400"], 3);
+    assert_says(&stderr, &["error[unavailable]: ", "127.0.0.1:1 (", "no-such-host.invalid:7400 ("]);
 }
 
 #[test]
@@ -432,13 +435,13 @@ fn serve_explains_invalid_settings() {
 
 #[test]
 fn help_names_the_output_columns() {
-    for (verb, columns) in [
+    for (subcommand, columns) in [
         ("get", &["NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"][..]),
         ("list", &["NAMESPACE", "NAME", "TOKEN", "HOLDER", "REMAINING", "STATE", "VALUE"]),
         ("history", &["NAME", "TOKEN", "HOLDER", "WHY", "REASON", "AGO", "REMAINED"]),
         ("watch", &["REVISION", "NAME", "EVENT", "TOKEN", "DETAIL"]),
     ] {
-        let help = String::from_utf8(tenure(&[verb, "--help"]).stdout).expect("UTF-8");
+        let help = String::from_utf8(tenure(&[subcommand, "--help"]).stdout).expect("UTF-8");
         let (_, text) = help.split_once("Columns: ").expect(&help);
         let (text, _) = text.split_once("Usage:").expect(&help);
         assert_says(text, columns);

@@ -16,8 +16,8 @@ fn measured(args: &[&str]) -> (String, Value) {
     let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
     bench.arg("bench").args(args).arg("--json").arg(&file);
     let ended = bench.stdin(Stdio::null()).output().expect("it runs");
-    let said = String::from_utf8_lossy(&ended.stderr).into_owned();
-    assert!(ended.status.success(), "{said}");
+    let stderr = String::from_utf8_lossy(&ended.stderr).into_owned();
+    assert!(ended.status.success(), "{stderr}");
     let text = String::from_utf8(ended.stdout).expect("UTF-8");
     let report: Value = serde_json::from_slice(&std::fs::read(file).expect("a file")).expect("JSON");
     assert_eq!(report["bench"], args[0]);
@@ -82,8 +82,8 @@ fn bench_leaves_no_lease_on_an_existing_server() {
     assert_eq!(node.done(&["count"]), "0\n");
     node.done(&["bench", "handover", "--runs", "2", "--waiters", "250", "--endpoints", &node.address]);
     assert_eq!(node.done(&["count"]), "0\n", "waiters leave no lease either");
-    let said = node.fails(&["bench", "handover", "--waiters", "0"], 2);
-    assert!(said.contains("--waiters"), "{said}");
+    let stderr = node.fails(&["bench", "handover", "--waiters", "0"], 2);
+    assert!(stderr.contains("--waiters"), "{stderr}");
 }
 
 #[test]
@@ -138,9 +138,9 @@ fn storm_uses_observers() {
 fn storm_too_short_for_an_extend_is_rejected() {
     let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
     let refused = bench.args(["bench", "storm", "--seconds", "5"]).output().expect("it runs");
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert_eq!(refused.status.code(), Some(2), "{said}");
-    assert!(said.contains("--seconds 30"), "{said}");
+    let stderr = String::from_utf8_lossy(&refused.stderr);
+    assert_eq!(refused.status.code(), Some(2), "{stderr}");
+    assert!(stderr.contains("--seconds 30"), "{stderr}");
 }
 
 #[test]
@@ -180,8 +180,8 @@ fn juju_storm_ends_with_one_holder_per_lease() {
     assert_eq!(figures(&report, "tenure", ["connections"]), [180.0], "{report}");
     let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
     let refused = bench.arg("bench").args(storm).args(["--ttl", "301"]).args(["--seconds", "301"]).output();
-    let said = String::from_utf8(refused.expect("it runs").stderr).expect("UTF-8");
-    assert!(said.contains("--ttl 301: Juju takes claims of 5 s to 300 s"), "{said}");
+    let stderr = String::from_utf8(refused.expect("it runs").stderr).expect("UTF-8");
+    assert!(stderr.contains("--ttl 301: Juju takes claims of 5 s to 300 s"), "{stderr}");
 }
 
 #[test]
@@ -210,11 +210,11 @@ fn etcd_is_compared_or_reported_missing() {
     if Command::new("etcd").arg("--version").output().is_err() {
         let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
         let refused = bench.arg("bench").args(args).output().expect("it runs");
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(3), "{said}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(3), "{stderr}");
         assert!(
-            said.contains("error[unavailable]") && said.contains("apt-get install etcd-server"),
-            "{said}"
+            stderr.contains("error[unavailable]") && stderr.contains("apt-get install etcd-server"),
+            "{stderr}"
         );
         return;
     }

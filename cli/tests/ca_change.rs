@@ -81,10 +81,10 @@ impl Cluster {
     }
 
     /// Runs a `tenure ca` step, and copies the resulting CAs to all members and the client.
-    fn step(&self, verb: &str) {
+    fn step(&self, subcommand: &str) {
         self.each_takes(|id, folder| {
             if id == 1 {
-                let (code, said) = said(tenure(&["ca", verb]).arg(folder));
+                let (code, said) = said(tenure(&["ca", subcommand]).arg(folder));
                 assert_eq!(code, Some(0), "{said}");
             } else {
                 for ca in ["ca/client.crt", "ca/peer.crt"] {
@@ -168,8 +168,8 @@ async fn ca_rotation_loses_no_lease() {
     cluster.step("add");
     cluster.restart(1);
     extended(&guards).await;
-    let (code, told) = said(tenure(&["ca", "switch"]).arg(cluster.folder(1)));
-    assert_eq!(code, Some(0), "{told}");
+    let (code, stderr) = said(tenure(&["ca", "switch"]).arg(cluster.folder(1)));
+    assert_eq!(code, Some(0), "{stderr}");
     cluster.renew();
     cluster.restart(2);
     extended(&guards).await;
@@ -187,6 +187,6 @@ async fn ca_rotation_loses_no_lease() {
     let member = cluster.members[0].as_ref().unwrap();
     let mut get = member.anonymous(&["get", "0/0", "--patience", "1s"]);
     get.env("TENURE_CERT", old.join("own.crt")).env("TENURE_KEY", old.join("own.key"));
-    let (code, told) = said(&mut get);
-    assert_eq!(code, Some(3), "a certificate of the old CA is refused: {told}");
+    let (code, stderr) = said(&mut get);
+    assert_eq!(code, Some(3), "a certificate of the old CA is refused: {stderr}");
 }

@@ -19,9 +19,9 @@ fn run(args: &[&str]) -> (Value, String) {
         .stdin(Stdio::null())
         .output()
         .expect("the binary runs");
-    let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
-    assert!(output.status.success(), "{said}");
-    (serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}")), said)
+    let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
+    assert!(output.status.success(), "{stderr}");
+    (serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {stderr}")), stderr)
 }
 
 fn assert_shape(json: &Value) {
@@ -52,7 +52,7 @@ fn assert_shape(json: &Value) {
 
 #[test]
 fn embedded_run_is_clean() {
-    let (json, said) = run(&[
+    let (json, stderr) = run(&[
         "--embedded",
         "--leases",
         "20",
@@ -68,7 +68,7 @@ fn embedded_run_is_clean() {
         "-",
     ]);
     assert_shape(&json);
-    assert_eq!(json["verdict"], "clean", "{said}");
+    assert_eq!(json["verdict"], "clean", "{stderr}");
     assert_eq!(
         (&json["leases"], &json["holders"], &json["held"], &json["lost"]),
         (&20.into(), &60.into(), &20.into(), &0.into())
@@ -83,7 +83,7 @@ fn embedded_run_is_clean() {
         "the embedded server exits with the run"
     );
     for part in ["claimed leadership of \"a0000\" for \"a0000/", "renewing after 1s", "verdict   clean"] {
-        assert!(said.contains(part), "{part:?} not in {said}");
+        assert!(stderr.contains(part), "{part:?} not in {stderr}");
     }
 }
 
@@ -110,16 +110,17 @@ fn beside_others(set: usize, args: &[&str]) -> (Option<i32>, String) {
 fn flags_override_variables_for_other_servers() {
     let model = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
     for wire in [&["--target", "tenure"][..], &["--target", "juju", "--uuid", model]] {
-        let (code, said) = beside_others(OTHERS.len(), &[&["--embedded", "--processes", "2"], wire].concat());
-        assert!(code == Some(0) && said.contains("verdict   clean"), "{said}");
+        let (code, stderr) =
+            beside_others(OTHERS.len(), &[&["--embedded", "--processes", "2"], wire].concat());
+        assert!(code == Some(0) && stderr.contains("verdict   clean"), "{stderr}");
     }
-    let (code, said) = beside_others(1, &["--hosts", "127.0.0.1", "--port", "1"]);
-    assert_eq!(code, Some(3), "{said}");
-    assert!(said.contains("127.0.0.1:1 (") && !said.contains("others"), "{said}");
+    let (code, stderr) = beside_others(1, &["--hosts", "127.0.0.1", "--port", "1"]);
+    assert_eq!(code, Some(3), "{stderr}");
+    assert!(stderr.contains("127.0.0.1:1 (") && !stderr.contains("others"), "{stderr}");
     for place in [&["--embedded"][..], &["--hosts", "127.0.0.1"]] {
-        let (code, said) = beside_others(0, &[place, &["--endpoints", "127.0.0.1:1"]].concat());
-        assert_eq!(code, Some(2), "{said}");
-        assert!(said.contains(&format!("{} cannot be used with --endpoints", place[0])), "{said}");
+        let (code, stderr) = beside_others(0, &[place, &["--endpoints", "127.0.0.1:1"]].concat());
+        assert_eq!(code, Some(2), "{stderr}");
+        assert!(stderr.contains(&format!("{} cannot be used with --endpoints", place[0])), "{stderr}");
     }
 }
 
@@ -142,7 +143,7 @@ fn closed_stdout_ends_the_run_quietly() {
 
 #[test]
 fn several_processes_form_one_run_in_scaled_time() {
-    let (json, said) = run(&[
+    let (json, stderr) = run(&[
         "--embedded",
         "--leases",
         "10",
@@ -168,14 +169,14 @@ fn several_processes_form_one_run_in_scaled_time() {
         (json["verdict"].as_str(), &json["held"], &json["connections"]),
         (Some("clean"), &10.into(), &30.into())
     );
-    let pids: BTreeMap<&str, usize> = said.lines().fold(BTreeMap::new(), |mut pids, line| {
+    let pids: BTreeMap<&str, usize> = stderr.lines().fold(BTreeMap::new(), |mut pids, line| {
         if let Some(pid) = line.split("connected [").nth(1).and_then(|rest| rest.split(']').next()) {
             *pids.entry(pid.trim()).or_default() += 1;
         }
         pids
     });
     assert_eq!(pids.values().copied().collect::<Vec<_>>(), [15, 15], "two processes, 15 connections each");
-    assert!(said.contains("held for 10s in"), "the output shows unscaled durations: {said}");
+    assert!(stderr.contains("held for 10s in"), "the output shows unscaled durations: {stderr}");
 }
 
 #[test]
@@ -219,11 +220,11 @@ fn server_crash_loses_no_lease() {
     node.start_again();
     assert_eq!(tokens(&node), before, "every acknowledged grant survives with its token");
 
-    let said: Vec<String> = lines.collect();
+    let stderr: Vec<String> = lines.collect();
     let output = claimer.wait_with_output().expect("it ends");
     let json: Value =
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said:#?}"));
-    assert_eq!(json["verdict"], "clean", "{said:#?}");
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {stderr:#?}"));
+    assert_eq!(json["verdict"], "clean", "{stderr:#?}");
     assert_eq!((&json["lost"], &json["held"]), (&0.into(), &12.into()), "{json}");
     assert_eq!(tokens(&node), before, "the holders kept extending the same grants");
 }
@@ -243,13 +244,17 @@ fn unreachable_server_is_reported_once() {
         .stdin(Stdio::null())
         .output()
         .expect("the binary runs");
-    let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
-    assert_eq!(output.status.code(), Some(3), "{said}");
+    let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
     assert!(
-        said.contains(
+        stderr.contains(
             "error[unavailable]: no holder ever connected: no endpoint could be reached: 127.0.0.1:1 ("
         ),
-        "{said}"
+        "{stderr}"
     );
-    assert_eq!(said.matches("failed to connect to 127.0.0.1:1").count(), 1, "six holders, one cause: {said}");
+    assert_eq!(
+        stderr.matches("failed to connect to 127.0.0.1:1").count(),
+        1,
+        "six holders, one cause: {stderr}"
+    );
 }

@@ -42,8 +42,8 @@ fn lease_is_claimed_extended_read_and_released() {
 fn refused_claim_names_holder_and_remaining_time() {
     let node = Node::start();
     let token = node.done(&["claim", "a", "--holder", "h1"]);
-    let said = node.fails(&["claim", "a", "--holder", "h2"], 1);
-    assert!(said.contains("error[held]: ") && said.contains("h1"), "{said}");
+    let message = node.fails(&["claim", "a", "--holder", "h2"], 1);
+    assert!(message.contains("error[held]: ") && message.contains("h1"), "{message}");
 
     let refused = node.tenure(&["claim", "a", "--holder", "h2", "--json"]);
     let json: Value = serde_json::from_slice(&refused.stdout).expect("a body as over HTTP");
@@ -58,8 +58,8 @@ fn stale_release_names_the_current_holder() {
     let first = node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["release", "a", "--token", columns(&first)[0]]);
     node.done(&["claim", "a", "--holder", "h2"]);
-    let said = node.fails(&["release", "a", "--token", columns(&first)[0]], 1);
-    assert!(said.contains("error[lost]: ") && said.contains("\"h2\" holds it now"), "{said}");
+    let message = node.fails(&["release", "a", "--token", columns(&first)[0]], 1);
+    assert!(message.contains("error[lost]: ") && message.contains("\"h2\" holds it now"), "{message}");
     assert!(node.done(&["get", "a"]).contains("\th2\t"), "the lease is still held");
 }
 
@@ -67,9 +67,11 @@ fn stale_release_names_the_current_holder() {
 fn default_holder_is_unique_and_printed() {
     let node = Node::start();
     let output = node.tenure(&["claim", "a"]);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let holder =
-        said.strip_prefix("holder ").and_then(|rest| rest.split(' ').next()).expect("the holder is printed");
+    let message = String::from_utf8_lossy(&output.stderr).into_owned();
+    let holder = message
+        .strip_prefix("holder ")
+        .and_then(|rest| rest.split(' ').next())
+        .expect("the holder is printed");
     assert_eq!(holder.split(':').count(), 3, "host:pid:random: {holder}");
     assert!(node.done(&["get", "a"]).contains(holder));
     node.fails(&["claim", "a"], 1);
@@ -116,9 +118,9 @@ fn wait_ends_on_release_or_timeout() {
     let node = Node::start();
     assert!(node.done(&["wait", "a"]).starts_with("a\tfree\t"));
     let token = node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
-    let said = node.fails(&["wait", "a", "--timeout", "200ms"], 1);
+    let message = node.fails(&["wait", "a", "--timeout", "200ms"], 1);
     let named = "error[still_held]: lease \"a\" in namespace \"default\" was not free within --timeout;";
-    assert!(said.contains(named), "{said}");
+    assert!(message.contains(named), "{message}");
 
     let waiting = node.command(&["wait", "a"]).stdout(Stdio::piped()).spawn().expect("it starts");
     node.done(&["release", "a", "--token", columns(&token)[0]]);
@@ -135,10 +137,10 @@ fn wait_notice_appears_only_for_a_held_lease() {
     };
     silent(&["wait", "a"]);
     silent(&["acquire", "a", "--holder", "h1"]);
-    let said = node.fails(&["wait", "a", "--timeout", "600ms"], 1);
-    assert!(said.starts_with("waiting until \"a\" is free\n"), "{said}");
-    let said = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "600ms"], 1);
-    assert!(said.starts_with("waiting in the queue for \"a\"\n"), "{said}");
+    let message = node.fails(&["wait", "a", "--timeout", "600ms"], 1);
+    assert!(message.starts_with("waiting until \"a\" is free\n"), "{message}");
+    let message = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "600ms"], 1);
+    assert!(message.starts_with("waiting in the queue for \"a\"\n"), "{message}");
 }
 
 #[test]
@@ -150,14 +152,14 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
         assert_eq!(output.status.code(), Some(4), "it was done, so never 3: {output:?}");
         String::from_utf8(output.stderr).expect("UTF-8")
     };
-    let said = onto_a_full_disk(&["claim", "x", "--holder", "h"]);
+    let message = onto_a_full_disk(&["claim", "x", "--holder", "h"]);
     let held: Value = serde_json::from_str(&node.done(&["get", "x", "--json"])).expect("JSON");
     let token = held["held"]["token"].as_str().expect("it is held");
     let done =
         format!("error[unknown]: lease x was claimed, token {token}; its result could not be written: ");
-    assert_eq!(said, format!("{done}No space left on device\n"));
-    let said = onto_a_full_disk(&["release", "x", "--token", token]);
-    assert!(said.contains(&format!("lease x was released, token {token}; its result")), "{said}");
+    assert_eq!(message, format!("{done}No space left on device\n"));
+    let message = onto_a_full_disk(&["release", "x", "--token", token]);
+    assert!(message.contains(&format!("lease x was released, token {token}; its result")), "{message}");
 
     let mut claim = node.command(&["claim", "y", "--holder", "h"]);
     let mut claim = claim.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
@@ -165,8 +167,8 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
     let output = claim.wait_with_output().expect("it ends");
     let held: Value = serde_json::from_str(&node.done(&["get", "y", "--json"])).expect("JSON");
     let token = held["held"]["token"].as_str().expect("it is held");
-    let said = format!("lease y was claimed, token {token}; nobody read its result\n");
-    assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr)), (Some(0), said.into()));
+    let message = format!("lease y was claimed, token {token}; nobody read its result\n");
+    assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr)), (Some(0), message.into()));
 }
 
 #[test]
@@ -176,16 +178,16 @@ fn interrupted_wait_explains_and_dies_of_the_signal() {
     let mut waiting = node.command(&["wait", "a"]).stderr(Stdio::piped()).spawn().expect("it starts");
     // The signal handling is set up before the notice is printed.
     let mut stderr = BufReader::new(waiting.stderr.take().expect("a pipe"));
-    let mut said = String::new();
-    stderr.read_line(&mut said).expect("UTF-8");
-    assert_eq!(said, "waiting until \"a\" is free\n");
+    let mut message = String::new();
+    stderr.read_line(&mut message).expect("UTF-8");
+    assert_eq!(message, "waiting until \"a\" is free\n");
     let pid = i32::try_from(waiting.id()).expect("a pid");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGINT)
         .expect("it runs");
     // Death by signal makes a shell report 130 and abort its loop.
     assert_eq!(waiting.wait().expect("it ends").signal(), Some(2));
-    stderr.read_to_string(&mut said).expect("UTF-8");
-    assert!(said.contains("error[interrupted]: ") && said.contains("no cleanup"), "{said}");
+    stderr.read_to_string(&mut message).expect("UTF-8");
+    assert!(message.contains("error[interrupted]: ") && message.contains("no cleanup"), "{message}");
 }
 
 #[test]
@@ -202,10 +204,11 @@ fn wait_reports_an_outage_once_with_its_cause() {
     };
     assert!(line().starts_with("waiting until"));
     node.kill();
-    let said = line();
+    let message = line();
     assert!(
-        said.starts_with(&format!("lost connection to {} (", node.address)) && said.ends_with("retrying\n"),
-        "{said}"
+        message.starts_with(&format!("lost connection to {} (", node.address))
+            && message.ends_with("retrying\n"),
+        "{message}"
     );
     node.start_again();
     assert_eq!(line(), format!("reconnected to {}\n", node.address), "once each");
@@ -215,12 +218,12 @@ fn wait_reports_an_outage_once_with_its_cause() {
     let mut short = node.command(&["wait", "a", "--timeout", "1s"]);
     let mut short = short.stderr(Stdio::piped()).spawn().expect("it starts");
     let mut stderr = BufReader::new(short.stderr.take().expect("a pipe"));
-    let mut said = String::new();
-    stderr.read_line(&mut said).expect("UTF-8");
+    let mut message = String::new();
+    stderr.read_line(&mut message).expect("UTF-8");
     node.kill();
     assert_eq!(short.wait().expect("it ends").code(), Some(3));
-    stderr.read_to_string(&mut said).expect("UTF-8");
-    assert!(said.contains(&format!("{} (connection refused)", node.address)), "{said}");
+    stderr.read_to_string(&mut message).expect("UTF-8");
+    assert!(message.contains(&format!("{} (connection refused)", node.address)), "{message}");
 }
 
 #[test]
@@ -235,15 +238,15 @@ fn a_killed_node_comes_back_with_every_grant() {
     };
     let before = grants(&node);
     node.kill();
-    let said = node.fails(&["list", "--patience", "1s"], 3);
-    assert!(said.contains("error[unavailable]: ") && said.contains(&node.address), "{said}");
+    let message = node.fails(&["list", "--patience", "1s"], 3);
+    assert!(message.contains("error[unavailable]: ") && message.contains(&node.address), "{message}");
     node.start_again();
     assert_eq!(grants(&node), before);
     assert_eq!(before.len(), 3);
 }
 
 /// Starts a proxy that drops all responses after the welcome, and returns its address.
-fn deaf_way(node: &Node) -> String {
+fn lossy_proxy(node: &Node) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("it has one").to_string();
     let node = node.address.clone();
@@ -281,19 +284,19 @@ fn greeting_end(bytes: &[u8]) -> usize {
 #[test]
 fn lost_response_explains_how_to_check_and_retry() {
     let node = Node::start();
-    for (verb, name) in [("claim", "a"), ("acquire", "b c")] {
-        let way = deaf_way(&node);
-        let mut args = vec![verb, name, "--endpoints", &way, "--patience", "1s", "--ttl", "1m"];
-        if verb == "acquire" {
+    for (subcommand, name) in [("claim", "a"), ("acquire", "b c")] {
+        let proxy = lossy_proxy(&node);
+        let mut args = vec![subcommand, name, "--endpoints", &proxy, "--patience", "1s", "--ttl", "1m"];
+        if subcommand == "acquire" {
             args.extend(["--timeout", "1s", "--instance", "7", "--seq", "3"]);
         }
-        let said = node.fails(&args, 4);
-        assert!(said.contains(&format!("error[unknown]: lease \"{name}\" at {way}: ")), "{said}");
-        let shows = if verb == "claim" { "`tenure get a`" } else { "`tenure get 'b c'`" };
-        assert!(said.contains(shows), "{said}");
-        let (_, flags) = said.trim_end().split_once("to retry safely, add ").expect(&said);
-        let again =
-            node.done(&[&[verb, name, "--ttl", "1m"], &flags.split(' ').collect::<Vec<_>>()[..]].concat());
+        let message = node.fails(&args, 4);
+        assert!(message.contains(&format!("error[unknown]: lease \"{name}\" at {proxy}: ")), "{message}");
+        let shows = if subcommand == "claim" { "`tenure get a`" } else { "`tenure get 'b c'`" };
+        assert!(message.contains(shows), "{message}");
+        let (_, flags) = message.trim_end().split_once("to retry safely, add ").expect(&message);
+        let again = node
+            .done(&[&[subcommand, name, "--ttl", "1m"], &flags.split(' ').collect::<Vec<_>>()[..]].concat());
         let lease: Value = serde_json::from_str(&node.done(&["get", name, "--json"])).expect("JSON");
         assert_eq!(lease["held"]["token"].as_str(), Some(columns(&again)[0]), "the same grant");
         assert!(lease.get("last_end").is_none(), "there was no other: {lease}");

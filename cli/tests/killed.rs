@@ -11,7 +11,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use node::Node;
-use steps::{Served, begins, is_synced_before_it_is_whole, killed_at_each_step, killed_server, run, tenure};
+use steps::{
+    StartOutcome, assert_synced_before_commit, begins, killed_at_each_step, killed_server, run, tenure,
+};
 use tempfile::TempDir;
 
 const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
@@ -32,14 +34,14 @@ fn claim(address: &str, name: &str) -> Option<i32> {
 /// Returns true if the server rejects the folder as incomplete. Otherwise checks that the lease
 /// `held` is still protected.
 fn is_refused(data: &str, step: u32) -> bool {
-    match Served::start(&["serve", "--data", data]) {
-        Served::At(address, _server) => {
+    match StartOutcome::start(&["serve", "--data", data]) {
+        StartOutcome::Listening(address, _server) => {
             assert_eq!(claim(&address, "held"), Some(1), "step {step}: the cluster started empty");
             false
         }
-        Served::Refused(code, said) => {
-            assert_eq!(code, Some(1), "step {step}: {said}");
-            assert!(said.contains("is half made"), "step {step}: {said}");
+        StartOutcome::Refused(code, stderr) => {
+            assert_eq!(code, Some(1), "step {step}: {stderr}");
+            assert!(stderr.contains("is half made"), "step {step}: {stderr}");
             true
         }
     }
@@ -83,8 +85,8 @@ fn is_whole_or_refused(command: impl Fn(&str) -> Vec<String>, was_there: bool) {
             // An untouched folder is the same as if the command had never run.
             let is_half = is_untouched || is_refused(&data, step);
             refused += u32::from(!is_untouched && is_half);
-            let (begins, said) = begins(run_on(&data), step % 8 == 0);
-            assert_eq!(begins, is_half, "step {step}: {said}");
+            let (begins, stderr) = begins(run_on(&data), step % 8 == 0);
+            assert_eq!(begins, is_half, "step {step}: {stderr}");
         },
     );
     assert!(refused > 20 && steps > refused, "{refused} of {steps} steps left an incomplete folder");
@@ -122,14 +124,19 @@ fn killed_init_leaves_nothing_that_starts() {
         |_| tenure(&["init", &text(&target)]),
         |step| {
             if !target.exists() {
-                let Served::Refused(code, said) = Served::start(&["serve", "--config", &config]) else {
+                let StartOutcome::Refused(code, stderr) =
+                    StartOutcome::start(&["serve", "--config", &config])
+                else {
                     panic!("step {step}: it serves")
                 };
-                assert_eq!(code, Some(2), "step {step}: {said}");
+                assert_eq!(code, Some(2), "step {step}: {stderr}");
                 return;
             }
             // Only the last sync was missing.
-            assert!(matches!(Served::start(&["serve", "--config", &config]), Served::At(..)), "step {step}");
+            assert!(
+                matches!(StartOutcome::start(&["serve", "--config", &config]), StartOutcome::Listening(..)),
+                "step {step}"
+            );
             fs::remove_dir_all(&target).expect("it exists");
         },
     );
@@ -146,7 +153,7 @@ fn interrupted_first_start_resumes_without_the_flag() {
         let shown = text(&data);
         let plain = ["serve", "--cluster", CLUSTER, "--member", "1", "--data", &shown];
         let first = [&plain[..], &["--first-start"]].concat();
-        if let Served::At(address, _server) = killed_server(&first, step)
+        if let StartOutcome::Listening(address, _server) = killed_server(&first, step)
             && run(&["claim", "a", "--holder", "h1", "--endpoints", &address, "--patience", "2s"]).0
                 == Some(0)
         {
@@ -154,14 +161,14 @@ fn interrupted_first_start_resumes_without_the_flag() {
             return;
         }
         let has_identity = data.join("identity.toml").exists();
-        match Served::start(&plain) {
-            Served::At(address, _server) => {
+        match StartOutcome::start(&plain) {
+            StartOutcome::Listening(address, _server) => {
                 assert!(has_identity, "step {step}: it bootstrapped without --first-start");
                 assert_eq!(claim(&address, "b"), Some(0), "step {step}");
             }
-            Served::Refused(_, said) => {
-                assert!(!has_identity && said.contains("--first-start"), "step {step}: {said}");
-                assert!(matches!(Served::start(&first), Served::At(..)), "step {step}");
+            StartOutcome::Refused(_, stderr) => {
+                assert!(!has_identity && stderr.contains("--first-start"), "step {step}: {stderr}");
+                assert!(matches!(StartOutcome::start(&first), StartOutcome::Listening(..)), "step {step}");
             }
         }
     }
@@ -175,12 +182,12 @@ fn folder_is_synced_before_it_is_marked_complete() {
     let unmarks = |step: &str, paths: &[&Path]| step == "remove" && paths[0].ends_with("unfinished");
     let data = folder.path().join("a/b/restored");
     let restore = tenure(&["restore", &backup, "--allow-volatile-data", "--data", &text(&data)]);
-    is_synced_before_it_is_whole(restore, folder.path(), unmarks);
+    assert_synced_before_commit(restore, folder.path(), unmarks);
     let data = folder.path().join("recovered");
     let recover =
         tenure(&["recover", &old, "--allow-volatile-data", "--sole-survivor", "--data", &text(&data)]);
-    is_synced_before_it_is_whole(recover, folder.path(), unmarks);
+    assert_synced_before_commit(recover, folder.path(), unmarks);
     let target = folder.path().join("c/tenure");
     let is_put = |step: &str, paths: &[&Path]| step == "rename" && paths[1] == target;
-    is_synced_before_it_is_whole(tenure(&["init", &text(&target)]), folder.path(), is_put);
+    assert_synced_before_commit(tenure(&["init", &text(&target)]), folder.path(), is_put);
 }

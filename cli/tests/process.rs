@@ -53,9 +53,9 @@ impl Process {
 
     /// Waits for the exit, and returns the status and stderr.
     fn end(mut self) -> (ExitStatus, String) {
-        let mut said = String::new();
-        self.child.stderr.take().unwrap().read_to_string(&mut said).unwrap();
-        (self.child.wait().unwrap(), said)
+        let mut stderr = String::new();
+        self.child.stderr.take().unwrap().read_to_string(&mut stderr).unwrap();
+        (self.child.wait().unwrap(), stderr)
     }
 
     /// Kills the process. Unlike a power loss, this keeps unsynced writes.
@@ -94,8 +94,8 @@ fn refused(command: &mut Command) -> (Option<i32>, String) {
     let mut listened = String::new();
     process.child.stdout.take().unwrap().read_to_string(&mut listened).unwrap();
     assert_eq!(listened, "", "it never listened");
-    let (status, said) = process.end();
-    (status.code(), said)
+    let (status, stderr) = process.end();
+    (status.code(), stderr)
 }
 
 fn segments(data: &Path) -> Vec<PathBuf> {
@@ -119,8 +119,8 @@ fn signal_stops_gracefully_and_grants_survive() {
         let (frames, code) = session.rest();
         assert_eq!(frames[0]["push"]["going"]["why"], "this member is stopping");
         assert_eq!(code, Some(1001));
-        let (status, said) = process.end();
-        assert_eq!(status.code(), Some(0), "{said}");
+        let (status, stderr) = process.end();
+        assert_eq!(status.code(), Some(0), "{stderr}");
         let process = Process::start(&mut command(&data));
         assert_eq!(process.token_of(&format!("of-{signal}")), held);
         process.kill();
@@ -151,9 +151,9 @@ fn a_folder_in_use_names_the_process() {
     let parent = tempfile::tempdir().unwrap();
     let data = parent.path().join("data");
     let process = Process::start(&mut command(&data));
-    let (code, said) = refused(&mut command(&data));
+    let (code, stderr) = refused(&mut command(&data));
     assert_eq!(code, Some(3));
-    assert!(said.contains(&format!("pid {}", process.child.id())), "{said}");
+    assert!(stderr.contains(&format!("pid {}", process.child.id())), "{stderr}");
     process.claim("still-serves");
     process.kill();
 }
@@ -163,9 +163,9 @@ fn port_in_use_creates_no_folder() {
     let parent = tempfile::tempdir().unwrap();
     let process = Process::start(&mut command(&parent.path().join("data")));
     let other = parent.path().join("other");
-    let (code, said) = refused(command(&other).env("TENURE_LISTEN", process.address.to_string()));
-    assert_eq!(code, Some(3), "{said}");
-    assert!(said.contains("another process") && !other.exists(), "{said}");
+    let (code, stderr) = refused(command(&other).env("TENURE_LISTEN", process.address.to_string()));
+    assert_eq!(code, Some(3), "{stderr}");
+    assert!(stderr.contains("another process") && !other.exists(), "{stderr}");
     process.kill();
 }
 
@@ -218,9 +218,9 @@ fn corrupt_log_is_reported_and_left_unchanged() {
     file.read_exact_at(&mut byte, 600).unwrap();
     file.write_all_at(&[byte[0] ^ 1], 600).unwrap();
     let before = fs::read(&segment).unwrap();
-    let (code, said) = refused(&mut command(&data));
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains(segment.to_str().unwrap()) && said.contains("byte"), "{said}");
+    let (code, stderr) = refused(&mut command(&data));
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains(segment.to_str().unwrap()) && stderr.contains("byte"), "{stderr}");
     assert!(fs::read(&segment).unwrap() == before, "nothing was changed");
 }
 
@@ -239,8 +239,8 @@ fn torn_last_record_is_truncated_and_logged() {
     let file = fs::OpenOptions::new().write(true).open(&segment).unwrap();
     file.write_all_at(&[0; 4], end as u64 - 3).unwrap();
     let mut process = Process::start(&mut command(&data));
-    let mut said = BufReader::new(process.child.stderr.take().unwrap()).lines().map_while(Result::ok);
-    assert!(said.any(|line| line.contains("THE LOG'S END WAS CUT")));
+    let mut stderr = BufReader::new(process.child.stderr.take().unwrap()).lines().map_while(Result::ok);
+    assert!(stderr.any(|line| line.contains("THE LOG'S END WAS CUT")));
     process.claim("b");
     process.kill();
 }
@@ -255,9 +255,9 @@ fn member_without_its_log_refuses_to_start() {
     for file in fs::read_dir(data.join("log")).unwrap() {
         fs::remove_file(file.unwrap().path()).unwrap();
     }
-    let (code, said) = refused(&mut command(&data));
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains(data.join("log").to_str().unwrap()), "{said}");
+    let (code, stderr) = refused(&mut command(&data));
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains(data.join("log").to_str().unwrap()), "{stderr}");
 }
 
 #[test]
@@ -271,17 +271,18 @@ fn invalid_connections_cannot_flood_the_log() {
         let _ = stream.read_to_end(&mut Vec::new());
     }
     process.signal(Signal::SIGTERM);
-    let (status, said) = process.end();
-    let lines = said.lines().filter(|line| line.contains("closed a connection that speaks no HTTP")).count();
-    assert!((1..25).contains(&lines), "{lines} lines for 50 connections: {said}");
+    let (status, stderr) = process.end();
+    let lines =
+        stderr.lines().filter(|line| line.contains("closed a connection that speaks no HTTP")).count();
+    assert!((1..25).contains(&lines), "{lines} lines for 50 connections: {stderr}");
     assert_eq!(status.code(), Some(0));
 }
 
 #[test]
 fn a_wrong_configuration_is_a_usage_error() {
     let parent = tempfile::tempdir().unwrap();
-    let (code, said) = refused(command(&parent.path().join("data")).env("TENURE_LISTEN", "0.0.0.0:0"));
+    let (code, stderr) = refused(command(&parent.path().join("data")).env("TENURE_LISTEN", "0.0.0.0:0"));
     assert_eq!(code, Some(2));
-    assert!(said.contains("--insecure-plain-listener"), "{said}");
+    assert!(stderr.contains("--insecure-plain-listener"), "{stderr}");
     assert!(!parent.path().join("data").exists(), "nothing was created");
 }

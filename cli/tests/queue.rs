@@ -15,19 +15,19 @@ fn columns(line: &str) -> Vec<&str> {
 }
 
 /// A background command and its stdout.
-struct Running {
+struct Background {
     child: Child,
     /// `None` after the test has closed the pipe.
     lines: Option<std::io::Lines<BufReader<ChildStdout>>>,
 }
 
-impl Running {
-    fn start(node: &Node, args: &[&str]) -> Running {
+impl Background {
+    fn start(node: &Node, args: &[&str]) -> Background {
         let mut command = node.command(args);
         let mut child =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the command starts");
         let lines = Some(BufReader::new(child.stdout.take().expect("a pipe")).lines());
-        Running { child, lines }
+        Background { child, lines }
     }
 
     fn next(&mut self) -> String {
@@ -39,7 +39,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for Background {
     fn drop(&mut self) {
         // It may have ended by itself.
         let _ = self.child.kill();
@@ -50,10 +50,10 @@ impl Drop for Running {
 #[test]
 fn acquire_follows_a_release_and_watch_reports_both() {
     let node = Node::start();
-    let mut watch = Running::start(&node, &["watch", "--prefix", "db/", "--after", "0", "--json"]);
+    let mut watch = Background::start(&node, &["watch", "--prefix", "db/", "--after", "0", "--json"]);
     let held = node.done(&["claim", "db/a", "--holder", "h1"]);
     let held = columns(&held)[0].to_owned();
-    let mut next = Running::start(&node, &["acquire", "db/a", "--holder", "h2", "--ttl", "1m"]);
+    let mut next = Background::start(&node, &["acquire", "db/a", "--holder", "h2", "--ttl", "1m"]);
     // The acquire succeeds whether it arrives before or after the release.
     assert_eq!(node.done(&["release", "db/a", "--token", &held]), format!("{held}\tdb/a\treleased\n"));
     let line = next.next();
@@ -62,8 +62,8 @@ fn acquire_follows_a_release_and_watch_reports_both() {
     assert!(node.done(&["get", "db/a"]).contains("\th2\t"), "the grant outlives the command");
     assert!(node.done(&["check", "db/a", token]).contains("\th2\t"));
     assert!(node.done(&["check", "db/a", "--token", token]).contains("\th2\t"));
-    let said = node.fails(&["check", "db/a", &held], 1);
-    assert!(said.contains("error[stale_token]: ") && said.ends_with("refuse it\n"), "{said}");
+    let stderr = node.fails(&["check", "db/a", &held], 1);
+    assert!(stderr.contains("error[stale_token]: ") && stderr.ends_with("refuse it\n"), "{stderr}");
     let mut seen: Vec<String> = Vec::new();
     while !seen.iter().any(|what| what == "ended") || seen.len() < 3 {
         let event: Value = serde_json::from_str(&watch.next()).expect("a line is an event");
@@ -77,8 +77,8 @@ fn acquire_follows_a_release_and_watch_reports_both() {
 fn acquire_timeout_names_the_flag() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h1"]);
-    let said = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "1s"], 1);
-    assert!(said.contains("error[still_held]: ") && said.contains("--timeout"), "{said}");
+    let stderr = node.fails(&["acquire", "a", "--holder", "h2", "--timeout", "1s"], 1);
+    assert!(stderr.contains("error[still_held]: ") && stderr.contains("--timeout"), "{stderr}");
 }
 
 #[test]
@@ -87,8 +87,8 @@ fn forced_transfer_appears_in_history() {
     let held = node.done(&["claim", "a", "--holder", "h1", "--instance", "7", "--seq", "1"]);
     let held = columns(&held)[0];
     let to = ["transfer", "a", "--token", held, "--instance", "7", "--to", "h2"];
-    let said = node.fails(&to, 1);
-    assert!(said.contains("error[not_waiting]: "), "{said}");
+    let stderr = node.fails(&to, 1);
+    assert!(stderr.contains("error[not_waiting]: "), "{stderr}");
     let forced = node.done(&[&to[..], &["--force"]].concat());
     assert_eq!(forced, format!("{held}\ta\ttransferred\n"));
     let taken = node.done(&["claim", "a", "--holder", "h2"]);
@@ -101,8 +101,8 @@ fn forced_transfer_appears_in_history() {
 #[test]
 fn revoke_names_the_holder_and_records_the_reason() {
     let node = Node::start();
-    let said = node.fails(&["revoke", "a"], 1);
-    assert!(said.contains("error[lost]: \"a\""), "{said}");
+    let stderr = node.fails(&["revoke", "a"], 1);
+    assert!(stderr.contains("error[lost]: \"a\""), "{stderr}");
     let held = node.done(&["claim", "a", "--holder", "h1"]);
     let held = columns(&held)[0];
     let revoked = node.tenure(&["revoke", "a", "--why", "maintenance"]);
@@ -117,8 +117,8 @@ fn revoke_names_the_holder_and_records_the_reason() {
         ending["ending"] == true && ending["remaining_ms"].is_u64() && ending["token"] == *held,
         "{ending}"
     );
-    let said = node.fails(&["extend", "a", "--token", held], 1);
-    assert!(said.contains("error[ending]: "), "{said}");
+    let stderr = node.fails(&["extend", "a", "--token", held], 1);
+    assert!(stderr.contains("error[ending]: "), "{stderr}");
     let now = node.done(&["revoke", "a", "--token", held, "--now", "--why", "at once"]);
     assert_eq!(now, format!("{held}\ta\trevoked\n"));
     let history = node.done(&["history", "--json"]);
@@ -150,9 +150,9 @@ fn pin_owner_defaults_to_the_host() {
         String::from_utf8(output.stderr).expect("UTF-8")
     };
     let other = ["unpin", "a", "--entity", "m2"];
-    let said = unpin(&other);
-    assert!(said.starts_with("\"a\" was not pinned by \"m2\"; it is still pinned by "), "{said}");
-    assert!(said.contains("\"m1\"") && said.contains(&host), "{said}");
+    let stderr = unpin(&other);
+    assert!(stderr.starts_with("\"a\" was not pinned by \"m2\"; it is still pinned by "), "{stderr}");
+    assert!(stderr.contains("\"m1\"") && stderr.contains(&host), "{stderr}");
     assert_eq!(unpin(&["unpin", "a"]), "\"a\": it is still pinned by \"m1\"\n");
     assert_eq!(node.done(&["unpin", "a", "--entity", "m1"]), "a\tm1\tunpinned\n");
     assert_eq!(unpin(&other), "\"a\" was not pinned by \"m2\"; no pin remains\n");
@@ -185,17 +185,20 @@ fn refusal_names_the_pin_that_prevents_expiry() {
         (&["wait", "a", "--timeout", "300ms"], "still_held"),
         (&["run", "a", "--timeout", "300ms", "--", "true"], "still_held"),
     ] {
-        let said = node.fails(args, 1);
+        let stderr = node.fails(args, 1);
         let pinned = "pinned by \"m1\"; use `tenure unpin`";
-        assert!(said.contains(&format!("error[{code}]: ")) && said.contains(pinned), "{args:?}: {said}");
+        assert!(
+            stderr.contains(&format!("error[{code}]: ")) && stderr.contains(pinned),
+            "{args:?}: {stderr}"
+        );
     }
 }
 
 #[test]
 fn watch_rejects_a_future_revision_and_conflicting_filters() {
     let node = Node::start();
-    let said = node.fails(&["watch", "--after", "99"], 2);
-    assert!(said.contains("error[index_ahead]: "), "{said}");
+    let stderr = node.fails(&["watch", "--after", "99"], 2);
+    assert!(stderr.contains("error[index_ahead]: "), "{stderr}");
     assert!(node.fails(&["watch", "a", "--prefix", "b"], 2).contains("--prefix"));
 }
 
@@ -204,7 +207,7 @@ fn closed_stdout_ends_a_watch_quietly() {
     let node = Node::start();
     node.done(&["claim", "a", "--holder", "h1"]);
     node.done(&["claim", "b", "--holder", "h1"]);
-    let mut watch = Running::start(&node, &["watch", "--after", "0"]);
+    let mut watch = Background::start(&node, &["watch", "--after", "0"]);
     assert!(watch.next().contains("\tgranted\t"));
     watch.lines = None;
     node.done(&["claim", "c", "--holder", "h1"]);
@@ -216,7 +219,7 @@ fn acquire_with_an_instance_is_confirmed_and_transferable() {
     let node = Node::start();
     let held = node.done(&["claim", "a", "--holder", "h1"]);
     let flags = ["--holder", "h2", "--instance", "9", "--seq", "3", "--value", "there", "--ttl", "1m"];
-    let mut next = Running::start(&node, &[&["acquire", "a"], &flags[..]].concat());
+    let mut next = Background::start(&node, &[&["acquire", "a"], &flags[..]].concat());
     node.done(&["release", "a", "--token", columns(&held)[0]]);
     let line = next.next();
     let token = columns(&line)[0];
@@ -255,7 +258,7 @@ fn watch_prints_a_dash_for_an_empty_detail() {
     let node = Node::start();
     let held = node.done(&["claim", "a", "--holder", "h1", "--ttl", "1m"]);
     node.done(&["revoke", "a"]);
-    let mut watch = Running::start(&node, &["watch", "a", "--after", "0"]);
+    let mut watch = Background::start(&node, &["watch", "a", "--after", "0"]);
     assert_eq!(columns(&watch.next())[2..], ["granted", columns(&held)[0], "h1"]);
     assert_eq!(columns(&watch.next())[2..], ["ending", columns(&held)[0], "-"]);
 }
@@ -272,9 +275,9 @@ fn watch_announces_its_filter_and_revision() {
     ] {
         let mut watch = node.command(args);
         let mut watch = watch.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
-        let mut said = String::new();
-        BufReader::new(watch.stderr.take().expect("a pipe")).read_line(&mut said).expect("UTF-8");
+        let mut stderr = String::new();
+        BufReader::new(watch.stderr.take().expect("a pipe")).read_line(&mut stderr).expect("UTF-8");
         watch.kill().and_then(|()| watch.wait()).expect("it runs");
-        assert_eq!(said, format!("watching {what} in namespace \"default\" after revision {from}\n"));
+        assert_eq!(stderr, format!("watching {what} in namespace \"default\" after revision {from}\n"));
     }
 }

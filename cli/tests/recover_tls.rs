@@ -10,28 +10,21 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use secured::{Member, PATIENCE, init, said, tenure};
+use secured::{Member, PATIENCE, hold, init, said, tenure};
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-fn hold() -> TcpSocket {
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.set_reuseaddr(true).unwrap();
-    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    socket
-}
-
 /// A stopped cluster, and its clients' credentials.
-struct Old {
+struct OldCluster {
     parent: TempDir,
     peers: Vec<TcpSocket>,
     /// The token of the grant of `db`, which `db/0` holds.
     grant: String,
 }
 
-impl Old {
+impl OldCluster {
     /// Creates three members, a unit with a bearer token, and a backup.
-    fn make() -> Old {
+    fn make() -> OldCluster {
         let parent = TempDir::new().unwrap();
         let peers: Vec<TcpSocket> = (0..3).map(|_| hold()).collect();
         let at = |index: usize| peers[index].local_addr().unwrap();
@@ -43,7 +36,7 @@ impl Old {
             init(&folder(id), &["--listen", "127.0.0.1:0", "--node", &node, "--from", from]);
         }
         let members = [1, 2, 3].map(|id| Member::of(&folder(id)));
-        let mut old = Old { parent, peers, grant: String::new() };
+        let mut old = OldCluster { parent, peers, grant: String::new() };
         let unit = old.unit();
         let create = ["token", "create", "db/0", "--role", "unit", "--namespace", "default", "--out"];
         done(members[0].operator(&create).arg(&unit));
@@ -93,7 +86,7 @@ fn done(command: &mut Command) -> String {
 }
 
 /// Adds member `id`, with certificates issued from the folder of `first`.
-fn joins(old: &Old, first: &Member, id: &str) {
+fn joins(old: &OldCluster, first: &Member, id: &str) {
     let held = hold();
     let at = held.local_addr().unwrap().to_string();
     let from = first.folder.to_str().unwrap();
@@ -115,7 +108,7 @@ fn joins(old: &Old, first: &Member, id: &str) {
 
 #[test]
 fn recovery_keeps_client_credentials() {
-    let old = Old::make();
+    let old = OldCluster::make();
     let recover =
         |folder: &Path| done(tenure(&["recover", "--allow-volatile-data", "--sole-survivor"]).arg(folder));
     // Only member 1 has the CA keys, so this survivor has none.
@@ -138,7 +131,7 @@ fn recovery_keeps_client_credentials() {
 
 #[test]
 fn restore_keeps_certificates_and_optionally_tokens() {
-    let old = Old::make();
+    let old = OldCluster::make();
     let backup = old.folder("backup");
     let restore = |folder: &str, more: &[&str]| {
         let mut command = tenure(&["restore", "--allow-volatile-data", "--from"]);
@@ -148,16 +141,16 @@ fn restore_keeps_certificates_and_optionally_tokens() {
     };
     let first = restore("kept", &["--keep-tokens"]);
     let claim = ["claim", "db", "--holder", "db/0", "--patience", "20s"];
-    let (code, told) = said(&mut old.as_unit(&first, &claim));
+    let (code, stderr) = said(&mut old.as_unit(&first, &claim));
     assert!(
-        code == Some(1) && told.contains("error[cooldown]"),
-        "the token is valid, and the grant has ended: {told}"
+        code == Some(1) && stderr.contains("error[cooldown]"),
+        "the token is valid, and the grant has ended: {stderr}"
     );
     joins(&old, &first, "4");
     drop(first);
 
     let first = restore("forgotten", &[]);
-    let (_, told) = said(&mut old.as_unit(&first, &claim));
-    assert!(told.contains("error[unauthenticated]"), "bearer tokens are not restored by default: {told}");
+    let (_, stderr) = said(&mut old.as_unit(&first, &claim));
+    assert!(stderr.contains("error[unauthenticated]"), "bearer tokens are not restored by default: {stderr}");
     done(&mut old.as_operator(&first, &["token", "list", "--patience", "20s"]));
 }

@@ -76,20 +76,20 @@ impl Secret {
 }
 
 /// A folder from `tenure init`, and a scratch file with mode 0600.
-struct Place {
+struct Fixture {
     _parent: TempDir,
     folder: PathBuf,
     file: PathBuf,
 }
 
-impl Place {
-    fn new() -> Place {
+impl Fixture {
+    fn new() -> Fixture {
         let parent = TempDir::new().unwrap();
         let folder = init(&parent.path().join("tenure"), &["--listen", "127.0.0.1:0"]);
         let file = parent.path().join("file");
         fs::write(&file, "").unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
-        Place { _parent: parent, folder, file }
+        Fixture { _parent: parent, folder, file }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -109,39 +109,39 @@ impl Place {
 
 #[test]
 fn a_damaged_file_is_never_quoted() {
-    let place = Place::new();
-    let file = place.file.as_os_str();
+    let fixture = Fixture::new();
+    let file = fixture.file.as_os_str();
     let secrets =
-        [Secret::key(&place.path("node/server.key")), Secret::token(&place.path("operator/admin.token"))];
+        [Secret::key(&fixture.path("node/server.key")), Secret::token(&fixture.path("operator/admin.token"))];
     for secret in &secrets {
         for bytes in secret.damaged() {
-            fs::write(&place.file, bytes).unwrap();
+            fs::write(&fixture.file, bytes).unwrap();
             for flag in ["--key", "--cert", "--ca", "--token-file"] {
-                secret.refused(&mut place.get(flag, file));
+                secret.refused(&mut fixture.get(flag, file));
             }
-            secret.refused(serve(&place.folder).env("TENURE_TLS_KEY", file));
-            secret.refused(serve(&place.folder).env("TENURE_PEER_TLS_CA", file));
+            secret.refused(serve(&fixture.folder).env("TENURE_TLS_KEY", file));
+            secret.refused(serve(&fixture.folder).env("TENURE_PEER_TLS_CA", file));
             secret.refused(tenure(&["serve", "--config"]).arg(file));
             secret.refused(tenure(&["config", "check"]).arg(file));
             secret.refused(tenure(&["juju", "import"]).arg(file));
-            fs::copy(&place.file, place.path("ca/peer.key")).unwrap();
-            let from = place.folder.to_str().unwrap();
+            fs::copy(&fixture.file, fixture.path("ca/peer.key")).unwrap();
+            let from = fixture.folder.to_str().unwrap();
             let mut renew = tenure(&["init", "--node", "1", "--renew", "--from", from]);
-            secret.refused(renew.arg(place.folder.with_file_name("renewed")));
+            secret.refused(renew.arg(fixture.folder.with_file_name("renewed")));
         }
     }
 }
 
 #[test]
 fn misplaced_secret_is_never_quoted() {
-    let place = Place::new();
-    let key = Secret::key(&place.path("node/server.key"));
-    let token = Secret::token(&place.path("operator/admin.token"));
+    let fixture = Fixture::new();
+    let key = Secret::key(&fixture.path("node/server.key"));
+    let token = Secret::token(&fixture.path("operator/admin.token"));
     let join = Secret { text: token.text.replace("-token-", "-join-"), hidden: token.hidden.clone() };
     for secret in [&key, &token, &join] {
         let text = secret.text.as_str();
         for flag in ["--key", "--cert", "--ca", "--token-file", "--holder", "--endpoints"] {
-            secret.refused(&mut place.get(flag, text));
+            secret.refused(&mut fixture.get(flag, text));
         }
         for flag in ["--token", "--instance"] {
             secret.refused(&mut tenure(&["release", "a", flag, text]));
@@ -161,10 +161,10 @@ fn misplaced_secret_is_never_quoted() {
             format!("{quoted} = 1"),
             format!("auth.first_token = {}", text.replace('\n', "")),
         ] {
-            fs::write(&place.file, format!("data = \"none\"\n{line}\n")).unwrap();
-            secret.refused(tenure(&["serve", "--config"]).arg(&place.file));
-            secret.refused(tenure(&["config", "check"]).arg(&place.file));
-            secret.refused(tenure(&["serve", "--print-config", "--config"]).arg(&place.file));
+            fs::write(&fixture.file, format!("data = \"none\"\n{line}\n")).unwrap();
+            secret.refused(tenure(&["serve", "--config"]).arg(&fixture.file));
+            secret.refused(tenure(&["config", "check"]).arg(&fixture.file));
+            secret.refused(tenure(&["serve", "--print-config", "--config"]).arg(&fixture.file));
         }
         for name in ["TENURE_KEY", "TENURE_TOKEN_FILE"] {
             let output = tenure(&["get", "--help"]).env(name, text).output().unwrap();

@@ -41,8 +41,8 @@ fn init_creates_a_working_member_and_operator() {
     let endpoint = member.endpoint();
     let mut run =
         tenure(&["run", "job", "--endpoints", &endpoint, "--ca", &ca, "--cert", &cert, "--key", &key, "--"]);
-    let (code, told) = secured::said(run.args(["sh", "-c", check, env!("CARGO_BIN_EXE_tenure")]));
-    assert_eq!(code, Some(0), "{told}");
+    let (code, stderr) = secured::said(run.args(["sh", "-c", check, env!("CARGO_BIN_EXE_tenure")]));
+    assert_eq!(code, Some(0), "{stderr}");
 }
 
 #[test]
@@ -170,13 +170,13 @@ fn expired_or_future_client_certificate_is_explained() {
         get
     };
     dated(&member.folder, 2901, 2902);
-    let told = unreachable(&mut get());
-    has(&told, &["dated.crt has expired, or is not yet valid", "clock"]);
+    let stderr = unreachable(&mut get());
+    has(&stderr, &["dated.crt has expired, or is not yet valid", "clock"]);
     member.logged("it is valid from 2901-01-01", 1);
     dated(&member.folder, 2001, 2002);
-    let (code, told) = said(&mut get());
-    assert_eq!(code, Some(1), "{told}");
-    has(&told, &["error[unauthenticated]", "certificate has expired"]);
+    let (code, stderr) = said(&mut get());
+    assert_eq!(code, Some(1), "{stderr}");
+    has(&stderr, &["error[unauthenticated]", "certificate has expired"]);
 }
 
 #[test]
@@ -186,8 +186,8 @@ fn token_works_with_an_expired_certificate() {
     claim.env("TENURE_TOKEN_FILE", member.path("operator/admin.token"));
     claim.env("TENURE_CERT", member.path("dated.crt")).env("TENURE_KEY", member.path("dated.key"));
     dated(&member.folder, 2001, 2002);
-    let (code, told) = said(&mut claim);
-    assert_eq!(code, Some(0), "{told}");
+    let (code, stderr) = said(&mut claim);
+    assert_eq!(code, Some(0), "{stderr}");
     // The expired certificate must still come from the client CA.
     let parent = tempfile::tempdir().unwrap();
     let other = init(&parent.path().join("other"), &[]);
@@ -326,8 +326,8 @@ fn invalid_or_stalled_handshakes_are_closed() {
     // third.
     let (mut mute, mut slow) = (connect(&member), connect(&member));
     slow.write_all(b"\x16\x03\x01").unwrap();
-    let (code, told) = said(&mut member.operator(&["count"]));
-    assert_eq!(code, Some(0), "{told}");
+    let (code, stderr) = said(&mut member.operator(&["count"]));
+    assert_eq!(code, Some(0), "{stderr}");
     for stream in [&mut mute, &mut slow] {
         assert_eq!(stream.read(&mut [0]).unwrap_or(0), 0);
     }

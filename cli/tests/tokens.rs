@@ -134,13 +134,13 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
         refused(member.anonymous(&["count", "--patience", "1s"]).env("TENURE_TOKEN", "41")).1,
         "unauthenticated"
     );
-    let (code, told) =
+    let (code, stderr) =
         said(member.anonymous(&["count", "--patience", "20s"]).env("TENURE_TOKEN", text.trim()));
-    assert_eq!(code, Some(0), "{told}");
+    assert_eq!(code, Some(0), "{stderr}");
     let mut clear = tenure(&["count", "--endpoints", "lease.example:1"]);
-    let (code, told) = said(clear.env("TENURE_TOKEN", text.trim()));
-    assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("without TLS"), "{told}");
+    let (code, stderr) = said(clear.env("TENURE_TOKEN", text.trim()));
+    assert_eq!(code, Some(2), "{stderr}");
+    assert!(stderr.contains("without TLS"), "{stderr}");
 }
 
 /// The command inherits the credential from any source, and TENURE_TOKEN holds the fencing token.

@@ -114,7 +114,7 @@ impl DevCluster {
         let mut row = String::new();
         self.rows.read_line(&mut row).unwrap();
         let cells: Vec<&str> = row.trim_end().split('\t').collect();
-        let [id, clients, peers, pid, _] = cells[..] else { panic!("no member: {row:?}: {}", self.said()) };
+        let [id, clients, peers, pid, _] = cells[..] else { panic!("no member: {row:?}: {}", self.stderr()) };
         let (clients, peers) = (clients.parse().unwrap(), peers.parse().unwrap());
         Member { id: id.parse().unwrap(), clients, peers, pid: pid.parse().unwrap(), dead: false }
     }
@@ -238,11 +238,11 @@ impl DevCluster {
     pub(crate) fn refused(&self, words: &[&str]) -> String {
         let endpoint = self.members[0].clients.to_string();
         let output = tenure(words, &["--json", "--endpoints", &endpoint]).output().unwrap();
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(1), "{words:?}: {said}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{words:?}: {stderr}");
         let body: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         let message = body["error"]["message"].as_str().unwrap();
-        assert_eq!(said, format!("error[members]: {message}\n"), "{words:?}: stderr and JSON agree");
+        assert_eq!(stderr, format!("error[members]: {message}\n"), "{words:?}: stderr and JSON agree");
         assert_eq!(body["error"]["code"], "members", "{words:?}");
         message.to_owned()
     }
@@ -255,9 +255,9 @@ impl DevCluster {
     /// Stops the cluster gracefully with a signal, and returns its stderr.
     pub(crate) fn end(mut self, signal: Signal) -> String {
         kill(Pid::from_raw(self.child.id().cast_signed()), signal).unwrap();
-        let said = self.said();
-        assert_eq!(self.child.wait().unwrap().code(), Some(0), "{said}");
-        said
+        let stderr = self.stderr();
+        assert_eq!(self.child.wait().unwrap().code(), Some(0), "{stderr}");
+        stderr
     }
 
     /// Sends SIGKILL to the `dev-cluster` process.
@@ -266,10 +266,10 @@ impl DevCluster {
         self.child.wait().unwrap();
     }
 
-    fn said(&mut self) -> String {
-        let mut said = String::new();
-        self.child.stderr.take().unwrap().read_to_string(&mut said).unwrap();
-        said
+    fn stderr(&mut self) -> String {
+        let mut stderr = String::new();
+        self.child.stderr.take().unwrap().read_to_string(&mut stderr).unwrap();
+        stderr
     }
 }
 

@@ -42,9 +42,9 @@ impl Newcomer {
 
     #[track_caller]
     fn refused(&self, token: &str, code: i32, parts: &[&str]) {
-        let (found, said) = self.join(token, &["--patience", "100ms"]);
-        assert_eq!(found, Some(code), "{said}");
-        assert!(parts.iter().all(|part| said.contains(part)), "{parts:?} are not in: {said}");
+        let (found, stderr) = self.join(token, &["--patience", "100ms"]);
+        assert_eq!(found, Some(code), "{stderr}");
+        assert!(parts.iter().all(|part| stderr.contains(part)), "{parts:?} are not in: {stderr}");
     }
 
     /// Starts or restarts the server, and returns its client address.
@@ -89,8 +89,8 @@ fn join_token_admits_one_member_once() {
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     let token = invite(&cluster, "4");
     let mut new = Newcomer::new(folder.path(), "new");
-    let (code, said) = new.join(&token, &[]);
-    assert!(code == Some(0) && said.contains("`tenure serve --dev --data "), "{said}");
+    let (code, stderr) = new.join(&token, &[]);
+    assert!(code == Some(0) && stderr.contains("`tenure serve --dev --data "), "{stderr}");
     // A retry with the same folder succeeds, as it must after a lost response.
     assert_eq!(new.join(&token, &[]).0, Some(0));
     let other = Newcomer::new(folder.path(), "other");
@@ -117,10 +117,10 @@ fn join_token_admits_one_member_once() {
     new.stop();
     cluster.done(&["members", "remove", "4"]);
     other.refused(&token, 1, &["member 4 was removed", "such as 5"]);
-    let said = cluster.refused(&["members", "invite", "4"]);
-    assert!(said.contains("member 4 was removed") && said.contains("such as 5"), "{said}");
-    let said = cluster.refused(&["members", "invite", "1"]);
-    assert!(said.contains("member 1 already exists"), "{said}");
+    let stderr = cluster.refused(&["members", "invite", "4"]);
+    assert!(stderr.contains("member 4 was removed") && stderr.contains("such as 5"), "{stderr}");
+    let stderr = cluster.refused(&["members", "invite", "1"]);
+    assert!(stderr.contains("member 1 already exists"), "{stderr}");
 }
 
 #[test]
@@ -133,8 +133,8 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
     new.refused(&token[..80], 2, &["the token was cut or altered", "members invite"]);
     let data = new.data.to_str().unwrap();
     let nowhere = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", &token];
-    let said = String::from_utf8(tenure(&nowhere, &[]).output().unwrap().stderr).unwrap();
-    assert!(said.contains("\"nowhere\" is no address: give --address HOST:PORT"), "{said}");
+    let stderr = String::from_utf8(tenure(&nowhere, &[]).output().unwrap().stderr).unwrap();
+    assert!(stderr.contains("\"nowhere\" is no address: give --address HOST:PORT"), "{stderr}");
     assert!(!new.data.exists(), "nothing was created");
 
     // A folder of another cluster, then a folder with unrelated content.
@@ -184,8 +184,8 @@ fn server_may_start_before_the_join() {
             new.stop();
         }
         let token = invite(&cluster, member);
-        let (code, said) = new.join(&token, &[]);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, stderr) = new.join(&token, &[]);
+        assert_eq!(code, Some(0), "{stderr}");
         if !runs {
             new.serve();
         }
@@ -202,8 +202,8 @@ fn an_address_without_a_listener_is_refused() {
     let config = folder.path().join("new.toml");
     std::fs::write(&config, "data = \"new\"\npeer.listen = \"127.0.0.1:1\"\n").unwrap();
     let token = invite(&cluster, "2");
-    let (code, said) = new.join(&token, &["--config", config.to_str().unwrap()]);
-    assert!(code == Some(2) && said.contains("127.0.0.1:1"), "{code:?} {said}");
+    let (code, stderr) = new.join(&token, &["--config", config.to_str().unwrap()]);
+    assert!(code == Some(2) && stderr.contains("127.0.0.1:1"), "{code:?} {stderr}");
     assert!(!new.data.exists());
 }
 
@@ -228,16 +228,17 @@ fn killed_join_is_complete_or_can_be_repeated() {
     for step in 1..=steps {
         let (new, id) = (&joining[&step], (step + 1).to_string());
         let data = new.data.to_str().unwrap();
-        let served = new.data.exists().then(|| steps::Served::start(&["serve", "--dev", "--data", data]));
-        if let Some(steps::Served::At(..)) = served {
+        let served =
+            new.data.exists().then(|| steps::StartOutcome::start(&["serve", "--dev", "--data", data]));
+        if let Some(steps::StartOutcome::Listening(..)) = served {
             let is_member = cluster.done(&["members", "list"]).contains(&format!("\n{id}\tobserver\t"));
             assert!(is_member, "step {step}: the server runs but is not a member");
         } else {
-            if let Some(steps::Served::Refused(code, said)) = served {
-                assert!(code == Some(1) && said.contains("`tenure join`"), "step {step}: {said}");
+            if let Some(steps::StartOutcome::Refused(code, stderr)) = served {
+                assert!(code == Some(1) && stderr.contains("`tenure join`"), "step {step}: {stderr}");
             }
-            let (code, said) = new.join(&tokens[&step], &[]);
-            assert_eq!(code, Some(0), "step {step}: {said}");
+            let (code, stderr) = new.join(&tokens[&step], &[]);
+            assert_eq!(code, Some(0), "step {step}: {stderr}");
         }
         cluster.done(&["members", "remove", &id]);
     }

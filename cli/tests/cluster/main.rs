@@ -138,8 +138,8 @@ fn restart_flag_restarts_a_dead_member() {
     let token = claimed.split('\t').next().unwrap();
     let seen = cluster.done(&["get", "a"]);
     assert!(seen.contains(&format!("\t{token}\th1\t")), "{seen}");
-    let said = cluster.end(Signal::SIGINT);
-    assert!(said.contains(&format!("member {leader} (pid {}) exited: signal: 9", before.pid)), "{said}");
+    let stderr = cluster.end(Signal::SIGINT);
+    assert!(stderr.contains(&format!("member {leader} (pid {}) exited: signal: 9", before.pid)), "{stderr}");
 }
 
 #[test]
@@ -167,33 +167,39 @@ fn dev_cluster_rejects_invalid_options() {
     let refused = |args: &[&str], code| {
         let data = folder.path().join("c");
         let output = tenure(&["dev-cluster", "--data", data.to_str().unwrap()], args).output().unwrap();
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{said}");
-        said
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{stderr}");
+        stderr
     };
-    let said = refused(&["--members", "4"], 2);
-    assert!(said.contains("survives the loss of no more of them than 3 do; give 1, 3, 5 or 7"), "{said}");
-    let said = refused(&["--listen-from", "65531"], 2);
-    assert!(said.contains("leaves no room for 3 members with two ports each: give at most 65530"), "{said}");
+    let stderr = refused(&["--members", "4"], 2);
+    assert!(stderr.contains("survives the loss of no more of them than 3 do; give 1, 3, 5 or 7"), "{stderr}");
+    let stderr = refused(&["--listen-from", "65531"], 2);
+    assert!(
+        stderr.contains("leaves no room for 3 members with two ports each: give at most 65530"),
+        "{stderr}"
+    );
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let said = refused(&["--members", "1", "--listen-from", &port], 3);
+    let stderr = refused(&["--members", "1", "--listen-from", &port], 3);
     assert!(
-        said.contains(&format!("127.0.0.1:{port} cannot be had: ")) && said.contains("end what has it"),
-        "{said}"
+        stderr.contains(&format!("127.0.0.1:{port} cannot be had: ")) && stderr.contains("end what has it"),
+        "{stderr}"
     );
     std::fs::write(folder.path().join("c/notes"), "x").unwrap();
-    let said = refused(&[], 2);
-    assert!(said.contains("has no cluster.json, and \"notes\" in it: name an empty folder"), "{said}");
+    let stderr = refused(&[], 2);
+    assert!(stderr.contains("has no cluster.json, and \"notes\" in it: name an empty folder"), "{stderr}");
     std::fs::write(folder.path().join("c/cluster.json"), "{}").unwrap();
-    let said = refused(&[], 2);
-    assert!(said.contains("cluster.json cannot be read: missing field"), "{said}");
+    let stderr = refused(&[], 2);
+    assert!(stderr.contains("cluster.json cannot be read: missing field"), "{stderr}");
     let kept = r#"{"cluster":"00000000000000000000000000000007","members":[{"id":1,"clients":"127.0.0.1:1","peers":"127.0.0.1:2"}]}"#;
     std::fs::write(folder.path().join("c/cluster.json"), kept).unwrap();
-    let said = refused(&["--members", "3"], 2);
-    assert!(said.contains("has a cluster of 1 voter: leave --members out"), "{said}");
-    let said = refused(&["--listen-from", "2"], 2);
-    assert!(said.contains("know each other by their ports, from 1 on: leave --listen-from out"), "{said}");
+    let stderr = refused(&["--members", "3"], 2);
+    assert!(stderr.contains("has a cluster of 1 voter: leave --members out"), "{stderr}");
+    let stderr = refused(&["--listen-from", "2"], 2);
+    assert!(
+        stderr.contains("know each other by their ports, from 1 on: leave --listen-from out"),
+        "{stderr}"
+    );
 }
 
 #[test]
@@ -261,11 +267,11 @@ async fn drain_moves_clients_and_leadership_until_it_is_ended() {
     assert_ne!(cluster.leader(), drained);
     support::until("the session has gone", || connections_to(clients) == 0);
     is_extended(&session, &guard).await;
-    let said = cluster.readyz(drained);
-    assert_eq!(said["error"]["code"], "draining", "{said}");
+    let stderr = cluster.readyz(drained);
+    assert_eq!(stderr["error"]["code"], "draining", "{stderr}");
     assert!(
-        said["error"]["message"].as_str().unwrap().contains(&format!("members drain {id} --end")),
-        "{said}"
+        stderr["error"]["message"].as_str().unwrap().contains(&format!("members drain {id} --end")),
+        "{stderr}"
     );
     let member = cluster.member(drained);
     cluster.done_at(member, &["claim", "by/hand", "--holder", "h1", "--ttl", "10m"]);

@@ -18,7 +18,7 @@ fn members(cluster: &DevCluster, words: &[&str]) -> Vec<String> {
 }
 
 /// Waits until every member has caught up with the leader.
-fn until_in_step(cluster: &DevCluster) {
+fn until_caught_up(cluster: &DevCluster) {
     support::until("every member has the log", || {
         let printed: Value = serde_json::from_str(&cluster.done(&["members", "list", "--json"])).unwrap();
         printed["members"].as_array().unwrap().iter().all(|member| member["lacks"] == json!("0"))
@@ -35,12 +35,12 @@ fn observers_are_promoted_and_removed_for_good() {
     cluster.done_at(observer, &["claim", "a", "--holder", "h1", "--ttl", "10m"]);
     assert_eq!(cluster.done_at(observer, &["count"]), "1\n");
 
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     assert_eq!(members(&cluster, &["members", "promote", "4", "5"]), ["1v", "2v", "3v", "4v", "5v"]);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     members(&cluster, &["members", "transfer-leadership", "1"]);
     support::until("1 leads", || cluster.leader() == 1);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     assert_eq!(members(&cluster, &["members", "remove", "4", "5"]), ["1v", "2v", "3v"]);
     assert_eq!(members(&cluster, &["members", "remove", "4"]), ["1v", "2v", "3v"], "gone already");
     let said = cluster.refused(&["members", "add", "4", "127.0.0.1:9"]);
@@ -58,7 +58,7 @@ fn observers_are_promoted_and_removed_for_good() {
 fn invalid_change_names_rule_and_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 3, 1);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     let leader = cluster.leader().to_string();
     let taken = cluster.member(1).peers.to_string();
     let followers: Vec<String> = (1..=3).map(|id: u64| id.to_string()).filter(|id| *id != leader).collect();
@@ -103,12 +103,12 @@ fn invalid_change_names_rule_and_remedy() {
 fn a_member_is_reached_at_its_new_address() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = DevCluster::start_with(folder.path(), 1, 1);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     let moved = format!("localhost:{}", cluster.member(2).peers.port());
     members(&cluster, &["members", "set-address", "2", &moved]);
     assert!(cluster.done(&["members", "list"]).contains(&format!("2\tobserver\t{moved}\t")));
     cluster.done(&["claim", "a", "--holder", "h1", "--ttl", "10m"]);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
 
     let said = cluster.refused(&["members", "remove", "1"]);
     assert!(said.contains("no voter would be left, of 1:") && said.contains("stop its members"), "{said}");
@@ -119,7 +119,7 @@ fn set_address_requires_the_member_to_respond() {
     let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let cluster = DevCluster::start_with(folder.path(), 3, 0);
     let others = DevCluster::start_with(other.path(), 1, 1);
-    until_in_step(&cluster);
+    until_caught_up(&cluster);
     let before = cluster.done(&["members", "list", "--json"]);
     let addresses = |listed: &str| {
         let listed: Value = serde_json::from_str(listed).unwrap();

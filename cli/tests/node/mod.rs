@@ -14,11 +14,11 @@ pub(crate) struct Node {
     child: Child,
     pub(crate) address: String,
     folder: TempDir,
-    more: More,
+    more: ExtraSettings,
 }
 
 /// Extra flags and environment variables.
-type More = (&'static [&'static str], &'static [(&'static str, &'static str)]);
+type ExtraSettings = (&'static [&'static str], &'static [(&'static str, &'static str)]);
 
 impl Node {
     /// Starts a node, and returns once it serves.
@@ -39,7 +39,7 @@ impl Node {
 
     /// Starts a node whose data is in `data` of this folder, and returns once it serves.
     pub(crate) fn start_in(folder: TempDir) -> Node {
-        let more: More = (&[], &[]);
+        let more: ExtraSettings = (&[], &[]);
         let (child, address) = serve(&folder, "127.0.0.1:0", more);
         Node { child, address, folder, more }
     }
@@ -95,9 +95,9 @@ impl Node {
     /// Runs a command that must exit with `code`, and returns its stderr.
     pub(crate) fn fails(&self, args: &[&str], code: i32) -> String {
         let output = self.tenure(args);
-        let said = String::from_utf8(output.stderr).expect("messages are UTF-8");
-        assert_eq!(output.status.code(), Some(code), "{args:?}: {said}");
-        said
+        let stderr = String::from_utf8(output.stderr).expect("messages are UTF-8");
+        assert_eq!(output.status.code(), Some(code), "{args:?}: {stderr}");
+        stderr
     }
 }
 
@@ -121,7 +121,7 @@ impl Drop for Node {
     }
 }
 
-fn serve(folder: &TempDir, listen: &str, (flags, settings): More) -> (Child, String) {
+fn serve(folder: &TempDir, listen: &str, (flags, settings): ExtraSettings) -> (Child, String) {
     let mut child = Command::new(env!("CARGO_BIN_EXE_tenure"))
         .args(["serve", "--dev", "--listen", listen, "--log-level", "error", "--data"])
         .arg(folder.path().join("data"))

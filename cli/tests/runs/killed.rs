@@ -5,63 +5,63 @@ use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill, killpg};
 
-use super::{Diary, Running, is_alive, only_child};
+use super::{Journal, RunProcess, is_alive, only_child};
 use crate::node::{Node, until};
 
 /// A script that waits for two children: one in the same session, and one in a new session.
-fn family_of_writers(diary: &Diary) -> String {
-    let beat = diary.script();
+fn family_of_writers(journal: &Journal) -> String {
+    let beat = journal.script();
     format!("sh -c '{beat}' & setsid sh -c '{beat}' & wait")
 }
 
-fn start(node: &Node, diary: &Diary, flags: &[&str]) -> Running {
-    let script = family_of_writers(diary);
+fn start(node: &Node, journal: &Journal, flags: &[&str]) -> RunProcess {
+    let script = family_of_writers(journal);
     let args = [&["run", "job", "--ttl=1h"], flags, &["--", "sh", "-c", &script]].concat();
-    let run = Running::of(node.command(&args).process_group(0));
+    let run = RunProcess::of(node.command(&args).process_group(0));
     // tenure, the reaper, the command, and its two children.
-    until("both children run", || diary.writers().len() == 5 && !diary.tokens().is_empty());
+    until("both children run", || journal.writers().len() == 5 && !journal.tokens().is_empty());
     run
 }
 
 #[test]
 fn killed_tenure_and_guardian_leave_no_grandchild() {
     let node = Node::start();
-    let diary = Diary::new();
-    let run = start(&node, &diary, &[]);
+    let journal = Journal::new();
+    let run = start(&node, &journal, &[]);
     for pid in [run.pid(), run.guardian()] {
         kill(pid, Signal::SIGKILL).expect("it runs");
     }
-    until("nothing is left", || diary.writers().is_empty());
+    until("nothing is left", || journal.writers().is_empty());
 }
 
 #[test]
 fn killed_process_group_leaves_no_grandchild() {
     let node = Node::start();
-    let diary = Diary::new();
-    let run = start(&node, &diary, &[]);
+    let journal = Journal::new();
+    let run = start(&node, &journal, &[]);
     killpg(run.pid(), Signal::SIGKILL).expect("it runs");
-    until("nothing is left", || diary.writers().is_empty());
+    until("nothing is left", || journal.writers().is_empty());
 }
 
 #[test]
 fn stopped_guardian_acts_once_tenure_is_killed() {
     let node = Node::start();
-    let diary = Diary::new();
-    let run = start(&node, &diary, &[]);
+    let journal = Journal::new();
+    let run = start(&node, &journal, &[]);
     kill(run.guardian(), Signal::SIGSTOP).expect("it runs");
     run.signal(Signal::SIGKILL);
-    until("nothing is left", || diary.writers().is_empty());
+    until("nothing is left", || journal.writers().is_empty());
 }
 
 #[test]
 fn killed_reaper_is_a_killed_command() {
     let node = Node::start();
-    let diary = Diary::new();
-    let run = start(&node, &diary, &[]);
+    let journal = Journal::new();
+    let run = start(&node, &journal, &[]);
     kill(run.reaper(), Signal::SIGKILL).expect("it runs");
     let ended = run.end();
-    assert_eq!(ended.code, Some(128 + 9), "{}", ended.said);
-    assert!(diary.writers().is_empty());
+    assert_eq!(ended.code, Some(128 + 9), "{}", ended.stderr);
+    assert!(journal.writers().is_empty());
     assert!(node.done(&["get", "job"]).contains("\tfree\t"));
 }
 
@@ -69,7 +69,7 @@ fn killed_reaper_is_a_killed_command() {
 #[test]
 fn pid_namespace_ends_with_all_its_guards() {
     let node = Node::start();
-    let diary = Diary::new();
+    let journal = Journal::new();
     let probe = ["--pid", "--fork", "--mount-proc", "true"];
     let is_allowed = Command::new("unshare").args(probe).stderr(Stdio::null()).status();
     if !is_allowed.is_ok_and(|status| status.success()) {
@@ -78,15 +78,15 @@ fn pid_namespace_ends_with_all_its_guards() {
         return;
     }
     let script = "echo $PPID $(ls -d /proc/[0-9]* | head -n 1); exit 7";
-    let ended = Running::start(&node, &["--pid-namespace"], &["sh", "-c", script]).end();
-    assert_eq!((ended.code, ended.printed.as_str()), (Some(7), "2 /proc/1\n"), "{}", ended.said);
+    let ended = RunProcess::start(&node, &["--pid-namespace"], &["sh", "-c", script]).end();
+    assert_eq!((ended.code, ended.stdout.as_str()), (Some(7), "2 /proc/1\n"), "{}", ended.stderr);
 
-    let run = start(&node, &diary, &["--pid-namespace"]);
+    let run = start(&node, &journal, &["--pid-namespace"]);
     let unshare = run.guardian();
     let guardian = only_child(unshare, &[]);
     let reaper = only_child(guardian, &[]);
     for pid in [run.pid(), unshare, reaper, guardian] {
         kill(pid, Signal::SIGKILL).expect("it runs");
     }
-    until("nothing is left", || diary.writers().is_empty() && !is_alive(guardian));
+    until("nothing is left", || journal.writers().is_empty() && !is_alive(guardian));
 }

@@ -16,44 +16,44 @@ mod killed;
 mod signals;
 
 /// A `tenure run` in a process of its own.
-pub(crate) struct Running {
+pub(crate) struct RunProcess {
     tenure: Child,
     folder: TempDir,
 }
 
 /// The result of a run.
-pub(crate) struct Ended {
+pub(crate) struct RunResult {
     pub(crate) code: Option<i32>,
     /// The signal that it died of.
     pub(crate) signal: Option<i32>,
-    pub(crate) said: String,
-    pub(crate) printed: String,
+    pub(crate) stderr: String,
+    pub(crate) stdout: String,
 }
 
-impl Running {
+impl RunProcess {
     /// Starts `tenure run job`, by default with the minimum ttl.
-    pub(crate) fn start(node: &Node, flags: &[&str], command: &[&str]) -> Running {
+    pub(crate) fn start(node: &Node, flags: &[&str], command: &[&str]) -> RunProcess {
         let ttl: &[&str] =
             if flags.iter().any(|flag| flag.starts_with("--ttl")) { &[] } else { &["--ttl", "1s"] };
         let args = [&["run", "job"], ttl, flags, &["--"], command].concat();
-        Running::of(&mut node.command(&args))
+        RunProcess::of(&mut node.command(&args))
     }
 
     /// Starts a command that is or execs `tenure run`.
-    pub(crate) fn of(command: &mut Command) -> Running {
+    pub(crate) fn of(command: &mut Command) -> RunProcess {
         let folder = TempDir::new().expect("a temporary folder");
         let file = |name: &str| fs::File::create(folder.path().join(name)).expect("a file");
         let tenure = command.stderr(file("said")).stdout(file("printed")).spawn();
-        Running { tenure: tenure.expect("it starts"), folder }
+        RunProcess { tenure: tenure.expect("it starts"), folder }
     }
 
     /// Its stderr so far.
-    pub(crate) fn said(&self) -> String {
+    pub(crate) fn stderr(&self) -> String {
         fs::read_to_string(self.folder.path().join("said")).expect("UTF-8")
     }
 
     /// What its command has printed so far.
-    pub(crate) fn printed(&self) -> String {
+    pub(crate) fn stdout(&self) -> String {
         fs::read_to_string(self.folder.path().join("printed")).expect("UTF-8")
     }
 
@@ -90,18 +90,23 @@ impl Running {
     }
 
     /// Waits for it to exit.
-    pub(crate) fn end(mut self) -> Ended {
+    pub(crate) fn end(mut self) -> RunResult {
         let start = Instant::now();
         while !self.has_ended() {
-            assert!(start.elapsed() < 2 * BUSY, "the run did not exit: {}", self.said());
+            assert!(start.elapsed() < 2 * BUSY, "the run did not exit: {}", self.stderr());
             std::thread::sleep(Duration::from_millis(5));
         }
         let status = self.tenure.wait().expect("it has ended");
-        Ended { code: status.code(), signal: status.signal(), said: self.said(), printed: self.printed() }
+        RunResult {
+            code: status.code(),
+            signal: status.signal(),
+            stderr: self.stderr(),
+            stdout: self.stdout(),
+        }
     }
 }
 
-impl Drop for Running {
+impl Drop for RunProcess {
     fn drop(&mut self) {
         // The guardian then terminates the command.
         let _ = self.tenure.kill();
@@ -147,11 +152,11 @@ fn stat(pid: Pid) -> Option<(String, i32)> {
 }
 
 /// A file in which commands record their token and the time.
-pub(crate) struct Diary(TempDir);
+pub(crate) struct Journal(TempDir);
 
-impl Diary {
-    pub(crate) fn new() -> Diary {
-        Diary(TempDir::new().expect("a temporary folder"))
+impl Journal {
+    pub(crate) fn new() -> Journal {
+        Journal(TempDir::new().expect("a temporary folder"))
     }
 
     fn path(&self) -> PathBuf {
@@ -211,7 +216,7 @@ impl Diary {
     }
 }
 
-impl Drop for Diary {
+impl Drop for Journal {
     fn drop(&mut self) {
         // A failed test must not leave writers running.
         for pid in self.writers() {

@@ -4,7 +4,7 @@ use std::fs;
 
 use nix::sys::signal::{Signal, kill};
 
-use super::{Diary, Running, family};
+use super::{Journal, RunProcess, family};
 use crate::node::{Node, until};
 use crate::sh;
 
@@ -19,13 +19,13 @@ fn signals_are_forwarded() {
         (Signal::SIGUSR1, "USR1"),
         (Signal::SIGUSR2, "USR2"),
     ] {
-        let diary = Diary::new();
-        let script = format!("trap 'exit 40' {name}; {}", diary.script());
-        let run = Running::start(&node, &["--ttl=1h"], &sh(&script));
-        until("it runs", || !diary.tokens().is_empty());
+        let journal = Journal::new();
+        let script = format!("trap 'exit 40' {name}; {}", journal.script());
+        let run = RunProcess::start(&node, &["--ttl=1h"], &sh(&script));
+        until("it runs", || !journal.tokens().is_empty());
         run.signal(signal);
         let ended = run.end();
-        assert_eq!(ended.code, Some(40), "{name}: {}", ended.said);
+        assert_eq!(ended.code, Some(40), "{name}: {}", ended.stderr);
     }
 }
 
@@ -39,13 +39,13 @@ const COUNTER: &str =
 fn stop_of_a_whole_unit_reaches_the_command_once() {
     let node = Node::start();
     for command_first in [true, false] {
-        let run = Running::start(&node, &["--ttl=1h"], &sh(COUNTER));
-        until("it runs", || run.printed() == "ready\n");
+        let run = RunProcess::start(&node, &["--ttl=1h"], &sh(COUNTER));
+        until("it runs", || run.stdout() == "ready\n");
         let command = run.command();
         let others = family(run.pid()).into_iter().filter(|pid| *pid != command);
         if command_first {
             kill(command, Signal::SIGTERM).expect("it runs");
-            until("the command got the signal", || run.printed() == "ready\nterm\n");
+            until("the command got the signal", || run.stdout() == "ready\nterm\n");
         }
         for pid in others {
             // One of the command's `sleep` processes may have exited.
@@ -57,7 +57,7 @@ fn stop_of_a_whole_unit_reaches_the_command_once() {
         // This signal is forwarded after all earlier ones.
         run.signal(Signal::SIGUSR1);
         let ended = run.end();
-        assert_eq!((ended.code, ended.printed.as_str()), (Some(0), "ready\nterm\n"), "{}", ended.said);
+        assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), "ready\nterm\n"), "{}", ended.stderr);
     }
 }
 
@@ -66,15 +66,15 @@ fn stop_of_a_whole_unit_reaches_the_command_once() {
 #[test]
 fn closed_terminal_ends_the_command() {
     let node = Node::start();
-    let diary = Diary::new();
+    let journal = Journal::new();
     let folder = tempfile::tempdir().expect("a temporary folder");
     let file = folder.path().join("script");
-    fs::write(&file, diary.script()).expect("a file");
+    fs::write(&file, journal.script()).expect("a file");
     let tenure = env!("CARGO_BIN_EXE_tenure");
     let line = format!("exec {tenure} run job --ttl 1h -- sh {}", file.display());
     // `script` runs it on a pseudo-terminal, whose other end closes with `script`.
-    let terminal = Running::of(node.program("script").args(["-qec", &line, "/dev/null"]));
-    until("it runs", || !diary.tokens().is_empty());
+    let terminal = RunProcess::of(node.program("script").args(["-qec", &line, "/dev/null"]));
+    until("it runs", || !journal.tokens().is_empty());
     terminal.signal(Signal::SIGKILL);
     until("the lease is released", || node.done(&["get", "job"]).contains("\tfree\t"));
 }

@@ -59,35 +59,35 @@ pub(crate) fn begins(mut command: Command, is_whole: bool) -> (bool, String) {
 }
 
 /// A server that is killed before one of its steps.
-pub(crate) fn killed_server(args: &[&str], step: u32) -> Served {
-    Served::spawn(tenure(args).env(KILLED_AT, step.to_string()))
+pub(crate) fn killed_server(args: &[&str], step: u32) -> StartOutcome {
+    StartOutcome::spawn(tenure(args).env(KILLED_AT, step.to_string()))
 }
 
 /// A running server with its address, or the exit code and stderr of a failed start.
-pub(crate) enum Served {
-    At(String, Server),
+pub(crate) enum StartOutcome {
+    Listening(String, Server),
     Refused(Option<i32>, String),
 }
 
 /// A server that is killed on drop.
 pub(crate) struct Server(Child);
 
-impl Served {
-    pub(crate) fn start(args: &[&str]) -> Served {
-        Served::spawn(&mut tenure(args))
+impl StartOutcome {
+    pub(crate) fn start(args: &[&str]) -> StartOutcome {
+        StartOutcome::spawn(&mut tenure(args))
     }
 
-    fn spawn(command: &mut Command) -> Served {
+    fn spawn(command: &mut Command) -> StartOutcome {
         let command = command.args(["--listen", "127.0.0.1:0", "--log-level", "error"]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
         let mut line = String::new();
         let stdout = child.stdout.take().expect("a pipe");
         BufReader::new(stdout).read_line(&mut line).expect("stdout can be read");
         match line.trim_end().strip_prefix("listening on ") {
-            Some(address) => Served::At(address.to_owned(), Server(child)),
+            Some(address) => StartOutcome::Listening(address.to_owned(), Server(child)),
             None => {
                 let Output { status, stderr, .. } = child.wait_with_output().expect("it ends");
-                Served::Refused(status.code(), String::from_utf8_lossy(&stderr).into_owned())
+                StartOutcome::Refused(status.code(), String::from_utf8_lossy(&stderr).into_owned())
             }
         }
     }
@@ -102,13 +102,13 @@ impl Drop for Server {
 
 /// The paths that a command has changed but not synced, according to its recorded steps.
 #[derive(Default)]
-struct Unsynced {
+struct DirtyPaths {
     files: BTreeSet<PathBuf>,
     /// Folders with changed entries.
     folders: BTreeSet<PathBuf>,
 }
 
-impl Unsynced {
+impl DirtyPaths {
     fn take(&mut self, step: &str, paths: &[&Path]) {
         let above = |path: &Path| path.parent().expect("an absolute path").to_owned();
         match (step, paths) {
@@ -147,7 +147,7 @@ impl Unsynced {
 /// Runs a command, and checks that everything below `root` is synced both before the commit step
 /// (identified by `is_last`) and at exit. A power loss then leaves either a complete folder or one
 /// marked as incomplete.
-pub(crate) fn is_synced_before_it_is_whole(
+pub(crate) fn assert_synced_before_commit(
     mut command: Command,
     root: &Path,
     is_last: impl Fn(&str, &[&Path]) -> bool,
@@ -156,7 +156,7 @@ pub(crate) fn is_synced_before_it_is_whole(
     let noted = folder.path().join("steps");
     let output = command.env(STEPS, &noted).output().expect("the binary runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let (mut unsynced, mut was_last) = (Unsynced::default(), false);
+    let (mut unsynced, mut was_last) = (DirtyPaths::default(), false);
     for line in fs::read_to_string(&noted).expect("steps were noted").lines() {
         let mut words = line.split('\t');
         let (step, paths) = (words.next().unwrap_or_default(), words.map(Path::new).collect::<Vec<_>>());
