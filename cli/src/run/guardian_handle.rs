@@ -58,8 +58,8 @@ impl GuardianHandle {
         self.next().await == Some(Event::Ready)
     }
 
-    /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a missing
-    /// acknowledgement reveals a stopped one.
+    /// Sends an order and ignores errors. [`GuardianHandle::next`] detects a dead guardian, and a
+    /// missing acknowledgement reveals a stopped one.
     pub(crate) fn send(&mut self, order: &Order) {
         if let Ok(line) = line(order) {
             let _ = self.orders.write_all(&line);
