@@ -99,7 +99,7 @@ fn begin(walk: &mut Walk, spare: &mut Spare) -> io::Result<Active> {
             Spare::Ready(blank) => break blank,
             started => *spare = started,
         }
-        spare.step(&walk.disk, walk.identity, number, walk.options.segment_bytes).map_err(
+        spare.step(&walk.disk, walk.identity, number, walk.options.segment_size(number)).map_err(
             |error| match error {
                 StepError::Room(error) | StepError::Disk { error, .. } => error,
             },

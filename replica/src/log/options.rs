@@ -6,6 +6,8 @@ use super::format::{BATCH_ALIGN, BODY_BYTES_MAX};
 
 /// The default segment size.
 pub const SEGMENT_BYTES_DEFAULT: u64 = 64 * 1024 * 1024;
+/// The size of a log's first segment, unless [`Options::segment_bytes`] is smaller.
+const FIRST_SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
 /// The minimum segment size, which tests use.
 pub const SEGMENT_BYTES_MIN: u64 = 4096;
 /// The maximum segment size.
@@ -43,7 +45,7 @@ pub enum Expect {
 /// The log's options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Bytes of each new segment; an entry that does not fit gets a segment of its own size.
+    /// The size that segments grow to. An entry that does not fit gets a segment of its own size.
     pub segment_bytes: u64,
     /// What to do with damage in the last batch.
     pub unprovable_tail: UnprovableTail,
@@ -77,6 +79,13 @@ impl Options {
             return Err(format!("segment_bytes is {bytes}, but must be a multiple of {BATCH_ALIGN}"));
         }
         Ok(())
+    }
+
+    /// The size of segment `number`, counted from 1. Sizes double up to `segment_bytes`, so that a
+    /// new member does not keep its disk busy with zeros while it serves its first requests.
+    pub(super) fn segment_size(&self, number: u64) -> u64 {
+        let doublings = number.saturating_sub(1).min(SEGMENT_BYTES_MAX.ilog2().into());
+        (FIRST_SEGMENT_BYTES << doublings).min(self.segment_bytes)
     }
 
     /// The size at which a batch accepts no more jobs.

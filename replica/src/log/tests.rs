@@ -130,3 +130,10 @@ fn options_have_bounds() {
     assert!(Options::default().check().is_ok() && with(4096) && with(SEGMENT_BYTES_MAX));
     assert!(!with(4095) && !with(4097) && !with(SEGMENT_BYTES_MAX + 64) && !with(0));
 }
+
+#[test]
+fn segments_double_up_to_their_limit() {
+    let mebibytes = [1, 2, 3, 6, 7, u64::MAX].map(|number| Options::default().segment_size(number) >> 20);
+    assert_eq!(mebibytes, [2, 4, 8, 64, 64, 64]);
+    assert_eq!(Options { segment_bytes: 4096, ..Options::default() }.segment_size(1), 4096);
+}

@@ -108,7 +108,7 @@ impl Writer {
         if self.spare.is_ready() || self.no_room.is_some() {
             return Ok(false);
         }
-        match self.step_spare(self.options.segment_bytes) {
+        match self.step_spare(self.spare_size()) {
             Ok(()) => Ok(!self.spare.is_ready()),
             Err(Halt::Room) => Ok(false),
             Err(Halt::Fatal(fatal)) => Err(fatal),
@@ -198,7 +198,7 @@ impl Writer {
 
     /// Switches to the next segment, which is made large enough for a batch of `bytes`.
     fn rotate(&mut self, bytes: u64) -> Result<(), Halt> {
-        let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + room_for(bytes)).max(self.options.segment_bytes);
+        let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + room_for(bytes)).max(self.spare_size());
         self.spare.want(wanted);
         while !self.spare.is_ready() {
             self.step_spare(wanted)?;
@@ -213,11 +213,16 @@ impl Writer {
         begun.map_err(|error| self.halt(error, false))
     }
 
-    /// Fills the spare twice as fast as the active segment, so that rotation does not wait for it.
+    fn spare_size(&self) -> u64 {
+        self.options.segment_size(self.active.blank.number + 1)
+    }
+
+    /// Has the spare filled when the active segment is half full, so that rotation does not wait.
     fn keep_ahead(&mut self) -> Result<(), Fatal> {
-        let goal = (2 * self.active.offset).min(self.options.segment_bytes);
+        let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.blank.number));
+        let goal = (2 * growth * self.active.offset).min(self.spare_size());
         while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
-            if let Err(Halt::Fatal(fatal)) = self.step_spare(self.options.segment_bytes) {
+            if let Err(Halt::Fatal(fatal)) = self.step_spare(self.spare_size()) {
                 return Err(fatal);
             }
         }
