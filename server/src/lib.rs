@@ -48,6 +48,7 @@ mod metrics;
 pub mod parsers;
 mod peers;
 mod protocols;
+mod rate_limit;
 mod replica_thread;
 mod restore;
 mod rotating_file;

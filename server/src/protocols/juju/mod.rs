@@ -29,7 +29,6 @@ mod tests;
 mod throttle;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
@@ -66,7 +65,7 @@ impl Hall {
         juju.enabled.then(|| {
             Arc::new(Hall {
                 settings: Settings { any_holder: juju.load_test_any_holder, ping_timeout: juju.ping_timeout },
-                turnstile: Turnstile::new(juju.throttle.clone(), Instant::now()),
+                turnstile: Turnstile::new(juju.throttle.clone()),
             })
         })
     }
@@ -85,7 +84,7 @@ impl Hall {
 
     /// Throttles logins so from now on.
     pub(crate) fn throttle(&self, throttle: &Throttle) {
-        self.turnstile.set(throttle.clone(), Instant::now());
+        self.turnstile.set(throttle.clone());
     }
 }
 

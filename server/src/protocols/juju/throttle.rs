@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::config::Throttle;
+use crate::rate_limit::{Rate, TokenBucket};
 
 /// The throttle of one member.
 #[derive(Debug)]
@@ -22,10 +23,7 @@ pub(super) struct Turnstile(Mutex<State>);
 #[derive(Debug)]
 struct State {
     set: Throttle,
-    /// Logins that may come at once.
-    left: f64,
-    /// When `left` was right.
-    at: Instant,
+    bucket: TokenBucket,
     under_way: u32,
 }
 
@@ -42,9 +40,8 @@ pub(super) struct TryAgain {
 }
 
 impl Turnstile {
-    pub(super) fn new(set: Throttle, now: Instant) -> Arc<Turnstile> {
-        let left = f64::from(set.ratelimit_max);
-        Arc::new(Turnstile(Mutex::new(State { set, left, at: now, under_way: 0 })))
+    pub(super) fn new(set: Throttle) -> Arc<Turnstile> {
+        Arc::new(Turnstile(Mutex::new(State { set, bucket: TokenBucket::FULL, under_way: 0 })))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -62,11 +59,11 @@ impl Turnstile {
     }
 
     /// Throttles so from now on. A bucket that is another begins full; those under way stay.
-    pub(super) fn set(&self, set: Throttle, now: Instant) {
+    pub(super) fn set(&self, set: Throttle) {
         let mut state = self.state();
         let bucket = |set: &Throttle| (set.ratelimit_max, set.ratelimit_rate);
         if bucket(&state.set) != bucket(&set) {
-            (state.left, state.at) = (f64::from(set.ratelimit_max), now);
+            state.bucket = TokenBucket::FULL;
         }
         state.set = set;
     }
@@ -89,16 +86,8 @@ impl Turnstile {
 
 impl State {
     fn draw(&mut self, now: Instant) -> bool {
-        let most = f64::from(self.set.ratelimit_max);
-        if self.set.ratelimit_max == 0 {
-            return true;
-        }
-        let passed = now.saturating_duration_since(self.at).as_secs_f64();
-        self.left = (self.left + passed / self.set.ratelimit_rate.as_secs_f64()).min(most);
-        self.at = now.max(self.at);
-        let is_there = self.left >= 1.0;
-        self.left -= if is_there { 1.0 } else { 0.0 };
-        is_there
+        let rate = Rate { interval: self.set.ratelimit_rate, burst: self.set.ratelimit_max };
+        rate.burst == 0 || self.bucket.take(rate, now).is_ok()
     }
 }
 
@@ -135,7 +124,7 @@ mod tests {
     #[test]
     fn an_empty_bucket_turns_away_at_once_and_fills_at_its_rate() {
         let start = Instant::now();
-        let turnstile = Turnstile::new(set(10, 0), start);
+        let turnstile = Turnstile::new(set(10, 0));
         let pass = |after| turnstile.pass(start + Duration::from_millis(after), 0).map(|passed| passed.pause);
         for _ in 0..10 {
             assert_eq!(pass(0), Ok(NONE));
@@ -152,7 +141,7 @@ mod tests {
     #[test]
     fn the_eleventh_under_way_waits_and_is_turned_away_until_one_is_through() {
         let now = Instant::now();
-        let turnstile = Turnstile::new(set(0, 10), now);
+        let turnstile = Turnstile::new(set(0, 10));
         let mut under_way: Vec<Passed> = (0..10).map(|_| turnstile.pass(now, 0).ok().unwrap()).collect();
         assert_eq!(under_way[0].pause, Duration::from_millis(100));
         let turned_away = Some(TryAgain { pause: Duration::from_secs(5) });
@@ -165,13 +154,13 @@ mod tests {
     #[test]
     fn zero_is_any_number_and_a_change_counts_from_now_on() {
         let now = Instant::now();
-        let turnstile = Turnstile::new(set(0, 0), now);
+        let turnstile = Turnstile::new(set(0, 0));
         let under_way: Vec<Passed> = (0..1_000).map(|_| turnstile.pass(now, 7).ok().unwrap()).collect();
-        turnstile.set(set(1, 0), now);
+        turnstile.set(set(1, 0));
         assert!(turnstile.pass(now, 0).is_ok() && turnstile.pass(now, 0).is_err());
-        turnstile.set(set(1, 5), now);
+        turnstile.set(set(1, 5));
         assert!(turnstile.pass(now, 0).is_err(), "the same bucket is not filled by a change beside it");
-        turnstile.set(set(0, 1_001), now);
+        turnstile.set(set(0, 1_001));
         let last = turnstile.pass(now, 0);
         assert!(last.is_ok() && turnstile.pass(now, 0).is_err(), "those under way count");
         drop(under_way);
