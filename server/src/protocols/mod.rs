@@ -22,6 +22,7 @@ mod tests;
 mod timer;
 mod tokens;
 mod watch;
+mod websocket;
 
 use std::sync::Arc;
 

@@ -43,14 +43,10 @@ use super::RouterState;
 use super::http::not_found;
 use super::identify::Arrived;
 use super::listen::Permit;
+use super::websocket;
 use crate::config::{Juju, Throttle};
 use service::JujuService;
 use throttle::Turnstile;
-
-/// What one read from the socket takes. An idle connection keeps so much.
-const READ_BYTES: usize = 1024;
-/// Replies that are written together.
-const WRITE_BYTES: usize = 4 * 1024;
 
 /// What all connections of the door share.
 #[derive(Debug)]
@@ -107,21 +103,19 @@ async fn open(
     if protocols.service.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();
     }
-    upgrade
-        .read_buffer_size(READ_BYTES)
-        .write_buffer_size(WRITE_BYTES)
-        .max_message_size(lease::JUJU_FRAME_BYTES_MAX)
-        .max_frame_size(lease::JUJU_FRAME_BYTES_MAX)
-        .on_upgrade(move |socket| {
-            let peer = arrived.map(|Extension(arrived)| arrived.peer);
-            let service = JujuService::new(&protocols, Arc::clone(&hall.turnstile), peer);
-            let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-            let (cluster, _) = protocols.service.identity();
-            let model = model.map(|Path(model)| model);
-            let line = Arc::new(Connection::new(service, hall.settings, cluster, model, host));
-            let permit = permit.map(|Extension(permit)| permit);
-            // A task of its own: the one that upgraded is larger, and ends here.
-            tokio::spawn(task::Task::new(socket, line, protocols.times, permit));
-            std::future::ready(())
-        })
+    websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
+        let peer = arrived.map(|Extension(arrived)| arrived.peer);
+        let service = JujuService::new(&protocols, Arc::clone(&hall.turnstile), peer);
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+        let (cluster, _) = protocols.service.identity();
+        let model = model.map(|Path(model)| model);
+        let connection = Arc::new(Connection::new(service, hall.settings, cluster, model, host));
+        task::Task {
+            socket,
+            connection,
+            calls: Default::default(),
+            drain_for: protocols.times.going_for,
+            _permit: permit.map(|Extension(permit)| permit),
+        }
+    })
 }

@@ -38,12 +38,8 @@ use super::RouterState;
 use super::identify::Asking;
 use super::listen::Permit;
 use super::reply::problem;
+use super::websocket;
 use crate::service::clean;
-
-/// Size of the read buffer, which an idle session also keeps.
-const READ_BYTES: usize = 1024;
-/// Replies are batched up to this size. The buffer grows only as needed.
-const WRITE_BYTES: usize = 4 * 1024;
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.
@@ -94,19 +90,7 @@ pub(super) async fn session(
         }
         tokio::time::sleep(KNOWN_LOOK).await;
     }
-    upgrade
-        .read_buffer_size(READ_BYTES)
-        .write_buffer_size(WRITE_BYTES)
-        .max_message_size(lease::FRAME_BYTES_MAX)
-        .max_frame_size(lease::FRAME_BYTES_MAX)
-        .on_upgrade(move |socket| {
-            // Spawn a new task, so that the larger upgrade task is freed.
-            tokio::spawn(task::Session::new(
-                socket,
-                &protocols,
-                asking.caller,
-                permit.map(|Extension(permit)| permit),
-            ));
-            std::future::ready(())
-        })
+    websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
+        task::Session::new(socket, &protocols, asking.caller, permit.map(|Extension(permit)| permit))
+    })
 }
