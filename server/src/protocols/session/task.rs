@@ -20,20 +20,20 @@ use crate::protocols::websocket::{Phase, Protocol, Socket};
 use crate::service::{Done, Service, TURN_SLACK, Waiting, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
-const LAST_ANSWERS: Duration = Duration::from_millis(200);
+const PARTITION_DRAIN: Duration = Duration::from_millis(200);
 /// The suggested reconnect delay.
-const AGAIN: Ttl = Ttl::from_millis(1_000);
+const RECONNECT_DELAY: Ttl = Ttl::from_millis(1_000);
 /// The suggested reconnect delay at a partitioned member. It is short because the client's leases
 /// are running out, but still spreads the reconnects.
-const AGAIN_SOON: Ttl = Ttl::from_millis(100);
+const RECONNECT_DELAY_SHORT: Ttl = Ttl::from_millis(100);
 
 /// Maximum watch events per frame.
-const EVENTS_A_FRAME: usize = 256;
+const EVENTS_PER_FRAME: usize = 256;
 
 /// The go-away reason when the session's token ends.
-const TOKEN_OVER: &str = "the token of this session is no longer valid: it was revoked or has expired; use a valid one \
+const TOKEN_ENDED: &str = "the token of this session is no longer valid: it was revoked or has expired; use a valid one \
      (--token-file, TENURE_TOKEN), which an operator can create with `tenure token create`";
-const CERTIFICATE_OVER: &str =
+const CERTIFICATE_ENDED: &str =
     "the certificate of this session is no longer valid: it has expired; reconnect with a renewed one";
 
 /// The task of one session.
@@ -54,27 +54,27 @@ pub(super) struct Session {
 }
 
 /// Where a client can resume its waits after the session ends.
-enum Left {
+enum Resumption {
     /// At another member.
-    Elsewhere,
+    OtherMember,
     /// In a new session at any member.
-    ToComeAgain,
+    NewSession,
     /// Nowhere, because its token has ended.
-    ForGood,
+    Never,
 }
 
-impl Left {
+impl Resumption {
     /// The error for an interrupted wait.
-    fn told(&self, why: &str) -> Problem {
+    fn error(&self, why: &str) -> Problem {
         let ended = format!("the wait ended early: {why}");
         let again = |ended| {
             let after = retry_after_ms(Ttl::from_millis(1_000), rand::random());
             Problem::new(Code::Stopping, ended).retry_after_ms(after)
         };
         match self {
-            Left::Elsewhere => again(ended + "; wait at another member"),
-            Left::ToComeAgain => again(ended),
-            Left::ForGood => Problem::new(Code::Unauthenticated, ended),
+            Resumption::OtherMember => again(ended + "; wait at another member"),
+            Resumption::NewSession => again(ended),
+            Resumption::Never => Problem::new(Code::Unauthenticated, ended),
         }
     }
 }
@@ -123,7 +123,7 @@ impl Session {
                 },
                 Unanswered::GivenUp => unanswered(true),
             };
-            self.say(&ServerFrame::reply(call.id, Reply::Error(problem)));
+            self.send(&ServerFrame::reply(call.id, Reply::Error(problem)));
         }
     }
 
@@ -132,21 +132,21 @@ impl Session {
     fn end(&mut self, now: Instant) {
         match self.caller.principal.source {
             Source::Certificate { .. } | Source::Unasked => {
-                self.go(CERTIFICATE_OVER, &Left::ToComeAgain, AGAIN, now)
+                self.go(CERTIFICATE_ENDED, &Resumption::NewSession, RECONNECT_DELAY, now)
             }
-            Source::Token(_) => self.go(TOKEN_OVER, &Left::ForGood, AGAIN, now),
+            Source::Token(_) => self.go(TOKEN_ENDED, &Resumption::Never, RECONNECT_DELAY, now),
         }
     }
 
     /// Sends the go-away notice, ends waits and watches, and gives in-flight calls time to
     /// complete.
-    fn go(&mut self, why: &str, left: &Left, again: Ttl, now: Instant) {
+    fn go(&mut self, why: &str, resumption: &Resumption, again: Ttl, now: Instant) {
         if self.socket.phase != Phase::Open {
             return;
         }
         self.socket.phase = Phase::Draining { until: now + self.times.going_for };
-        self.say_going(why, again);
-        if matches!(left, Left::ForGood) {
+        self.send_go_away(why, again);
+        if matches!(resumption, Resumption::Never) {
             // Acquires still get their real result: a claim that may be in flight must not be
             // reported as failed.
             self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(Waiting::cancel);
@@ -156,19 +156,19 @@ impl Session {
             // An acquire keeps its queue position, or a grant in flight, and resumes at another
             // member.
             waiting.leave();
-            self.say(&ServerFrame::reply(id, Reply::Error(left.told(why))));
+            self.send(&ServerFrame::reply(id, Reply::Error(resumption.error(why))));
         }
         for id in self.outbox.end_watches() {
-            self.say(&ServerFrame::reply(id, Reply::Error(left.told(why))));
+            self.send(&ServerFrame::reply(id, Reply::Error(resumption.error(why))));
         }
     }
 
-    fn say_going(&mut self, why: &str, again: Ttl) {
+    fn send_go_away(&mut self, why: &str, again: Ttl) {
         let reconnect_after_ms = retry_after_ms(again, rand::random());
-        self.say(&ServerFrame::push(Push::Going(api::Going { why: why.to_owned(), reconnect_after_ms })));
+        self.send(&ServerFrame::push(Push::Going(api::Going { why: why.to_owned(), reconnect_after_ms })));
     }
 
-    fn say(&mut self, frame: &ServerFrame) {
+    fn send(&mut self, frame: &ServerFrame) {
         if let Some(message) = text(frame) {
             self.socket.queue.push_back(message);
         }
@@ -178,7 +178,7 @@ impl Session {
     /// client falls behind in the event ring and needs no buffer.
     fn next_events(&mut self) -> Option<Message> {
         while let Some((id, watching)) = self.outbox.pop_ready() {
-            match watching.pull(EVENTS_A_FRAME) {
+            match watching.pull(EVENTS_PER_FRAME) {
                 Ok((events, more)) => {
                     if more {
                         self.outbox.ready(id);
@@ -224,16 +224,18 @@ impl Protocol for Session {
     fn update(&mut self, _: &mut Context<'_>, now: Instant) {
         match self.outbox.take_going() {
             Some(Going::Must(why)) => {
-                self.go(&why, &Left::Elsewhere, AGAIN, now);
+                self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY, now);
             }
             Some(Going::Now(why)) => {
-                self.go(&why, &Left::Elsewhere, AGAIN_SOON, now);
+                self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY_SHORT, now);
                 if let Phase::Draining { until } = &mut self.socket.phase {
-                    *until = (*until).min(now + LAST_ANSWERS);
+                    *until = (*until).min(now + PARTITION_DRAIN);
                 }
             }
             Some(Going::NoMore) => self.end(now),
-            Some(Going::Should(why)) if self.socket.phase == Phase::Open => self.say_going(&why, AGAIN),
+            Some(Going::Should(why)) if self.socket.phase == Phase::Open => {
+                self.send_go_away(&why, RECONNECT_DELAY)
+            }
             _ => {}
         }
         if self.due.is_some_and(|due| due <= now) {
@@ -255,7 +257,7 @@ impl Protocol for Session {
             Reply::Error(problem)
                 if !self.is_known && matches!(problem.code, Code::StillHeld | Code::NoLeader) =>
             {
-                Reply::Error(Left::ForGood.told(TOKEN_OVER))
+                Reply::Error(Resumption::Never.error(TOKEN_ENDED))
             }
             reply => reply,
         };
@@ -275,12 +277,12 @@ impl Protocol for Session {
                     &mut self.due,
                 );
                 if let Some(frame) = at_once {
-                    self.say(&frame);
+                    self.send(&frame);
                 }
             }
             Message::Binary(bytes) => {
                 let message = format!("a binary frame of {} bytes: send JSON in text frames", bytes.len());
-                self.say(&ServerFrame::push(Push::Unreadable(Problem::new(Code::BadRequest, message))));
+                self.send(&ServerFrame::push(Push::Unreadable(Problem::new(Code::BadRequest, message))));
             }
             Message::Ping(_) | Message::Pong(_) | Message::Close(_) => {}
         }
@@ -300,7 +302,7 @@ impl Protocol for Session {
 
             other => (close_code::PROTOCOL, Problem::new(Code::BadRequest, other.to_string())),
         };
-        self.say(&ServerFrame::push(Push::Unreadable(problem)));
+        self.send(&ServerFrame::push(Push::Unreadable(problem)));
         self.socket.close(code, "unreadable: see the preceding push");
     }
 }
