@@ -1,24 +1,23 @@
-//! Where Juju's leases stand among ours: the one place that says so, for the door that speaks Juju's wire, for what operators read
-//! of it, and for its snapshots.
+//! Maps Juju's lease keys to Tenure's. Juju's API, reports and snapshots all use this mapping.
 //!
 //! ```text
-//!   Juju's key: namespace, model, lease                       ours: namespace, name
+//!   Juju's key: namespace, model, lease                       Tenure's: namespace, name
 //!   application-leadership, 8e6e…, mysql        ◀──────▶      application-leadership:8e6e…, mysql
 //!   singular-controller,    8e6e…, 8e6e…        ◀──────▶      singular-controller:8e6e…,    8e6e…
 //! ```
 //!
-//! A model is part of the namespace, so that models never meet: quotas, tokens, lists and history are a model's own. The name is
-//! the application's alone, as the rule of who may do what knows it: a unit owns what its application does. The longest of these
-//! namespaces has 59 bytes of the 64 that one may have.
+//! The model is part of the namespace, so each model has its own quotas, tokens, lists and history.
+//! The lease is named after the application, because authorization gives a unit access to the lease
+//! of that name. The longest namespace uses 59 of the 64 bytes allowed.
 
 use lease::NAMESPACE_BYTES_MAX;
 
-/// The instance that every holder of Juju's has: Juju knows a holder by its name alone.
+/// The instance of every Juju holder. Juju identifies a holder by name only.
 pub const JUJU_INSTANCE: u64 = u64::from_be_bytes(*b"\0\0\0\0juju");
 
-/// What stands between a namespace of Juju's and its model.
+/// Separates Juju's namespace from the model.
 const BETWEEN: char = ':';
-/// Bytes of a model's uuid.
+/// The length of a model's UUID.
 const UUID_BYTES: usize = 36;
 
 const _: () = assert!(
@@ -26,7 +25,7 @@ const _: () = assert!(
     "a model's leases must have a namespace"
 );
 
-/// A namespace of Juju's.
+/// One of Juju's lease namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum JujuNamespace {
     /// Which unit leads its application.
@@ -36,16 +35,16 @@ pub enum JujuNamespace {
 }
 
 impl JujuNamespace {
-    /// Both.
+    /// All namespaces.
     pub const ALL: [JujuNamespace; 2] =
         [JujuNamespace::ApplicationLeadership, JujuNamespace::SingularController];
 
-    /// The namespace of this name.
+    /// Parses Juju's name for a namespace.
     pub fn parse(text: &str) -> Option<JujuNamespace> {
         JujuNamespace::ALL.into_iter().find(|namespace| namespace.as_str() == text)
     }
 
-    /// As Juju calls it.
+    /// Juju's name for the namespace.
     pub const fn as_str(self) -> &'static str {
         match self {
             JujuNamespace::ApplicationLeadership => "application-leadership",
@@ -53,19 +52,19 @@ impl JujuNamespace {
         }
     }
 
-    /// Our namespace of this one in a model.
+    /// The Tenure namespace that holds these leases for `model`.
     pub fn of_model(self, model: &str) -> String {
         format!("{}{BETWEEN}{model}", self.as_str())
     }
 
-    /// The namespace and the model that our `namespace` stands for; none where it is not one of Juju's.
+    /// The inverse of [`JujuNamespace::of_model`]. Returns `None` for any other namespace.
     pub fn read(namespace: &str) -> Option<(JujuNamespace, &str)> {
         let (juju, model) = namespace.split_once(BETWEEN)?;
         JujuNamespace::parse(juju).filter(|_| is_model_uuid(model)).map(|juju| (juju, model))
     }
 }
 
-/// Whether `text` is a model's uuid as Juju writes one: `8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11`, in lower case.
+/// Whether `text` is a lower-case UUID, such as `8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11`.
 pub fn is_model_uuid(text: &str) -> bool {
     let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
     text.len() == UUID_BYTES
@@ -75,7 +74,7 @@ pub fn is_model_uuid(text: &str) -> bool {
         })
 }
 
-/// A number of 128 bits, written so.
+/// Formats a 128-bit number as a UUID.
 pub fn juju_uuid(number: u128) -> String {
     let digits = format!("{number:032x}");
     [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]).join("-")
@@ -94,7 +93,7 @@ mod tests {
     const UUID: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 
     #[test]
-    fn each_namespace_of_a_model_is_read_as_it_was_written() {
+    fn namespaces_round_trip() {
         for namespace in JujuNamespace::ALL {
             let ours = namespace.of_model(UUID);
             assert_eq!(JujuNamespace::read(&ours), Some((namespace, UUID)));
@@ -107,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_jujus_is_none_of_it() {
+    fn other_namespaces_are_not_mapped() {
         let others = [
             "default".to_owned(),
             "application-leadership".to_owned(),

@@ -1,5 +1,7 @@
-//! A text as a YAML scalar, in the form that Juju's own writer gives it: plain where it stays that text, in single quotes where it
-//! would be read as structure, in double quotes where it would be read as another type or cannot be seen.
+//! Formats a string as a YAML scalar, with the same quoting as Juju.
+//!
+//! Single quotes protect YAML syntax. Double quotes protect invisible characters, and strings that
+//! would be parsed as another type. Other strings are not quoted.
 
 use std::fmt::{self, Write as _};
 
@@ -18,7 +20,7 @@ impl fmt::Display for YamlText<'_> {
     }
 }
 
-/// Whether a reader takes it for something else than a text.
+/// Whether a parser would read the text as a type other than string.
 fn is_other(text: &str) -> bool {
     const WORDS: [&str; 11] = ["", "~", "null", "true", "false", "yes", "no", "on", "off", "y", "n"];
     let word = text.to_ascii_lowercase();
@@ -35,7 +37,7 @@ fn is_other(text: &str) -> bool {
         || is_date(text)
 }
 
-/// Whether it begins as a timestamp does: `2019-0`.
+/// Whether the text starts like a timestamp: `2019-0`.
 fn is_date(text: &str) -> bool {
     let bytes = text.as_bytes();
     bytes.len() >= 6
@@ -44,7 +46,7 @@ fn is_date(text: &str) -> bool {
         && bytes[5].is_ascii_digit()
 }
 
-/// Whether it stays the same text without quotes. Stricter than YAML, which is no harm.
+/// Whether the text is safe without quotes. This is stricter than YAML requires.
 fn is_plain(text: &str) -> bool {
     let inside = |c: char| {
         c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '/' | ':' | ' ' | '(' | ')' | '@' | '+' | '=')
@@ -62,7 +64,7 @@ fn write_double(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             '"' | '\\' => write!(f, "\\{character}")?,
             '\n' => f.write_str("\\n")?,
             '\t' => f.write_str("\\t")?,
-            // Of what is hidden, nothing lies above 16 bits.
+            // All hidden characters fit in 16 bits.
             hidden if lease::is_hidden(hidden) => write!(f, "\\u{:04x}", u32::from(hidden))?,
             plain => f.write_char(plain)?,
         }

@@ -1,5 +1,5 @@
-//! `serve`: flags into the server's configuration. What they mean, and which win over file and environment, is the
-//! server's to say.
+//! `tenure serve`: passes flags to the server, which validates them and merges them with the
+//! configuration file and the environment.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,15 +11,16 @@ use server::{Config, ConfigError, ExitKind, Flags, LISTEN_DEFAULT, ServeError, s
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
 
-/// Run a node. Prints "listening on ADDRESS:PORT" on stdout once it serves.
+/// Run a node. Prints "listening on ADDRESS:PORT" on stdout once it accepts clients.
 ///
-/// Settings come from --config, then from TENURE_… variables, then from these flags; the later wins.
+/// Flags override TENURE_… variables, which override the --config file.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
-    /// For trying things: this machine only, no TLS, data in ./tenure-data where --data names no other folder.
+    /// Development mode: local clients only, no TLS, and data in ./tenure-data unless --data is
+    /// given.
     #[arg(long)]
     dev: bool,
-    /// The data folder; it is made where it is missing.
+    /// The data folder, which is created if it is missing.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// A TOML file with settings.
@@ -30,51 +31,54 @@ pub(crate) struct Serve {
     /// Where the other members of the cluster connect [default: 127.0.0.1:7401, with --peer-voters]
     #[arg(long, value_name = "ADDRESS:PORT")]
     peer_listen: Option<String>,
-    /// The first voters of a new cluster, and where the others reach each: the same for all of them, with --cluster and --member.
+    /// The initial voters of a new cluster and their peer addresses. Give every voter the same
+    /// list, together with --cluster and --member.
     #[arg(long, value_name = "ID=HOST:PORT,…")]
     peer_voters: Option<String>,
-    /// Wait until an operator adds this member to a cluster, with members add.
+    /// Wait until an operator adds this member to a cluster with `tenure members add`.
     #[arg(long)]
     peer_join: bool,
-    /// The first start of a cluster's first member whose data folder tenure init has not made: let it begin the cluster. Once only:
-    /// without it, a member whose disk is missing does not begin the cluster anew.
+    /// Let the first member bootstrap a cluster in a data folder that `tenure init` did not create.
+    /// Use it only once, so that a member with a missing disk cannot bootstrap the cluster again.
     #[arg(long)]
     first_start: bool,
     /// The cluster that the data folder belongs to: 32 hexadecimal digits.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
-    /// The member that the data folder belongs to, from 1.
+    /// The id of the member that the data folder belongs to: 1 or higher.
     #[arg(long, value_name = "ID")]
     member: Option<String>,
-    /// How logs on stderr are written: text or json.
+    /// The format of the log on stderr: text or json.
     #[arg(long, visible_alias = "log", value_name = "FORMAT")]
     log_format: Option<String>,
-    /// How much is logged: error, warn, info, debug or trace.
+    /// The log level: error, warn, info, debug or trace.
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
-    /// Let clients connect from other machines, without TLS and without identity.
+    /// Let clients connect from other machines without TLS or authentication.
     #[arg(long)]
     insecure_plain_listener: bool,
-    /// Ask nobody who comes by the client port who they are, although there is TLS: whoever reaches it may do anything.
+    /// Do not authenticate clients, even with TLS. Anyone who can reach the client port has full
+    /// access.
     #[arg(long)]
     insecure_no_authentication: bool,
-    /// Allow a data folder on a file system that forgets, or that cannot promise to have synced.
+    /// Allow a data folder on a file system that is volatile or does not guarantee durable syncs.
     #[arg(long)]
     allow_volatile_data: bool,
-    /// Let a single voter cut an end of its log that it cannot prove. May lose what was acknowledged.
+    /// Let a single voter truncate a log tail that it cannot verify. This may lose acknowledged
+    /// changes.
     #[arg(long)]
     accept_torn_tail: bool,
-    /// Serve Juju's agents too, over WebSockets, as Juju 2.5 does.
+    /// Also serve Juju 2.5's WebSocket API for agents.
     #[arg(long)]
     juju: bool,
-    /// Let any Juju agent claim for any holder, for load tools: only with --dev.
+    /// Let any Juju agent claim for any holder, for load tests. Requires --dev.
     #[arg(long)]
     load_test_any_holder: bool,
-    /// Print every setting with what it means and its value, by --config, TENURE_… variables, the other flags and the defaults, as a file
-    /// for --config, and end. Secrets are left out.
+    /// Print every setting with its description and effective value, in the format of --config, and
+    /// exit. Secrets are omitted.
     #[arg(long)]
     print_config: bool,
-    /// Stop in order when stdin ends: for a node that must not outlive the program that started it.
+    /// Stop gracefully when stdin closes, so that the node does not outlive its parent.
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
 }
@@ -117,12 +121,12 @@ fn flags(args: &Serve) -> Flags {
     }
 }
 
-/// A server's configuration, with a remedy where it is wrong.
+/// Loads the server's configuration. Errors include a remedy.
 pub(crate) fn load(flags: &Flags) -> Result<Config, Failure> {
     Config::load(flags).map_err(|error| wrong(error, flags))
 }
 
-/// What is wrong with a configuration, and what helps beyond the mistake itself.
+/// Converts a configuration error, and adds a remedy if one applies.
 fn wrong(error: ConfigError, flags: &Flags) -> Failure {
     let remedy = match (&error, &flags.config) {
         (ConfigError::File { path, .. }, _) if std::fs::read(path).is_err() => {

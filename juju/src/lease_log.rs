@@ -24,7 +24,7 @@ pub fn has_line(event: &Event) -> bool {
     matches!(event.what, What::Granted { .. } | What::Ended { .. })
 }
 
-/// An event's line; none where it has none.
+/// Formats an event, or returns `None` if it is not logged.
 pub fn line(event: &Event, at: &Stamp) -> Option<String> {
     match &event.what {
         What::Granted { key, holder, .. } => {
@@ -35,7 +35,7 @@ pub fn line(event: &Event, at: &Stamp) -> Option<String> {
     }
 }
 
-/// `2019/02/06 09:00:00.123456`.
+/// Displays a timestamp as `2019/02/06 09:00:00.123456`.
 pub struct Stamp(pub OffsetDateTime);
 
 impl fmt::Display for Stamp {
@@ -59,7 +59,7 @@ impl fmt::Display for Id<'_> {
     }
 }
 
-/// A text in quotes, and whether it is a part of an id.
+/// Escapes a text for use between quotes. The flag also escapes `#`, for use in an id.
 struct Part<'a>(&'a str, bool);
 
 impl fmt::Display for Part<'_> {
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_jujus_and_no_name_can_forge_another_or_a_part_of_an_id() {
+    fn names_cannot_forge_lines_or_ids() {
         let model = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
         let cases = [
             (
@@ -118,7 +118,7 @@ mod tests {
         for (event, expected) in cases {
             assert_eq!(line(&event, &at()), Some(format!("2019/02/06 09:00:00.123456 {expected}")));
         }
-        // The parser lets nothing hidden in; what an older log has is shown all the same.
+        // New names cannot contain hidden characters, but names in an older log can.
         assert_eq!(Part("a\n\u{202e}b", true).to_string(), "a\\n\\u{202e}b");
     }
 }

@@ -1,23 +1,14 @@
-//! The lease log: who was granted what, and when that ended, a line each as Juju's `lease.log` has them, for whoever reads those.
+//! Writes the lease log, which records the start and end of every grant of every protocol.
+//! [`juju::lease_log`] defines the format.
 //!
-//! ```text
-//!  2019/02/06 09:00:00.123456 claimed "8e6e…:application-leadership#mysql#" for "mysql/0"
-//!  2019/02/06 09:01:12.654321 expired "8e6e…:application-leadership#mysql#"
-//!                                      model:namespace#lease#
-//! ```
+//! Only the leader that proposed a change logs it, so it appears once across all members' logs. A
+//! separate thread reads the events from the replica's ledger, and no request waits for it.
 //!
-//! Only the leader writes, and of each grant the one whose batch it was, so that the logs of all members together have it once. It is
-//! read from the replica's ledger by a thread of its own, which no call waits for; where it cannot keep up, or cannot write, a line says how
-//! many are missing. What a leader had not written when it was killed is in no log.
-//!
-//! * A claim is whatever began a grant: a claim, a turn in line, a transfer, an heir. Extends have no line, in Juju neither.
-//! * Juju has no word for a release and writes `expired` for a revoke; here it is written for every end: expired, released, revoked,
-//!   transferred, restored.
-//! * A lease of a namespace that is none of Juju's has no model: `":default#db/primary#"`.
-//! * The time is UTC, of the writing, a few milliseconds late. The leases of every door are in it.
-//! * Texts are escaped, `#` in an id as `\u{23}`: no name can forge a line, or a part of an id.
-//! * At its bound it is put aside ([`crate::rotating_file`]). Juju compresses what it puts aside; this does not.
-//! * A stop waits for what is yet to be written, and not for ever: the server's log says how many lines are missing.
+//! * If the thread falls behind or a write fails, a later line says how many lines are missing.
+//! * Unwritten lines are lost if the leader is killed.
+//! * Timestamps are the UTC time of the write, a few milliseconds after the event.
+//! * The file is rotated by [`crate::rotating_file`]. Unlike Juju, it does not compress old files.
+//! * Shutdown waits a limited time for the writer, and then logs the number of unwritten lines.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,28 +25,30 @@ use time::OffsetDateTime;
 use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 
-/// How large it grows, and how much is kept: Juju's own 30 MB, ten times besides the one that grows.
+/// Juju's limits: 30 MB per file, and ten old files.
 pub(crate) const BOUNDS: Bounds = Bounds { bytes_max: 30 << 20, kept: 10 };
 
-/// Events of one look into the ledger: the replica's state is locked meanwhile.
+/// Events per read of the ledger. The replica's state is locked during a read.
 const LOOK: usize = 256;
-/// How long news gather before they are written, so that a busy leader does not wake this thread for each.
+/// How long events accumulate, so that a busy leader does not wake the writer for each one.
 const GATHERS: Duration = Duration::from_millis(10);
 
-/// A lease log. Dropped, it writes what there is and ends, or says what it could not write where its file hangs.
+/// An open lease log. Dropping it flushes the remaining lines, or logs their number if the file
+/// hangs.
 pub(crate) struct LeaseLog {
     path: PathBuf,
     words: Sender<Word>,
     pull: Pull,
-    /// Lines that the writer has in hand: being written, or missing.
+    /// The number of lines that the writer has read but not written.
     owed: Arc<AtomicU64>,
     writer: Option<JoinHandle<()>>,
 }
 
-/// The next events of the ledger.
+/// Reads the next events from the ledger.
 type Pull = Arc<dyn Fn() -> Led + Send + Sync>;
 
-/// What the writer is told. There are never many: the ledger calls once, until it is read.
+/// A message to the writer. The channel stays short, because the ledger notifies only once between
+/// reads.
 enum Word {
     News,
     Reopen,
@@ -63,15 +56,15 @@ enum Word {
 }
 
 impl LeaseLog {
-    /// Opens the file, or makes it, and writes from now on what this replica decides while it leads.
+    /// Opens or creates the file, and starts logging the changes that this replica makes as leader.
     ///
     /// # Errors
-    /// The system's own.
+    /// The file cannot be opened, or the thread cannot be started.
     pub(crate) fn open(path: &Path, bounds: Bounds, replica: Handle) -> io::Result<LeaseLog> {
         let file = Lines::open(path, bounds)?;
         let (words, told) = channel();
         let news = words.clone();
-        // Nobody hears it any more once the writer has ended.
+        // Sending fails harmlessly after the writer has stopped.
         replica.keep_ledger(Arc::new(move || drop(news.send(Word::News))));
         LeaseLog::start(path, file, (words, told), Arc::new(move || replica.pull_ledger(LOOK)))
     }
@@ -90,13 +83,13 @@ impl LeaseLog {
         Ok(LeaseLog { path: path.to_owned(), words, pull, owed, writer: Some(writer) })
     }
 
-    /// Opens the file anew, under its name.
+    /// Reopens the file after an external rotation.
     pub(crate) fn reopen(&self) {
         drop(self.words.send(Word::Reopen));
     }
 
-    /// Ends the writer once it has written all that is in the ledger; how many lines are left unwritten, where its file hangs for that
-    /// time.
+    /// Drains the ledger and stops the writer. If that times out, returns the number of unwritten
+    /// lines.
     fn end(&mut self, within: Duration) -> u64 {
         drop(self.words.send(Word::End));
         let Some(writer) = self.writer.take() else { return 0 };
@@ -120,16 +113,16 @@ impl Drop for LeaseLog {
         let unwritten = self.end(STOP_WITHIN);
         if unwritten > 0 {
             let path = self.path.display();
-            tracing::error!(%path, unwritten, "the lease log's file hangs: the stop waits for it no longer, and {unwritten} lines may never be written");
+            tracing::error!(%path, unwritten, "the lease log's file hangs: stopping anyway; {unwritten} lines may never be written");
         }
     }
 }
 
 struct Writer {
     file: Lines,
-    /// Lines that are missing, and of which no line tells yet.
+    /// Lost lines that the log has not yet reported.
     lost: u64,
-    /// These, and those that are being written.
+    /// `lost`, plus the lines that are being written.
     owed: Arc<AtomicU64>,
 }
 
@@ -206,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said_once_in_the_next_lines_that_can_be_written() {
+    fn missing_lines_are_reported_once() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         let mut writer = Writer { file: Lines::open(&path, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
@@ -219,7 +212,7 @@ mod tests {
             said,
             ["claimed \":n#a", "missing 3 lin", "missing 2 lin", "claimed \":n#b", "claimed \":n#c"]
         );
-        // A file that takes nothing: what was to be written is missing, and what was missing still is.
+        // If writes fail, the count of lost lines accumulates.
         let full = Path::new("/dev/full");
         let mut writer = Writer { file: Lines::open(full, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
         writer.write(&led(&["a", "b"], 0), OffsetDateTime::UNIX_EPOCH);
@@ -228,13 +221,13 @@ mod tests {
     }
 
     #[test]
-    fn an_end_waits_for_a_file_that_hangs_no_longer_than_it_is_told_and_says_how_many_lines_are_left() {
+    fn stop_times_out_and_counts_unwritten_lines() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
         let nonblocking = nix::fcntl::OFlag::O_NONBLOCK.bits();
         let reader = std::fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
-        // More in one look than a pipe holds that nobody reads.
+        // One batch is larger than the pipe's buffer.
         let many = vec!["a"; 20_000];
         let looks = Mutex::new(vec![led(&["z", "z"], 5), led(&many, 0)]);
         let pull = move || {
@@ -245,13 +238,13 @@ mod tests {
         let file = Lines::open(&path, BOUNDS).unwrap();
         let mut log = LeaseLog::start(&path, file, channel(), Arc::new(pull)).unwrap();
         assert_eq!(log.end(Duration::from_millis(300)), 20_000 + 5 + 2);
-        assert_eq!(log.end(Duration::from_secs(60)), 0, "it is told once, and waited for once");
+        assert_eq!(log.end(Duration::from_secs(60)), 0, "a second stop returns immediately");
         // The writer's write fails, and it ends.
         drop(reader);
     }
 
     #[test]
-    fn all_that_is_there_is_written_at_the_end_and_the_file_rolls_over() {
+    fn stop_flushes_and_the_file_rotates() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         let bounds = Bounds { bytes_max: 100, kept: 10 };
@@ -269,7 +262,7 @@ mod tests {
             let aside = if age > 1 { format!("lease.log.older.{age}") } else { "lease.log.older".to_owned() };
             std::fs::read_to_string(folder.path().join(aside)).unwrap()
         };
-        // Two lines are more than a file may have: each look has its own, and ten of them are kept.
+        // Two lines exceed the size limit, so each batch gets its own file. Ten files are kept.
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 11);
         for age in 1..=10 {
             assert!(read(age).contains(&format!(":n#lease-{}#", 13 - age)), "{age}: {}", read(age));

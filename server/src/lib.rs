@@ -1,18 +1,26 @@
-//! The process: sockets, files, clocks and doors around one replica.
+//! The server process: the sockets, files, clocks and client protocols around one replica.
 //!
 //! ```text
-//! HTTP ─────┐                    ┌─▶ log, snapshots
-//!           ├─▶ service ─▶ replica
-//! session ──┤   (one path)       └─▶ lease::Table
-//! juju ─────┘
+//! HTTP ─────┐                      ┌─▶ log, snapshots
+//! session ──┼─▶ service ─▶ replica ┤
+//! Juju ─────┘                      └─▶ lease::Table
 //! ```
 //!
-//! The rooms: `run` opens and closes everything; `config` and `data` check what they are given before anything is touched;
-//! `protocols` hear clients, `service` is the one path from any door to the replica, `admission` counts who is let in; `peers`
-//! carries what members say to each other; `tls` reads certificates and `init` makes them; `join` has a new member taken in; `restore` makes
-//! a new cluster of a backup; `introspection` says how the member is, as Juju's operators read it, and `lease_log` who was granted what;
-//! `lines` is a file of that log or of the audit log, and `threads` bounds a stop's wait for who writes it; `spelling` gives each name
-//! one spelling; `clock` and `log` are this machine's. To serve from a program:
+//! | module | purpose |
+//! |---|---|
+//! | `run` | startup, signals and shutdown |
+//! | `config`, `data` | validate the settings and the data folder |
+//! | `protocols` | the front ends for clients |
+//! | `service` | the single path from a front end to the replica |
+//! | `identity` | authentication, authorization and the audit log |
+//! | `admission`, `rate_limit` | the connection limit, and the token bucket |
+//! | `peers` | the transport between members |
+//! | `init`, `tls` | create and load certificates |
+//! | `join`, `restore` | join a cluster, or create one from a backup |
+//! | `metrics`, `log`, `lease_log` | metrics, the server's log, and the log of grants |
+//! | `spelling` | Unicode normalization of names |
+//!
+//! To run a server from a program:
 //!
 //! ```no_run
 //! let config = server::Config::load(&server::Flags { dev: true, ..server::Flags::default() })?;
@@ -20,13 +28,14 @@
 //! # Ok::<(), server::ServeError>(())
 //! ```
 //!
-//! [`serve`] blocks until SIGTERM or SIGINT and takes logs and signals for itself; [`Server`] leaves both to its caller.
+//! [`serve`] sets up logging and signal handlers, and blocks until SIGTERM or SIGINT. [`Server`]
+//! leaves both to its caller.
 
 #![allow(
     clippy::result_large_err,
-    reason = "a problem is a whole answer; it is made once a refused call, and boxing it would cost more than moving it"
+    reason = "a Problem is created once per rejected call, and boxing it costs more than moving it"
 )]
-#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where"))]
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a failing test should stop and show where"))]
 
 mod admission;
 mod clock;

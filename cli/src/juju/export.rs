@@ -1,5 +1,5 @@
-//! `juju export`: every page of every lease, those of Juju's taken out, and printed as its raft would keep them; or written, with their
-//! `meta.json`, where a controller's raft looks for its snapshots.
+//! `tenure juju export`: lists all leases and converts Juju's to a snapshot. Prints the snapshot,
+//! or writes it with a `meta.json` into a controller's snapshot folder.
 
 #![allow(clippy::disallowed_types, reason = "Juju names a snapshot by the time at which it was made")]
 
@@ -17,17 +17,17 @@ use crate::connect::{Reached, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{print, write_out};
 
-/// Leases of one page: the server's limit.
+/// Leases per page, which is the server's limit.
 const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 
-/// A snapshot that was written.
+/// The output of `--snapshots`.
 #[derive(Debug, Serialize)]
 struct Written {
     folder: String,
 }
 
 pub(super) fn export(snapshots: Option<&Path>, reached: &Reached) -> Result<Exit, Failure> {
-    // Before the cluster is asked: what is wrong with the folder is known at once.
+    // Check the folder before contacting the cluster, to fail early.
     let newest = snapshots.map(|folder| Ok::<_, Failure>((folder, newest(folder)?))).transpose()?;
     let mut snapshot = Snapshot::empty();
     runtime()?.block_on(async {
@@ -60,11 +60,11 @@ fn shown(path: &Path) -> String {
     quoted(&path.display().to_string())
 }
 
-/// What the newest of a controller's snapshots says of itself.
+/// The metadata of the newest snapshot in a controller's folder.
 fn newest(folder: &Path) -> Result<Meta, Failure> {
     let entries = fs::read_dir(folder).map_err(|error| {
         Failure::usage(format!(
-            "{} cannot be read: {error}; name a controller's raft/snapshots",
+            "{} cannot be read: {error}; give a controller's raft/snapshots folder",
             shown(folder)
         ))
     })?;
@@ -74,14 +74,14 @@ fn newest(folder: &Path) -> Result<Meta, Failure> {
     });
     metas.max_by_key(Meta::place).ok_or_else(|| {
         Failure::usage(format!(
-            "{} holds no snapshot whose meta.json names the controllers: name the raft/snapshots of one that has made a snapshot; nothing \
-             was written",
+            "{} holds no snapshot whose meta.json lists the controllers; give the raft/snapshots \
+             folder of a controller that has taken a snapshot; nothing was written",
             shown(folder)
         ))
     })
 }
 
-/// Writes the folder of a snapshot under another name, which raft passes over, until it is whole.
+/// Writes a snapshot into a `.tmp` folder, which Juju ignores, and renames it when it is complete.
 fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let meta = newest.after(state, u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
@@ -97,7 +97,7 @@ fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
     let written =
         written.and_then(|()| fs::rename(&begun, &whole)).and_then(|()| File::open(folder)?.sync_all());
     if written.is_err() {
-        // What is left of it is in nobody's way: raft passes it over.
+        // Leftovers are harmless, because Juju ignores them.
         let _ = fs::remove_dir_all(&begun);
     }
     written.map(|()| whole)

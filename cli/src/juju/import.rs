@@ -1,8 +1,9 @@
-//! `juju import`: pins first, so that a lease with little left does not end before its pin is there; then claims, many to a frame.
+//! `tenure juju import`: creates the pins, and then claims the leases in bulk. Pins come first, so
+//! that a short lease cannot expire before it is pinned.
 //!
-//! Tokens come from the cluster's own counter. A claim's number among those of its holder is above every number that the cluster can
-//! have seen of it: the Juju door counts by ones, each time a lease has ended, and every end is an event of the revision that is read
-//! here first.
+//! The cluster assigns new tokens. Each claim uses the current revision plus one as its sequence
+//! number. This exceeds all earlier ones: the Juju front end increments a sequence number only when
+//! a grant ends, and each end also increments the revision.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -17,13 +18,13 @@ use crate::connect::{Reached, misfit, runtime};
 use crate::exit::{Exit, Failure, escaped, quoted};
 use crate::output::{print, say};
 
-/// Claims of one frame.
+/// Claims per frame.
 const FRAME: usize = 1_000;
-/// Why a lease is pinned that was pinned in Juju, where no reason is kept.
+/// The reason stored with imported pins. Juju stores none.
 const WHY: &str = "imported from Juju";
 const TITLES: &[&str] = &["CLAIMED", "PINS", "OVER", "REFUSED"];
 
-/// What came of it.
+/// The counts that an import prints.
 #[derive(Debug, Default, Serialize)]
 struct Done {
     claimed: usize,
@@ -41,7 +42,7 @@ pub(super) fn import(file: &Path, reached: &Reached) -> Result<Exit, Failure> {
     let done = done.map_err(|mut failure| {
         failure
             .message
-            .push_str("; part of the snapshot may be there already: import it again, which is no harm");
+            .push_str("; part of the snapshot may have been imported; it is safe to import it again");
         failure
     })?;
     let row = [done.claimed, done.pins, done.over, done.refused].map(|count| count.to_string());
@@ -56,20 +57,21 @@ fn read(file: &Path) -> Result<Snapshot, Failure> {
         false => File::open(file).and_then(bounded),
     };
     let unreadable = |error: &dyn std::fmt::Display| {
-        Failure::usage(format!("{shown} cannot be read: {error}; name the state.bin of a snapshot"))
+        Failure::usage(format!("{shown} cannot be read: {error}; give the state.bin of a snapshot"))
     };
     let bytes = bytes.map_err(|error| unreadable(&error))?;
     let text = input::text::read(&bytes).map_err(|error| unreadable(&error))?;
     Snapshot::read(text).map_err(|error| {
         Failure::usage(format!(
-            "{shown}: {error}; a snapshot of Juju's raft is YAML of version 1, in the file state.bin; nothing was imported"
+            "{shown}: {error}; expected the state.bin of a Juju snapshot (YAML, version 1); nothing \
+             was imported"
         ))
     })
 }
 
 fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    // One byte more than may be there, so that a file of more is told from one of just as much.
+    // Read one extra byte to detect a file that exceeds the limit.
     from.take(SNAPSHOT_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
@@ -103,7 +105,7 @@ async fn ask(session: &Session, reached: &Reached, import: &Import) -> Result<Do
     Ok(done)
 }
 
-/// Whether a step was done; one that was refused is counted and said, and what is neither ends the import.
+/// Returns whether a step succeeded. Counts and prints a refusal. Any other error ends the import.
 fn settle(wanted: &Wanted, reply: Result<Reply, Failure>, refused: &mut usize) -> Result<bool, Failure> {
     let failure = match reply {
         Ok(Reply::Error(problem)) => Failure::from(problem),

@@ -1,4 +1,4 @@
-//! `juju`: leases from Juju's raft, and back to it, as the snapshot that it keeps.
+//! `tenure juju`: imports and exports Juju's Raft snapshots.
 
 mod export;
 mod import;
@@ -10,10 +10,11 @@ use clap::{Args, Subcommand};
 use crate::connect::Reached;
 use crate::exit::{Exit, Failure};
 
-/// Take over the leases that Juju's controllers kept in raft, or give them back.
+/// Import leases from Juju's controllers, or export them back.
 ///
-/// A lease of Juju's, by namespace, model and name, is the lease of that name in our namespace NAMESPACE:MODEL, as in
-/// application-leadership:8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11. Its holder is known by name, as at the Juju door.
+/// A Juju lease keeps its name, and is stored in the namespace NAMESPACE:MODEL, for example
+/// application-leadership:8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11. As in Juju's API, holders are
+/// identified by name only.
 #[derive(Debug, Args)]
 pub(crate) struct Juju {
     #[command(subcommand)]
@@ -22,30 +23,32 @@ pub(crate) struct Juju {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Claim what a snapshot of Juju's raft holds, each lease for what remained of it, and pin what it pins.
+    /// Claim the leases of a Juju snapshot for their remaining time, and restore their pins.
     ///
-    /// The file is the state.bin of a snapshot in Juju's raft folder: YAML, version 1. Nothing is asked for unless all of it can be
-    /// read. What remained is counted from the snapshot's own clock, which stood still since; it is rounded up to a second where it is
-    /// less. What was over, and is not pinned, is left out. To import twice is no harm: a lease that its holder has by then is
-    /// extended, and one that another has is refused, and said. Exit code 1 where anything was.
+    /// The file is the state.bin of a snapshot in Juju's raft folder (YAML, version 1). Nothing is
+    /// imported unless the whole file is valid. The remaining time is as of the snapshot, and at
+    /// least one second. Expired leases are skipped unless they are pinned.
     ///
-    /// Columns: CLAIMED and PINS, what is there now; OVER, what was left out; REFUSED.
+    /// It is safe to import twice. A lease is extended if the same holder has it. If another holder
+    /// has it, the refusal is printed and the exit code is 1.
+    ///
+    /// Columns: CLAIMED and PINS (imported); OVER (expired and skipped); REFUSED.
     Import {
         /// The snapshot, or - for stdin.
         file: PathBuf,
         #[command(flatten)]
         reached: Reached,
     },
-    /// Print a snapshot of all leases of Juju's, as its raft would keep it, or put it where a controller's raft finds it.
+    /// Print all Juju leases as a snapshot, or write it to a controller's snapshot folder.
     ///
-    /// What remains of each lease is as of the moment at which it was read. Tokens have no place in it: whoever claims over Juju's
-    /// wire has none.
+    /// Each lease's remaining time is as of the moment it was read. Tokens are not exported,
+    /// because Juju has none.
     ///
-    /// A controller takes a snapshot only with its checksum, in a meta.json beside state.bin. With --snapshots both are written, in a new
-    /// folder there, whose path is printed.
+    /// A controller accepts a state.bin only together with a meta.json that contains its checksum.
+    /// --snapshots writes both into a new subfolder and prints its path.
     Export {
-        /// The folder raft/snapshots of a stopped controller, or a copy of it. It must hold a snapshot: its meta.json names the
-        /// controllers, and the new one is made like it.
+        /// The raft/snapshots folder of a stopped controller, or a copy of it. It must contain a
+        /// snapshot, because the list of controllers is copied from its meta.json.
         #[arg(long, value_name = "FOLDER")]
         snapshots: Option<PathBuf>,
         #[command(flatten)]

@@ -1,5 +1,5 @@
-//! One connection: a task reads it, since answers come in any order, and pings each minute, since a server closes what is silent for
-//! three. A holder asks over a channel, and is told when the connection is gone.
+//! An agent's connection. A background task matches responses to requests, because they arrive in
+//! any order. It also pings every minute, because the server disconnects after three.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -20,25 +20,25 @@ use super::Login;
 use super::tls::{Carrier, secure};
 use super::wire::{Failure, Fault, Frame, Request};
 
-/// How long a connection may take to stand.
+/// The timeout for connecting.
 const CONNECT_WITHIN: Duration = Duration::from_secs(30);
-/// How often it is pinged, and how long the answer may take: as Juju's own client does.
+/// The ping interval and timeout are the same as in Juju's client.
 const PING_EVERY: Duration = Duration::from_secs(60);
 const PONG_WITHIN: Duration = Duration::from_secs(30);
-/// How long a login may take: a server that throttles them answers late.
+/// The login timeout is long, because a server may delay logins.
 const LOGGED_IN_WITHIN: Duration = Duration::from_secs(90);
-/// How long a frame may wait for the server to read: nothing else is done meanwhile, and one that reads no more is gone.
+/// The write timeout. A blocked write stalls the whole task.
 const SENT_WITHIN: Duration = Duration::from_secs(30);
-/// What is read at once, and what is written at once: a process may have thousands of these.
+/// The buffers are small, because a process may have thousands of connections.
 const READ_BUFFER: usize = 2 * 1024;
 const WRITE_BUFFER: usize = 4 * 1024;
 
 type Socket = WebSocketStream<Box<dyn Carrier>>;
 
-/// A connection. Dropped, it is closed.
+/// A connection to a model's API. Dropping it closes it.
 pub struct Connection {
     asks: mpsc::Sender<Asked>,
-    /// Why it is gone, once it is.
+    /// Why the connection was lost. Empty until then.
     cause: Rc<RefCell<String>>,
 }
 
@@ -48,10 +48,10 @@ struct Asked {
 }
 
 impl Connection {
-    /// Connects to a model's API, within a `LocalSet`.
+    /// Connects to a model's API. Must be called within a `LocalSet`.
     ///
     /// # Errors
-    /// In words, where there is no connection.
+    /// Describes why connecting failed.
     pub async fn open(
         host: &str,
         port: u16,
@@ -65,29 +65,29 @@ impl Connection {
         let told = Rc::clone(&cause);
         tokio::task::spawn_local(async move {
             let mut line = Line { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
-            // Said before the asks are dropped, so that whoever waits for an answer finds the cause.
+            // Pending callers are woken only after this, so they see the cause.
             *told.borrow_mut() = line.carry(asked).await;
         });
         Ok(Connection { asks, cause })
     }
 
-    /// Logs in, once.
+    /// Makes one login attempt, and returns the server's decision.
     ///
     /// # Errors
-    /// In words, where there is no answer.
+    /// No response arrived.
     pub async fn log_in(&self, login: &Login) -> Result<Result<(), Fault>, String> {
         let frame = self.call(Request::Login(login.clone()), Some(LOGGED_IN_WITHIN)).await;
         let frame = frame.map_err(|failure| match failure {
             Failure::Disconnected(why) | Failure::Unknown(why) => format!("no answer to the login: {why}"),
-            other => format!("no login: {other:?}"),
+            other => format!("login failed: {other:?}"),
         })?;
         Ok(frame.logged_in(&login.model))
     }
 
-    /// Asks, and waits for the answer: for ever, where no bound is given.
+    /// Sends a request and waits for its response, with an optional timeout.
     ///
     /// # Errors
-    /// There is none, and why: what was asked may have been done.
+    /// No response arrived. The request may have taken effect.
     pub async fn call(&self, ask: Request, within: Option<Duration>) -> Result<Frame, Failure> {
         let (answer, answered) = oneshot::channel();
         let asked = async {
@@ -113,20 +113,20 @@ async fn connect(host: &str, port: u16, tls: Option<&TlsConnector>, model: &str)
     let url = format!("{scheme}://{authority}/model/{model}/api");
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER).write_buffer_size(WRITE_BUFFER);
     let shaken = client_async_with_config(url, carrier, Some(config)).await;
-    Ok(shaken.map_err(|error| format!("{error}: is it a port where Juju's wire is spoken?"))?.0)
+    Ok(shaken.map_err(|error| format!("{error}: does this port serve Juju's API?"))?.0)
 }
 
-/// The task's own.
+/// The state of the background task.
 struct Line {
     socket: Socket,
     waiting: BTreeMap<u64, oneshot::Sender<Frame>>,
     next: u64,
-    /// The ping that is not answered, and until when it may be.
+    /// The id and deadline of the unanswered ping.
     pinged: Option<(u64, Instant)>,
 }
 
 impl Line {
-    /// Carries asks and answers until the connection is gone, and says why; or until nobody asks any more.
+    /// Runs until the connection is lost or its handle is dropped, and returns the cause.
     async fn carry(&mut self, mut asked: mpsc::Receiver<Asked>) -> String {
         let mut ping_at = Instant::now() + PING_EVERY;
         loop {
@@ -135,12 +135,12 @@ impl Line {
                 asked = asked.recv() => match asked {
                     Some(Asked { ask, answer }) => {
                         let id = self.send(&ask).await;
-                        // Whoever gave up waiting is forgotten with the next ask.
+                        // Forget requests whose callers have timed out.
                         self.waiting.retain(|_, answer| !answer.is_closed());
                         id.map(|id| drop(self.waiting.insert(id, answer)))
                     }
                     None => {
-                        // Whoever measures is done with it, in order or not.
+                        // The handle is gone, so a failure does not matter.
                         let _ = timeout(SENT_WITHIN, self.socket.close(None)).await;
                         return "closed".to_owned();
                     }
@@ -181,13 +181,13 @@ impl Line {
             Some(Err(error)) => return Err(error.to_string()),
         };
         let frame: Frame = serde_json::from_str(&text)
-            .map_err(|error| format!("the server sent what is no answer: {error}"))?;
+            .map_err(|error| format!("the server sent an invalid response: {error}"))?;
         if self.pinged.is_some_and(|(id, _)| id == frame.request_id) {
             self.pinged = None;
             return frame.done().map_err(|fault| format!("a ping was refused: {fault}"));
         }
         if let Some(answer) = self.waiting.remove(&frame.request_id) {
-            // Nobody waits any more where it came too late.
+            // The caller may have timed out.
             let _ = answer.send(frame);
         }
         Ok(())
@@ -208,8 +208,8 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_server_that_reads_nothing_is_given_up_and_whoever_asks_is_told() {
-        // A wire that takes a few bytes, and whose other end nobody reads.
+    async fn blocked_write_times_out() {
+        // A tiny pipe that is never read.
         let (ours, _theirs) = tokio::io::duplex(16);
         let carrier: Box<dyn Carrier> = Box::new(ours);
         let config = WebSocketConfig::default().read_buffer_size(64).write_buffer_size(0);

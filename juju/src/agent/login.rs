@@ -1,11 +1,11 @@
-//! As whom holders log in.
+//! An agent's credentials.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The agent that every holder's connection logs in as, and the model. Its password goes to the processes of a run, over their
-/// stdin, and to the servers; `Debug` does not show it.
+/// The unit and model to log in as. `Debug` omits the password. The serialized form includes it,
+/// because the load test passes it to worker processes on stdin.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     /// The model's uuid.

@@ -1,8 +1,8 @@
-//! What a connection to Juju's port is carried by: a socket as it is, or inside TLS 1.3.
+//! The agent's transport: plain TCP or TLS 1.3.
 //!
-//! Where a CA is given, the server's certificate must be of it and for the host that was asked. Where none is, whoever answers is
-//! taken for the server, as Juju's own load tool takes it: a tool that measures has nothing to lose but the password that it is
-//! given, and the command line says that. Nothing else here trusts so.
+//! With a CA, the server's certificate must be issued by it and match the host. Without one, any
+//! certificate is accepted, as in Juju's load tool. This can expose the password, and the command
+//! line warns about it. No other part of Tenure skips verification.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,15 +15,16 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// A connection, secured or not.
+/// A stream with or without TLS.
 pub(crate) trait Carrier: AsyncRead + AsyncWrite + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Carrier for T {}
 
-/// How TLS is spoken: to who has a certificate of the CA in this file, or to anyone.
+/// Creates a TLS connector that trusts the CA in this file. Without a file, it trusts **any**
+/// server.
 ///
 /// # Errors
-/// In words, where the file cannot be used.
+/// The file is unreadable or invalid.
 pub fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -44,15 +45,12 @@ fn roots(ca: &Path) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     let text = input::file::read(ca).map_err(|error| wrong(format!("it cannot be read: {error}")))?;
     for certificate in input::pem::certificates(&text).map_err(|fault| wrong(fault.to_string()))? {
-        roots.add(certificate).map_err(|error| wrong(format!("it is no CA: {error}")))?;
+        roots.add(certificate).map_err(|error| wrong(format!("invalid CA certificate: {error}")))?;
     }
     Ok(roots)
 }
 
-/// Makes a connection what its endpoint says.
-///
-/// # Errors
-/// In words, where it cannot be secured.
+/// Performs the TLS handshake, if there is a connector.
 pub(crate) async fn secure(
     tcp: TcpStream,
     host: &str,
@@ -60,12 +58,12 @@ pub(crate) async fn secure(
 ) -> Result<Box<dyn Carrier>, String> {
     let Some(connector) = tls else { return Ok(Box::new(tcp)) };
     let name = ServerName::try_from(host.to_owned())
-        .map_err(|_| format!("no certificate can be for the host {host}"))?;
+        .map_err(|_| format!("{host} is not a valid TLS server name"))?;
     let secured = connector.connect(name, tcp).await;
     Ok(Box::new(secured.map_err(|error| format!("TLS: {error}"))?))
 }
 
-/// Takes every certificate. Who answers still proves that it has the certificate's key.
+/// Accepts any certificate. The server must still prove that it has the matching key.
 #[derive(Debug)]
 struct Anyone(Arc<CryptoProvider>);
 

@@ -1,13 +1,14 @@
-//! What is said over Juju's wire, and what is answered. Pure.
+//! Encodes an agent's requests and decodes the responses.
 //!
 //! ```text
-//!   ──▶ {"request-id":3,"type":"LeadershipService","version":2,"request":"ClaimLeadership","params":{…}}
-//!   ◀── {"request-id":3,"response":{"results":[{}]}}                            done
-//!   ◀── {"request-id":3,"response":{"results":[{"error":{"message":…,"code":…}}]}}   this claim was not
-//!   ◀── {"request-id":3,"error":"…","error-code":"…","response":{}}             the call was not
+//!  ▶ {"request-id":3,"type":"LeadershipService","version":2,"request":"ClaimLeadership",…}
+//!  ◀ {"request-id":3,"response":{"results":[{}]}}                  success
+//!  ◀ {"request-id":3,"response":{"results":[{"error":{…}}]}}       this claim failed
+//!  ◀ {"request-id":3,"error":"…","error-code":"…","response":{}}   the whole call failed
 //! ```
 //!
-//! Juju's contract of a claim decides what an error means: *denied* is surely not held; of any other, nothing may be inferred.
+//! Juju guarantees that a *denied* claim was not granted. It makes no such promise for other
+//! errors.
 
 use std::fmt;
 use std::time::Duration;
@@ -17,34 +18,34 @@ use serde_json::{Value, json};
 
 use super::Login;
 
-/// What Juju says where another has the lease.
+/// Juju's message if another unit holds the lease.
 const DENIED: &str = "leadership claim denied";
-/// The code of an answer that means: later.
+/// The code of a retryable error.
 const TRY_AGAIN: &str = "try again";
-/// Codes of calls that can never be right as they are.
+/// The codes of permanent errors.
 const WRONG: [&str; 5] =
     ["unauthorized access", "not implemented", "model not found", "not supported", "not provisioned"];
-/// The one answer of that kind that has no code.
+/// The message of the only permanent error without a code.
 const WRONG_DURATION: &str = "invalid duration";
 
-/// What an agent asks.
+/// An agent's request.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// Who it is.
+    /// Logs in.
     Login(Login),
-    /// To have a lease, or to keep it: the two are one call.
+    /// Claims or extends a leadership.
     Claim {
-        /// The unit that is to lead.
+        /// The unit that wants to lead.
         unit: String,
-        /// How long.
+        /// The duration of the lease.
         duration: Duration,
     },
-    /// To be told when an application has no leader.
+    /// Waits until an application has no leader.
     Block {
-        /// Which.
+        /// The application's name.
         application: String,
     },
-    /// Whether anybody is there; and to say that it is.
+    /// Keeps the connection alive.
     Ping,
 }
 
@@ -94,7 +95,7 @@ fn unit_tag(unit: &str) -> String {
     }
 }
 
-/// What comes back.
+/// A response from the server.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct Frame {
@@ -119,7 +120,7 @@ struct Answer {
     error: Option<Fault>,
 }
 
-/// Why something was not done, as Juju says it.
+/// An error in Juju's format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Fault {
@@ -143,10 +144,10 @@ pub enum Failure {
 }
 
 impl Frame {
-    /// Whether what was asked was done; of a claim, of the one in it.
+    /// Checks that the call and its first item succeeded.
     ///
     /// # Errors
-    /// It was not, and why.
+    /// The server's error.
     pub fn done(self) -> Result<(), Fault> {
         if !self.error.is_empty() || !self.error_code.is_empty() {
             return Err(Fault { message: self.error, code: self.error_code });
@@ -155,33 +156,33 @@ impl Frame {
         of_item.or(self.response.error).map_or(Ok(()), Err)
     }
 
-    /// Whether the claim was granted: its answer has a result of its own, which says nothing where it was.
+    /// Checks that the claim was granted, which requires exactly one result without an error.
     ///
     /// # Errors
-    /// It was not, and why; or there is no result.
+    /// The server's error, or a wrong number of results.
     pub fn granted(self) -> Result<(), Fault> {
         let count = self.response.results.len();
         self.done()?;
         match count {
             1 => Ok(()),
             count => {
-                let message = format!("the answer to a claim has {count} results, and not one");
+                let message = format!("the response to a claim has {count} results instead of one");
                 Err(Fault { message, code: String::new() })
             }
         }
     }
 
-    /// Whether the login was taken, and for this model.
+    /// Checks that the login succeeded for this model.
     ///
     /// # Errors
-    /// It was not, and why.
+    /// The server's error, or a different model.
     pub fn logged_in(mut self, model: &str) -> Result<(), Fault> {
         let tag = self.response.model_tag.take();
         self.done()?;
         match tag {
             Some(tag) if tag == format!("model-{model}") => Ok(()),
             tag => Err(Fault {
-                message: format!("it is the model {}", tag.as_deref().unwrap_or("of no tag")),
+                message: format!("logged in to the wrong model: {}", tag.as_deref().unwrap_or("(no tag)")),
                 code: WRONG[2].to_owned(),
             }),
         }
@@ -189,19 +190,19 @@ impl Frame {
 }
 
 impl Fault {
-    /// Whether the same may be asked again, later.
+    /// Whether the request may be retried later.
     pub fn is_try_again(&self) -> bool {
         self.code == TRY_AGAIN
     }
 
-    /// What it means to a holder.
+    /// What the error means for the agent.
     pub fn classify(self) -> Failure {
         let why = self.to_string();
         match () {
             () if self.message == DENIED => Failure::Denied,
             () if self.is_try_again() => Failure::TryAgain(why),
             () if WRONG.contains(&&*self.code) || self.message == WRONG_DURATION => Failure::Invalid(why),
-            // `lease operation timed out` among them: it may yet be done.
+            // This includes `lease operation timed out`, which may still take effect.
             () => Failure::Unknown(why),
         }
     }

@@ -1,10 +1,8 @@
-//! From a request to the call that answers it: which facades there are, which version of each, and who may call what.
+//! Dispatches a request to its method.
 //!
-//! ```text
-//!  no such model ─▶ every call is told so
-//!  nobody logged in ─▶ Admin alone
-//!  somebody did ─▶ facade, version, method? ─▶ here, or in models alone? ─▶ for whom? ─▶ its params ─▶ under way
-//! ```
+//! If the URL names an invalid model, every call fails. Before login, only the `Admin` facade
+//! exists. After login, the checks run in this order: facade and version, connection kind, method,
+//! kind of caller, parameters.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -81,7 +79,7 @@ fn begin_admin<S: Service>(line: &Arc<Connection<S>>, request: &mut Request) -> 
     }
 }
 
-/// Writes down that the connection had no room for a call, where a change is what it asks for: one line, however many it names.
+/// Audits a change that exceeded the limit of calls in flight. A bulk call gets one entry.
 fn not_begun<S: Service>(line: &Connection<S>, request: &Request) {
     let method = facade_of(request).and_then(|facade| method_of(facade, request));
     let Some(((change, space), known)) = method.and_then(Method::change).zip(line.known()) else {
@@ -137,7 +135,7 @@ fn no_method(request: &Request) -> Error {
     Error::new(message, NOT_IMPLEMENTED)
 }
 
-/// The answer to a call too many.
+/// The error for a call that exceeds the limit of calls in flight.
 fn crowded() -> Error {
     let message =
         format!("there are {JUJU_CALLS_MAX} calls under way on this connection, the limit: await some first");

@@ -1,13 +1,15 @@
-//! Requests and replies as Juju's clients write and read them: one JSON object a text frame, in either of two spellings.
+//! Juju's RPC encoding: one JSON object per text frame, with two spellings of the field names.
 //!
 //! ```text
-//!  ▶ {"request-id":1,"type":"Pinger","version":1,"request":"Ping","params":{}}      ▶ {"RequestId":1,"Type":"Pinger",…}
-//!  ◀ {"request-id":1,"response":{}}                                                ◀ {"RequestId":1,"Response":{}}
-//!  ◀ {"request-id":2,"error":"…","error-code":"…","response":{}}                   ◀ {"RequestId":2,"Error":"…",…}
+//!  ▶ {"request-id":1,"type":"Pinger","version":1,"request":"Ping","params":{}}
+//!  ◀ {"request-id":1,"response":{}}
+//!  ▶ {"RequestId":2,"Type":"Pinger",…}
+//!  ◀ {"RequestId":2,"Error":"…","ErrorCode":"…","Response":{}}
 //! ```
 //!
-//! A reply is spelt as its request was; one without a lower-case `request-id` is of the old spelling. `response` is there also beside an
-//! error, for python-libjuju indexes it. Names of fields are read in any case, as Go reads them, and unknown ones are left aside.
+//! A response uses the spelling of its request. A request without `request-id` has the old
+//! spelling. Errors also include `response`, because python-libjuju requires it. As in Go, field
+//! names are case-insensitive and unknown fields are ignored.
 
 use input::message::clean;
 use serde::Serialize;
@@ -25,7 +27,7 @@ pub(super) enum Spelling {
     Camels,
 }
 
-/// What a client asks. It may hold a password, so nothing shows it.
+/// A client's request. It may contain a password, so it implements `Debug` only in tests.
 #[derive(Clone, PartialEq)]
 #[cfg_attr(test, derive(Debug))]
 pub(super) struct Request {
@@ -37,11 +39,11 @@ pub(super) struct Request {
     pub(super) params: Value,
 }
 
-/// The text is no request, nor a reply: nothing that follows it on its connection can be trusted.
+/// The frame is neither a request nor a response. Later frames on the connection cannot be trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed;
 
-/// Reads a frame; none where it is a reply, which nobody here has asked for.
+/// Parses a frame. Returns `None` for a response, because the server sends no requests.
 pub(super) fn read(text: &str) -> Result<Option<Request>, Malformed> {
     let mut value: Value = serde_json::from_str(text).map_err(|_| Malformed)?;
     lower(&mut value);
@@ -58,8 +60,8 @@ pub(super) fn read(text: &str) -> Result<Option<Request>, Malformed> {
     Ok(Some(Request { id, spelling, facade, version, method, params }))
 }
 
-/// The names of all fields in small letters, at any depth that the parser lets in; without those that are null, which Go leaves as they
-/// were.
+/// Lower-cases all field names recursively, and removes null fields, which Go ignores. The JSON
+/// parser limits the depth.
 fn lower(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -90,7 +92,7 @@ fn word(fields: &mut Map<String, Value>, name: &str) -> Result<String, Malformed
 }
 
 impl Request {
-    /// What its method takes. Left out, or null, they count as empty.
+    /// Deserializes the parameters. Missing or null parameters count as an empty object.
     pub(super) fn params<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
         let params = match std::mem::take(&mut self.params) {
             Value::Null => Value::Object(Map::new()),
@@ -123,7 +125,7 @@ struct Camel<'a> {
     response: &'a Value,
 }
 
-/// What must hold of a request's text, whatever it is, as `crate::parsers` has it: whether it is one.
+/// For fuzzing: returns whether the text is a request, and asserts that it round-trips.
 pub fn check(text: &str) -> bool {
     let Ok(Some(request)) = read(text) else { return false };
     let (id, kind) = match request.spelling {
@@ -133,12 +135,12 @@ pub fn check(text: &str) -> bool {
     let again = serde_json::json!({
         id: request.id, kind: request.facade, "version": request.version, "request": request.method,
     });
-    // Numbers with a fraction may lose their last bit on the way.
+    // Skip the parameters, because floats may lose their last bit.
     let request = Request { params: Value::Null, ..request };
-    assert!(read(&again.to_string()) == Ok(Some(request.clone())), "it is read as another");
+    assert!(read(&again.to_string()) == Ok(Some(request.clone())), "the request does not round-trip");
     for text in [&request.facade, &request.method] {
         let tag = super::tags::Tag::parse(text);
-        assert!(tag.is_none_or(|tag| tag.to_string() == *text), "{text:?} is another tag");
+        assert!(tag.is_none_or(|tag| tag.to_string() == *text), "the tag {text:?} does not round-trip");
     }
     true
 }
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn either_spelling_is_read_and_answered_in_kind() {
+    fn response_uses_the_spelling_of_the_request() {
         let dashes = read(
             r#"{"request-id":7,"type":"A","version":3,"id":"","request":"B","params":{"Name":"x","none":null},"more":1}"#,
         );
@@ -181,7 +183,7 @@ mod tests {
         let (dashes, camels) = (dashes.unwrap().unwrap(), camels.unwrap().unwrap());
         assert_eq!((dashes.id, dashes.spelling, camels.spelling), (7, Spelling::Dashes, Spelling::Camels));
         assert_eq!(Request { spelling: Spelling::Dashes, ..camels }, dashes);
-        assert_eq!(dashes.params, json!({"name": "x"}), "names of fields are read in any case");
+        assert_eq!(dashes.params, json!({"name": "x"}), "field names are case-insensitive");
         let (good, bad) = (Ok(json!({"a": 1})), Err(Error::new("no", "code")));
         assert_eq!(write(7, Spelling::Dashes, &good), r#"{"request-id":7,"response":{"a":1}}"#);
         assert_eq!(write(7, Spelling::Camels, &good), r#"{"RequestId":7,"Response":{"a":1}}"#);
@@ -194,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_is_none_and_what_is_neither_is_malformed() {
+    fn responses_are_ignored_and_other_frames_are_malformed() {
         assert_eq!(read(r#"{"request-id":1,"response":{}}"#), Ok(None));
         let deep = format!("{{\"type\":\"A\",\"params\":{}", "[".repeat(100_000));
         for text in
@@ -205,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn params_that_are_left_out_are_empty_and_wrong_ones_say_why() {
+    fn missing_params_are_empty_and_invalid_ones_fail() {
         let mut request = read(r#"{"request-id":1,"type":"A","request":"B"}"#).unwrap().unwrap();
         assert_eq!(request.params::<Map<String, Value>>(), Ok(Map::new()));
         let mut request = read(r#"{"request-id":1,"type":"A","request":"B","params":"x"}"#).unwrap().unwrap();

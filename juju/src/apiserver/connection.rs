@@ -1,4 +1,4 @@
-//! One connection, as its calls see it: where it leads, who logged in, and the bell by which it is told to go.
+//! The state of a connection: its model, its login and its ping timeout.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -22,14 +22,14 @@ pub struct Settings {
     pub ping_timeout: Duration,
 }
 
-/// What a connection's path names.
+/// What the URL's path selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Home {
-    /// The controller alone.
+    /// The controller, without a model.
     Controller,
-    /// A model, by its UUID. There is no list of them: a model is there as soon as somebody may log in to it.
+    /// A model's UUID. There is no list of models: a model exists if a client can log in to it.
     Model(String),
-    /// Something that is no UUID, as it may be shown.
+    /// An invalid UUID, quoted for use in messages.
     Unknown(String),
 }
 
@@ -48,7 +48,7 @@ pub struct Connection<S: Service> {
 
 struct Standing<S: Service> {
     login: Login<S>,
-    /// When the client was last known to live: it came, it tried to log in, it pinged.
+    /// The time of the last connect, successful or throttled login, or ping.
     pinged: Instant,
 }
 
@@ -58,7 +58,7 @@ enum Login<S: Service> {
     Done(Arc<Known<S>>),
 }
 
-/// Who logged in.
+/// The entity that logged in.
 pub(super) struct Known<S: Service> {
     pub(super) tag: Tag,
     pub(super) caller: S::Caller,
@@ -94,7 +94,7 @@ impl<S: Service> Connection<S> {
         self.standing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Who logged in, where anybody has.
+    /// The entity that logged in, if any.
     pub(super) fn known(&self) -> Option<Arc<Known<S>>> {
         match &self.standing().login {
             Login::Done(known) => Some(Arc::clone(known)),
@@ -102,7 +102,7 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    /// Begins a login, unless there is one.
+    /// Starts a login. Fails if one is in progress or has succeeded.
     pub(super) fn begin_login(&self) -> Result<(), Error> {
         let mut standing = self.standing();
         match standing.login {
@@ -114,7 +114,7 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    /// Ends the login that was begun: with who it is, or so that the client may try again.
+    /// Completes the login. After `None`, the client may try again.
     pub(super) fn end_login(&self, known: Option<Known<S>>) {
         let mut standing = self.standing();
         standing.login = match known {
@@ -126,12 +126,12 @@ impl<S: Service> Connection<S> {
         };
     }
 
-    /// The client lives.
+    /// Restarts the ping timeout.
     pub(super) fn ping(&self) {
         self.standing().pinged = Instant::now();
     }
 
-    /// When the client counts as gone, where it says nothing more; never for a user.
+    /// When the ping timeout expires. Logged-in users have no timeout.
     pub fn deadline(&self) -> Option<Instant> {
         let standing = self.standing();
         match &standing.login {
@@ -140,7 +140,7 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    /// The model that the connection leads to.
+    /// The UUID of the connection's model.
     pub(super) fn model(&self) -> Option<&str> {
         match &self.home {
             Home::Model(uuid) => Some(uuid),
@@ -153,7 +153,7 @@ impl<S: Service> Connection<S> {
         Uuids { controller: &self.controller, model: self.model().unwrap_or_default() }
     }
 
-    /// Our namespace of one of Juju's; none where the connection leads to no model.
+    /// The Tenure namespace for the connection's model, if it has one.
     pub(super) fn namespace(&self, space: Space) -> Option<String> {
         self.model().map(|uuid| space.of_model(uuid))
     }

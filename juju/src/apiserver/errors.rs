@@ -1,4 +1,4 @@
-//! What Juju's clients are told that did not work: each text and code that they know, once.
+//! The error messages and codes of Juju's API.
 
 use api::{Code, Problem};
 use lease::JUJU_ITEMS_MAX;
@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 /// Why a call, or one item of it, failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Error {
-    /// For people; some clients compare it.
+    /// Some clients compare this text, so it must match Juju's.
     pub(super) message: String,
-    /// For programs; empty where Juju has none.
+    /// Empty if Juju has no code for the error.
     pub(super) code: &'static str,
 }
 
-/// What a facade's call comes to.
+/// The result of a method.
 pub(super) type Answer = Result<Value, Error>;
 
 pub(super) const UNAUTHORIZED: &str = "unauthorized access";
@@ -24,7 +24,7 @@ impl Error {
         Error { message: message.into(), code }
     }
 
-    /// One that Juju has no code for.
+    /// An error without a code.
     pub(super) fn plain(message: impl Into<String>) -> Error {
         Error::new(message, "")
     }
@@ -33,12 +33,12 @@ impl Error {
         Error::new("permission denied", UNAUTHORIZED)
     }
 
-    /// The one answer to whoever is not known, whatever the cause.
+    /// The error for a failed authentication. It does not reveal the cause.
     pub(super) fn unknown_entity() -> Error {
         Error::new("invalid entity name or password", UNAUTHORIZED)
     }
 
-    /// Surely not done, and worth another try soon.
+    /// Nothing was done, and the client should retry soon.
     pub(super) fn try_again() -> Error {
         Error::new("try again", "try again")
     }
@@ -51,20 +51,20 @@ impl Error {
         Error::plain("lease manager stopped")
     }
 
-    /// A problem of ours, as Juju would have said it where it would have said anything.
+    /// Converts a Tenure error to Juju's equivalent. Without an equivalent, the message is kept.
     pub(super) fn of(problem: &Problem) -> Error {
         match problem.code {
             Code::Unauthenticated | Code::Forbidden => Error::permission_denied(),
             Code::Overloaded => Error::try_again(),
             Code::Stopping => Error::stopped(),
-            // Juju's own manager tries for ten times five seconds where there is no leader, and says this in the end.
+            // Without a leader, Juju returns this after ten attempts of five seconds each.
             Code::NoLeader | Code::Behind | Code::Unknown | Code::Late => Error::timed_out(),
             Code::BadTtl => Error::plain("invalid duration"),
             _ => Error::plain(problem.message.clone()),
         }
     }
 
-    /// As it stands in an item of a result: with its code also where that is empty.
+    /// The error as part of a result item, which includes the code even if it is empty.
     pub(super) fn item(&self) -> Value {
         json!({"message": self.message, "code": self.code})
     }
@@ -95,7 +95,7 @@ pub(super) fn item(outcome: Result<(), Error>) -> Value {
     }
 }
 
-/// `uuid` as it may be shown.
+/// `uuid` must already be quoted.
 pub(super) fn no_model(uuid: &str) -> Error {
     Error::new(format!("unknown model: {uuid}"), "model not found")
 }
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_of_too_many_items_is_refused_as_a_whole_and_says_how_many_there_may_be() {
+    fn too_many_items_reject_the_whole_call() {
         assert_eq!(items(Some(vec![(); JUJU_ITEMS_MAX])).map(|items| items.len()), Ok(JUJU_ITEMS_MAX));
         let error = items(Some(vec![(); JUJU_ITEMS_MAX + 1])).map(drop);
         assert_eq!(error, Err(Error::plain("the call has 501 items, and the limit is 500: split it")));

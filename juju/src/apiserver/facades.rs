@@ -76,7 +76,7 @@ impl Method {
     }
 }
 
-/// The facades that a login on this connection is told of.
+/// The list of facades in a login response.
 pub(super) fn offered(home: &Home) -> Value {
     let here = FACADES.iter().filter(|facade| facade.everywhere || matches!(home, Home::Model(_)));
     here.map(|facade| json!({"name": facade.name, "versions": [facade.version]})).collect()

@@ -1,13 +1,14 @@
-//! `LeadershipService` v2: units claim the leadership of their application, and wait until it is free.
+//! `LeadershipService` v2: units claim the leadership of their application, or wait until it is
+//! free.
 //!
-//! | who | claims for | and waits for |
+//! | caller | may claim for | may wait for |
 //! |---|---|---|
-//! | a unit | itself, of its own application | its application |
-//! | an application | any of its units, of itself | itself |
-//! | anybody else | nobody: `permission denied` | |
+//! | a unit | itself, in its own application | its application |
+//! | an application | any of its units | itself |
 //!
-//! Juju lets an application claim for a unit of another name too; we look whether the unit is its own. With
-//! `juju.load_test_any_holder` any unit and any application claims for any unit.
+//! Everything else gets `permission denied`. Unlike Juju, Tenure checks that the unit belongs to
+//! the application. With `juju.load_test_any_holder`, any unit or application may claim for any
+//! unit.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use super::secretary::Space;
 use super::service::Service;
 use super::tags::{Tag, application_of, is_application};
 
-/// The bounds of a claim, both of them good.
+/// The valid durations of a claim.
 const SECONDS: std::ops::RangeInclusive<f64> = 5.0..=300.0;
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,14 +39,14 @@ struct Claim {
     duration: f64,
 }
 
-/// An application's tag in Juju's own form: its name, without what a tag begins with.
+/// Juju serializes an application tag as its bare name, without the prefix.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Named {
     #[serde(default)]
     name: String,
 }
 
-/// Each claim is judged by itself, one after the other.
+/// Executes the claims in order. Each succeeds or fails independently.
 pub(super) async fn claim<S: Service>(held: Held<S>, claims: Claims) -> Answer {
     let mut results = Vec::new();
     for claim in items(claims.params)? {
@@ -83,7 +84,7 @@ fn may_claim(who: &Tag, application: &str, unit: &str) -> bool {
     }
 }
 
-/// Answers once nobody leads the application.
+/// Responds when the application has no leader.
 pub(super) async fn block_until_released<S: Service>(held: Held<S>, named: Named) -> Answer {
     let (line, known) = &held;
     let is_member = match &known.tag {

@@ -1,4 +1,4 @@
-//! Claims and waits, as every facade makes them: checked by the secretary, asked of the service, and answered in Juju's words.
+//! Claims and waits for all facades: validates them, calls the service, and converts the errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use super::service::Service;
 
 /// Why a claim was not granted.
 pub(super) enum Unclaimed {
-    /// Another holds it. Each facade has its own words for that.
+    /// The lease is taken. Each facade has its own message for this.
     Denied,
-    /// Something else.
+    /// Any other error.
     Failed(Error),
 }
 
-/// Claims a lease for a holder, or extends it where that holder has it, for at least `ttl` from now.
+/// Claims or extends a lease for at least `ttl` from now.
 pub(super) async fn claim<S: Service>(
     line: &Connection<S>,
     known: &Known<S>,
@@ -30,7 +30,8 @@ pub(super) async fn claim<S: Service>(
 ) -> Result<(), Unclaimed> {
     space.check_claim(line.uuids(), name, holder, ttl).map_err(Unclaimed::Failed)?;
     let namespace = line.namespace(space).ok_or_else(|| Unclaimed::Failed(Error::permission_denied()))?;
-    // Juju's words have no time that it may count on: it believes for all that it asked for, by a clock of its own rate.
+    // Juju's response has no validity period, so the agent relies on the full duration by its own
+    // clock. Lengthen the lease to allow for clock drift.
     let asked_for = Ttl::from_nanos(u64::try_from(ttl.as_nanos()).unwrap_or(u64::MAX));
     let ttl_ms = lease::surely_around(asked_for).as_nanos().div_ceil(1_000_000);
     line.service
@@ -46,7 +47,7 @@ fn unclaimed(problem: &Problem) -> Unclaimed {
     }
 }
 
-/// Waits until nobody holds a lease. Dropped, it waits no more: so it ends with its connection.
+/// Waits until a lease is free. Dropping the future cancels the wait.
 pub(super) async fn wait<S: Service>(
     line: &Connection<S>,
     known: &Known<S>,
@@ -63,5 +64,5 @@ pub(super) async fn wait<S: Service>(
     }
 }
 
-/// What is kept of a connection while a call of it is under way.
+/// The connection and the caller of a call in flight.
 pub(super) type Held<S> = (Arc<Connection<S>>, Arc<Known<S>>);

@@ -1,16 +1,17 @@
-//! The login: a tag says as what a client comes, and its password is a Tenure token, whose principal must allow the tag.
+//! `Admin.Login`. The client sends a tag, and a Tenure token as its password. The token must match
+//! the tag:
 //!
-//! | tag | token |
-//! |---|---|
-//! | `unit-mysql-0` | a unit's, named `mysql/0`, of the model's `application-leadership:UUID` |
-//! | `machine-0` | a unit's, named `machine-0`, of `singular-controller:UUID`; or, to pin, an app-admin's of that name |
-//! | `controller-0` | a unit's, named `controller-0`, of `singular-controller:UUID` |
-//! | `application-mysql` | an app-admin's, named `mysql`, of the model's `application-leadership:UUID` |
-//! | `user-bob` | anybody's but a unit's, named `bob` |
-//! | any of them | an operator's, of that namespace or of all: it may act for anybody at any door |
+//! | tag | token's role | name | namespace |
+//! |---|---|---|---|
+//! | `unit-mysql-0` | unit | `mysql/0` | `application-leadership:UUID` |
+//! | `machine-0`, `controller-0` | unit | the tag | `singular-controller:UUID` |
+//! | `machine-0`, to pin | app-admin | the tag | `application-leadership:UUID`, or all |
+//! | `application-mysql` | app-admin | `mysql` | `application-leadership:UUID`, or all |
+//! | `user-bob` | any except unit | `bob` | either, or all |
+//! | any of these | operator | any | either, or all |
 //!
-//! What those who logged in may then do is decided, call by call, where it is for every door. Where nobody is asked who they are (`--dev`),
-//! any password will do. Nonces are not asked for: a machine's token is drawn for it alone.
+//! The service still authorizes each call. Without authentication (`--dev`), any password works.
+//! Nonces are not needed, because each machine has its own token.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ use super::secretary::Space;
 use super::service::{LoginError, Principal, Service};
 use super::tags::{self, Tag};
 
-/// The version of Juju whose API this is: clients want one that they can read.
+/// The Juju version that is reported. Clients require one that they can parse.
 const SERVER_VERSION: &str = "2.5.1";
 
 #[derive(Default, Deserialize)]
@@ -37,12 +38,12 @@ pub(super) struct Asks {
     credentials: String,
 }
 
-/// Answers a login that was begun; whatever comes of it, it is ended.
+/// Executes a login after `begin_login`, and calls `end_login` whatever the outcome.
 pub(super) async fn login<S: Service>(line: Arc<Connection<S>>, asks: Asks) -> Answer {
     let known = known(&line, asks).await;
     let result = known.as_ref().map(|known| welcome(&line, known)).map_err(Error::clone);
     line.end_login(known.ok());
-    // Who only came too early waits on; who is not known has as long as anybody to log in.
+    // A throttled client gets more time to log in. A rejected client does not.
     if result == Err(Error::try_again()) {
         line.ping();
     }
@@ -71,14 +72,15 @@ async fn known<S: Service>(line: &Connection<S>, asks: Asks) -> Result<Known<S>,
     }
 }
 
-/// Whether anybody was ever given a token for the connection's model. There is no list of models: one without a token is not found. A
-/// machine's agent that is told `unauthorized access` takes its machine for removed, and uninstalls itself; told this, it tries again.
+/// Whether any token exists for the connection's model. If not, the login fails with
+/// `model not found`, and a machine agent retries. After `unauthorized access`, it would assume
+/// that its machine was removed, and uninstall itself.
 fn is_model_known<S: Service>(line: &Connection<S>) -> bool {
     let namespaces = [Space::Leadership, Space::Singular].map(|space| line.namespace(space));
     namespaces.iter().flatten().any(|namespace| line.service.has_tokens(namespace))
 }
 
-/// Whether a principal may come as what the tag says, on this connection.
+/// Whether the principal may log in with this tag on this connection.
 fn may_come<S: Service>(line: &Connection<S>, tag: &Tag, principal: Principal<'_>) -> bool {
     let own = principal.namespace;
     let is_of = |space| own.is_some() && own == line.namespace(space).as_deref();
@@ -99,7 +101,7 @@ fn may_come<S: Service>(line: &Connection<S>, tag: &Tag, principal: Principal<'_
     }
 }
 
-/// A user's name without `@local`, which says nothing.
+/// A user's name without the default domain `@local`.
 fn local(user: &str) -> &str {
     user.strip_suffix("@local").unwrap_or(user)
 }
@@ -134,7 +136,8 @@ fn user_info<S: Service>(name: &str, known: &Known<S>, in_model: bool) -> Value 
     })
 }
 
-/// Where the controller is: this member, as the client called it. It knows the others only by where members reach them.
+/// The controller's addresses. Lists only the one that the client used, because a member does not
+/// know the client addresses of the others.
 fn servers(host: Option<&str>) -> Value {
     let Some(authority) = host.and_then(|host| host.parse::<Authority>().ok()) else { return json!([]) };
     let value = authority.host().trim_start_matches('[').trim_end_matches(']');

@@ -1,9 +1,12 @@
-//! The pin calls of `UpgradeSeries` v1 and `LeadershipPinning` v1: a machine holds leaderships still while its system is upgraded.
+//! The pin methods of `UpgradeSeries` v1 and `LeadershipPinning` v1. A machine pins leaderships
+//! while its operating system is upgraded. The pin's entity is the machine's tag.
 //!
-//! In Juju a machine pins the applications that have units on it. Tenure keeps no machines and no units, so the machine's call may name
-//! the applications (`{"applications":["mysql"]}`, which Juju's own clients never send); where it names none, all that have a leader in
-//! the model are pinned. What it unpins is what it has pinned. A pin is the machine's tag. Only an application's name may be pinned, and
-//! any lease unpinned: another door, or an older version of this one, may have pinned what this one would not.
+//! In Juju, a machine pins the applications that have units on it. Tenure does not know where units
+//! run, so it pins every application in the model that has a leader. Unpin removes the machine's
+//! pins. As an extension, a call may list the applications: `{"applications":["mysql"]}`.
+//!
+//! Only valid application names can be pinned. Any name can be unpinned, because another protocol
+//! or an older version may have pinned it.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +46,7 @@ pub(super) async fn unpin<S: Service>(held: Held<S>, which: Which) -> Answer {
     .await
 }
 
-/// Who pins what, of the whole model.
+/// Lists the pins of the whole model.
 pub(super) async fn pinned<S: Service>(held: Held<S>) -> Answer {
     let mut pinned: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let note = |lease: Lease| {
@@ -55,7 +58,7 @@ pub(super) async fn pinned<S: Service>(held: Held<S>) -> Answer {
     Ok(json!({"result": pinned}))
 }
 
-/// The applications that the call names, or else those that are `meant`.
+/// The applications that the call lists, or else those for which `meant` returns true.
 async fn chosen<S: Service>(
     held: &Held<S>,
     which: Which,
@@ -97,7 +100,7 @@ async fn each<S: Service>(
     Ok(json!({"results": results}))
 }
 
-/// Every leadership of the model, a page at a time.
+/// Visits every leadership of the model, one page at a time.
 async fn look<S: Service>(held: &Held<S>, mut note: impl FnMut(Lease)) -> Result<(), Error> {
     let (line, known) = held;
     let namespace = Some(line.namespace(Space::Leadership).ok_or_else(Error::permission_denied)?);

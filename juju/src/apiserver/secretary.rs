@@ -1,10 +1,9 @@
-//! What each of Juju's two namespaces takes for a lease, a holder and a duration: asked before anything is claimed or waited for,
-//! whichever facade asks.
+//! Validates lease names, holders and durations for all facades. Juju calls this the *secretary*.
 //!
 //! | namespace | lease | holder | duration |
 //! |---|---|---|---|
-//! | `application-leadership` | an application's name | a unit's name | above 0 |
-//! | `singular-controller` | the controller's UUID, or the model's own | a machine's tag, or a controller agent's | above 0 |
+//! | `application-leadership` | application name | unit name | above 0 |
+//! | `singular-controller` | controller or model UUID | machine or controller agent tag | above 0 |
 
 use std::time::Duration;
 
@@ -23,7 +22,7 @@ pub(super) enum Space {
     Singular,
 }
 
-/// The UUIDs that a lease of [`Space::Singular`] may be called by.
+/// The valid lease names in [`Space::Singular`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Uuids<'a> {
     pub(super) controller: &'a str,
@@ -51,7 +50,6 @@ const SINGULAR: Rule = Rule {
     no_holder: "expected machine tag",
 };
 
-// Juju's third row, any other namespace, cannot be named here.
 impl Space {
     fn rule(self) -> &'static Rule {
         match self {
@@ -60,7 +58,7 @@ impl Space {
         }
     }
 
-    /// Our namespace for this one of a model: isolation by model is isolation by namespace, and its 64 bytes are enough.
+    /// The Tenure namespace that holds these leases for a model.
     pub(super) fn of_model(self, uuid: &str) -> String {
         let juju = match self {
             Space::Leadership => JujuNamespace::ApplicationLeadership,
@@ -69,7 +67,7 @@ impl Space {
         juju.of_model(uuid)
     }
 
-    /// Whether `holder` may claim `lease` for so long.
+    /// Validates a claim.
     pub(super) fn check_claim(
         self,
         uuids: Uuids<'_>,
@@ -87,7 +85,7 @@ impl Space {
         }
     }
 
-    /// Whether `lease` may be pinned. Juju asks nobody, for its machines name none: here they may, and it is the same rule.
+    /// Validates a pin. Juju has no such check, because its machines do not name the leases.
     pub(super) fn check_pin(self, uuids: Uuids<'_>, lease: &str) -> Result<(), Error> {
         let rule = self.rule();
         match (rule.is_lease)(lease, uuids) {
@@ -96,7 +94,7 @@ impl Space {
         }
     }
 
-    /// Whether anybody may wait for `lease`.
+    /// Validates a wait.
     pub(super) fn check_wait(self, uuids: Uuids<'_>, lease: &str) -> Result<(), Error> {
         let rule = self.rule();
         match (rule.is_lease)(lease, uuids) {
@@ -116,7 +114,7 @@ mod tests {
     };
 
     #[test]
-    fn each_rule_refuses_with_its_words() {
+    fn each_rule_has_jujus_message() {
         let (long, none) = (Duration::from_secs(60), Duration::ZERO);
         let claims = [
             (Space::Leadership, "mysql", "mysql/0", long, None),
@@ -162,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_model_has_namespaces_of_its_own_that_fit() {
+    fn model_namespaces_fit_the_length_limit() {
         let names = [Space::Leadership, Space::Singular].map(|space| space.of_model(UUIDS.model));
         assert_eq!(names[0], format!("application-leadership:{}", UUIDS.model));
         assert!(names.iter().all(|name| name.len() <= lease::NAMESPACE_BYTES_MAX));

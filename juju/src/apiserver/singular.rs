@@ -1,8 +1,10 @@
-//! `Singular` v2: a controller's agents agree which of them works for a model, or for the controller.
+//! `Singular` v2: elects the controller agent that is responsible for a model or for the
+//! controller.
 //!
-//! Machines and controller agents (`controller-0`, on Kubernetes) ask here, each for itself alone. Which of them are the controller's is
-//! told by their token: a unit's whose name is the agent's tag and whose namespace is the model's `singular-controller`, or an
-//! operator's. Any other agent's call is `permission denied` as a whole.
+//! Machines and Kubernetes controller agents (`controller-0`) may claim, each only for itself. The
+//! agent needs an operator token, or a unit token that is named after its tag and valid for the
+//! model's `singular-controller` namespace. Otherwise the whole call fails with
+//! `permission denied`.
 
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use super::secretary::Space;
 use super::service::Service;
 use super::tags::{self, Tag};
 
-/// The bounds of a claim, both of them good.
+/// The valid durations of a claim.
 const BOUNDS: std::ops::RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(60);
 
 #[derive(Debug, Default, Deserialize)]
@@ -45,7 +47,7 @@ struct Entity {
     tag: String,
 }
 
-/// Refuses a machine that is not the controller's: one that may claim neither of the two entities for itself.
+/// Rejects an agent that may claim neither the model's nor the controller's lease.
 fn check<S: Service>((line, known): &Held<S>) -> Result<(), Error> {
     let (namespace, tag) = (line.namespace(Space::Singular).unwrap_or_default(), known.tag.to_string());
     let uuids = line.uuids();
@@ -77,7 +79,7 @@ async fn claim_one<S: Service>(held: &Held<S>, claim: &Claim) -> Result<(), Erro
     })
 }
 
-/// Answers once nobody works for any of them.
+/// Waits for each entity's lease to be free, in order.
 pub(super) async fn wait<S: Service>(held: Held<S>, entities: Entities) -> Answer {
     check(&held)?;
     let mut results = Vec::new();
@@ -92,7 +94,7 @@ async fn wait_one<S: Service>(held: &Held<S>, tag: &str) -> Result<(), Error> {
     leases::wait(&held.0, &held.1, Space::Singular, &lease).await
 }
 
-/// The lease of an entity: its UUID, where it is this connection's model or the controller.
+/// The lease name of an entity, which must be this connection's model or the controller.
 fn entity<S: Service>(held: &Held<S>, tag: &str) -> Result<String, Error> {
     let uuids = held.0.uuids();
     match Tag::parse(tag) {

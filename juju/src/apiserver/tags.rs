@@ -1,4 +1,4 @@
-//! Juju's names and tags: a name is what a thing is called, a tag says of what kind it is and fits into one word.
+//! Juju's names and tags. A tag combines an entity's kind and name in one word.
 //!
 //! ```text
 //!  name          tag
@@ -7,7 +7,7 @@
 //!  0/lxd/1       machine-0-lxd-1
 //!  admin@local   user-admin@local
 //!  UUID          model-UUID, controller-UUID
-//!  0             controller-0          an agent of a controller on Kubernetes, which is no machine
+//!  0             controller-0          a controller agent on Kubernetes
 //! ```
 
 use std::fmt;
@@ -17,7 +17,7 @@ use lease::Quoted;
 
 use super::errors::Error;
 
-/// What a tag names.
+/// A parsed tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Tag {
     /// An application, by its name.
@@ -37,7 +37,7 @@ pub(super) enum Tag {
 }
 
 impl Tag {
-    /// Reads a tag; none where it is not one.
+    /// Returns `None` if the tag is invalid.
     pub(super) fn parse(text: &str) -> Option<Tag> {
         let (kind, id) = text.split_once('-')?;
         match kind {
@@ -59,13 +59,13 @@ impl Tag {
         }
     }
 
-    /// Whether it is an agent that may work for a controller or a model.
+    /// Whether this kind of agent can hold a singular lease.
     pub(super) fn is_controllers(&self) -> bool {
         matches!(self, Tag::Machine(_) | Tag::ControllerAgent(_))
     }
 }
 
-/// Why a text is no tag, in Juju's words: of a kind that it knows, which that is.
+/// Juju's error for an invalid tag. It names the kind if the prefix is known.
 pub(super) fn invalid(text: &str) -> Error {
     const KINDS: [&str; 6] = ["application", "unit", "machine", "user", "model", "controller"];
     let kind = text.split_once('-').and_then(|(kind, _)| KINDS.into_iter().find(|known| *known == kind));
@@ -87,7 +87,8 @@ impl fmt::Display for Tag {
     }
 }
 
-/// Whether it is an application's name: parts with dashes between, each with a letter, so that no unit's tag can be read in two ways.
+/// Whether this is a valid application name. Each dash-separated part must contain a letter, which
+/// keeps unit tags unambiguous.
 pub(super) fn is_application(name: &str) -> bool {
     let is_small = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let is_part =
@@ -105,7 +106,7 @@ pub(super) fn application_of(unit: &str) -> &str {
     unit.split_once('/').map_or(unit, |(application, _)| application)
 }
 
-/// A number; and for each container in it, its kind and number.
+/// A machine id is a number, followed by a kind and a number for each nested container.
 fn is_machine(id: &str) -> bool {
     let mut parts = id.split('/');
     let is_kind = |kind: &str| !kind.is_empty() && kind.bytes().all(|byte| byte.is_ascii_lowercase());
@@ -137,7 +138,7 @@ mod tests {
     const UUID: &str = "7ce2e5a5-4a8e-4c5e-8d7c-3a9e7f0b1c2d";
 
     #[test]
-    fn tags_are_read_and_written_alike() {
+    fn tags_round_trip() {
         let tags = [
             ("application-mysql", Tag::Application("mysql".into())),
             ("application-ubuntu-lite", Tag::Application("ubuntu-lite".into())),
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_tag_is_none() {
+    fn invalid_tags_are_rejected() {
         let wrong = [
             "",
             "mysql",
@@ -198,6 +199,6 @@ mod tests {
             assert_eq!(Tag::parse(text), None, "{text}");
         }
         let large = format!("model-{}", UUID.to_uppercase());
-        assert_eq!(Tag::parse(&large), None, "a model has one name");
+        assert_eq!(Tag::parse(&large), None, "UUIDs must be in lower case");
     }
 }

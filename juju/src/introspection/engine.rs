@@ -1,9 +1,16 @@
-//! The engine report: the workers of a member, as Juju's dependency engine tells of them.
+//! The report of Juju's *dependency engine*, which starts and stops a controller's *workers*.
 //!
-//! A member is one process of a few threads, and has no engine that starts and stops workers. What stands for each is what does its
-//! work here: `raft` the log and its votes, `raft-leader-flag` whether this member leads, `raft-clusterer` and `raft-forwarder` the
-//! leader's changes of members and its taking of what others pass on, `lease-clock-updater` the leader's clock, `lease-manager` the
-//! calls of clients, `api-server` the doors.
+//! Tenure has no such engine, so each worker stands for the equivalent part of a member:
+//!
+//! | worker | equivalent |
+//! |---|---|
+//! | `raft` | the log and elections |
+//! | `raft-leader-flag` | whether this member leads |
+//! | `raft-clusterer` | membership changes on the leader |
+//! | `raft-forwarder` | forwarded requests on the leader |
+//! | `lease-clock-updater` | the leader's clock |
+//! | `lease-manager` | client requests |
+//! | `api-server` | the front ends |
 
 use std::fmt::{self, Write as _};
 
@@ -13,37 +20,37 @@ use replica::{MemberView, Status, Unavailable};
 
 const NOT_LEADING: &str = "\"raft-leader-flag\" not set: dependency not available";
 
-/// All that a report is made of.
+/// The data of an engine report. `Display` formats it.
 #[derive(Clone, Debug)]
 pub struct Engine {
-    /// How the member is.
+    /// The member's status.
     pub status: Status,
     /// Whether it is stopping.
     pub is_stopping: bool,
     /// The members, as this one knows them.
     pub members: Vec<MemberView>,
-    /// How long ago it heard a leader; as the leader, a quorum.
+    /// The time since the last contact with the leader or, on the leader, with a quorum.
     pub heard_ago: Option<Ttl>,
     /// When its workers started.
     pub history: History,
-    /// The cluster.
+    /// The cluster id.
     pub cluster: u128,
-    /// What the client port reports, by Juju's keys.
+    /// The keys and values of the `api-server` section.
     pub api_server: Vec<(&'static str, String)>,
 }
 
-/// The same, to be read.
+/// A member's leadership changes. Workers start either with the process or with its leadership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
     /// When the process began.
     pub began: String,
-    /// When the lead last came or went.
+    /// When the member last gained or lost leadership.
     pub changed: String,
-    /// How often it did.
+    /// How often it gained or lost leadership.
     pub changes: u64,
-    /// How often it came.
+    /// How often it gained leadership.
     pub leads: u64,
-    /// Whether it is here.
+    /// Whether it leads now.
     pub is_leading: bool,
 }
 
@@ -53,14 +60,14 @@ struct Worker<'a> {
     inputs: &'static [&'static str],
     error: Option<String>,
     start_count: u64,
-    /// None where it is stopped.
+    /// `None` if the worker is stopped.
     started: Option<&'a str>,
-    /// Its own report: lines of YAML at no indentation.
+    /// The worker's details, as unindented YAML.
     report: String,
 }
 
 impl Engine {
-    /// In the order of their names, as YAML has keys.
+    /// The workers, sorted by name as in Juju's output.
     fn workers(&self) -> [Worker<'_>; 7] {
         let began = Some(&*self.history.began);
         let always = |name, inputs, error, report| Worker {
@@ -103,7 +110,7 @@ impl Engine {
         }
     }
 
-    /// Why the member serves nobody.
+    /// Why the member is not serving, if it is not.
     fn unserved(&self) -> Option<String> {
         let why = self.status.trouble.unwrap_or(Unavailable::NoLeader);
         (!self.status.serving).then(|| why.to_string())
@@ -116,7 +123,7 @@ impl Engine {
 
     fn raft_report(&self) -> String {
         let mut text = String::new();
-        // A String takes whatever is written to it.
+        // Writing to a String cannot fail.
         let _ = self.write_raft(&mut text);
         text
     }
@@ -144,14 +151,14 @@ impl Engine {
         match (self.is_stopping, leads, leader) {
             (true, ..) => "Shutdown",
             (_, true, _) => "Leader",
-            // Elected, and not yet at work.
+            // Elected, but not yet serving.
             (_, _, Some(leader)) if leader == member => "Candidate",
             (_, _, None) if votes => "Candidate",
             _ => "Follower",
         }
     }
 
-    /// No expiry is ever outstanding: it is decided in the entry that ends the lease.
+    /// `outstanding-expires` is always 0, because a lease expires when a log entry is applied.
     fn manager_report(&self) -> String {
         let uuid = api::juju_uuid(self.cluster);
         let claims = self.status.queued;
@@ -198,7 +205,7 @@ impl fmt::Display for Worker<'_> {
     }
 }
 
-/// How long ago, as people say it.
+/// Displays an age, such as `2 minutes ago`.
 struct Ago(Ttl);
 
 impl fmt::Display for Ago {

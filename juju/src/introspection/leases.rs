@@ -1,4 +1,4 @@
-//! Juju's leases as `juju_leases` prints them: those of controllers first, then a model each.
+//! The lease report, in the format of `juju_leases`.
 //!
 //! ```text
 //! controller-leases:
@@ -11,40 +11,41 @@
 //!     mysql: …
 //! ```
 //!
-//! Written a page of the table at a time, however many there are: our keys stand in the order of this text, but that the controllers'
-//! come first.
+//! The report is streamed one page at a time. Within each section, it follows the table's key
+//! order.
 
 use std::fmt::Write as _;
 
 use api::{JujuNamespace, Span, YamlText};
 use lease::{Key, LeaseView, Name, Namespace, Time};
 
-/// Which leases are asked for: parts of names, as Juju matches them.
+/// Selects leases by substring, as Juju does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// Only models whose uuid has this in it.
+    /// Only models whose UUID contains this text.
     pub model: String,
-    /// Only applications whose name has one of these in it; then no controllers' leases.
+    /// Only applications whose name contains one of these texts. If any is given, controller leases
+    /// are omitted.
     pub apps: Vec<String>,
 }
 
-/// Where the text stands: between two pages.
+/// The position of a report between two pages.
 #[derive(Clone, Debug)]
 pub struct LeasesPage {
     wanted: Wanted,
     section: JujuNamespace,
     /// The last key that was read.
     after: Option<Key>,
-    /// Whether the section's title is written, and the last model's.
+    /// Whether the section's title has been written.
     titled: bool,
     model: String,
-    /// Whether anything is written.
+    /// Whether any lease has been written.
     any: bool,
     done: bool,
 }
 
 impl LeasesPage {
-    /// Before the first page.
+    /// The position before the first page.
     pub fn first(wanted: Wanted) -> LeasesPage {
         let section = match wanted.apps.is_empty() {
             true => JujuNamespace::SingularController,
@@ -61,28 +62,29 @@ impl LeasesPage {
         }
     }
 
-    /// Whether the text is at its end.
+    /// Whether the report is complete.
     pub fn is_done(&self) -> bool {
         self.done
     }
 
-    /// Behind which key of the table to read on.
+    /// The key after which the next page starts.
     pub fn after(&self) -> Option<Key> {
         self.after.clone().or_else(|| {
-            // Nothing stands between this and the section's first key.
+            // This key sorts before the section's first key.
             let namespace = Namespace::parse(&format!("{}:", self.section.as_str())).ok()?;
             Some(Key { namespace, name: Name::parse("0").ok()? })
         })
     }
 
-    /// The next part of the text: of the leases behind [`LeasesPage::after`], of which there are no more where `is_last`.
+    /// Formats the leases that follow [`LeasesPage::after`]. `is_last` means that the table has no
+    /// more.
     pub fn take(&mut self, views: &[LeaseView], is_last: bool, now: Time) -> String {
         let mut text = String::new();
         let mut left = is_last;
         for view in views {
             match JujuNamespace::read(view.key.namespace.as_str()) {
                 Some((section, model)) if section == self.section => self.write(&mut text, model, view, now),
-                // Another namespace that begins so, and is none of Juju's.
+                // The namespace has Juju's prefix, but no valid model.
                 _ if view.key.namespace.as_str().starts_with(&format!("{}:", self.section.as_str())) => {}
                 _ => {
                     left = true;
@@ -120,7 +122,7 @@ impl LeasesPage {
             JujuNamespace::ApplicationLeadership => ("model-leases", "    "),
         };
         let remaining = now.until(grant.deadline).as_millis();
-        // In whole seconds, as it is told.
+        // Rounded to whole seconds.
         let acquired = (grant.ttl.as_millis().saturating_sub(remaining) + 500) / 1_000;
         let expires = Span(grant.ttl.as_millis().saturating_sub(acquired * 1_000));
         if !self.titled {
@@ -145,7 +147,7 @@ impl LeasesPage {
     fn wants(&self, model: &str, name: &str) -> bool {
         let Wanted { model: part, apps } = &self.wanted;
         match self.section {
-            // A controller's lease is known by what is controlled.
+            // A singular lease is named after its model or controller.
             JujuNamespace::SingularController => name.contains(part.as_str()),
             JujuNamespace::ApplicationLeadership => {
                 model.contains(part.as_str())

@@ -1,16 +1,13 @@
-//! How a member is, as those read it who know Juju's controllers: its engine report and its leases, with the same paths, words and keys.
+//! The formats of Juju's introspection endpoints.
 //!
-//! ```text
-//!   GET  /depengine        workers ─▶ engine     what runs here, and why what does not
-//!   GET  /leases           table ───▶ leases     who holds what of Juju's, a page at a time
-//!   POST /leases/revoke    ─▶ service            as an operator's revoke, at once
-//!   GET  /metrics          workers ─▶ metrics    the numbers that are known anyway, for Prometheus
-//! ```
+//! | endpoint | type |
+//! |---|---|
+//! | `GET /depengine` | [`Engine`] |
+//! | `GET /leases` | [`LeasesPage`] |
+//! | `POST /leases/revoke` | [`RevokeForm`] |
 //!
-//! The first two are YAML as Juju's writer makes it: keys in order, lists at their key's column. All say what is so here: a worker of
-//! Juju's that a member has no like of is left out, and one that only a leader runs is stopped on the others, in Juju's words. They are
-//! of this member alone and ask no other, so that they can be had when nobody leads. Pure, but for the history of the workers, which
-//! remembers when the lead changed.
+//! The reports use Juju's YAML style, with sorted keys and unindented lists. Workers without an
+//! equivalent in Tenure are omitted. Reports use only local state, so they work without a leader.
 
 mod engine;
 mod leases;

@@ -3,7 +3,7 @@
 use api::JujuNamespace;
 use input::message::clean;
 
-/// Which lease is to be revoked.
+/// The lease to revoke.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RevokeForm {
     /// Juju's namespace.
@@ -15,8 +15,10 @@ pub struct RevokeForm {
 }
 
 impl RevokeForm {
+    /// Parses the form's fields.
+    ///
     /// # Errors
-    /// What is missing or not known, in Juju's words.
+    /// Juju's message for a missing field or an unknown namespace.
     pub fn of(form: &[(String, String)]) -> Result<RevokeForm, String> {
         let first = |field: &str| {
             let found = form.iter().find(|(name, _)| name == field);
@@ -63,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn a_form_is_read_and_refused_in_jujus_words() {
+    fn form_is_parsed_with_jujus_messages() {
         let app = format!("application lease for model \"{UUID}\" and app \"mysql\"");
         let singular = format!("singular lease for model \"{UUID}\"");
         assert_eq!(of(&[("model", UUID), ("lease", "mysql")]), Ok(app.clone()));
@@ -76,7 +78,7 @@ mod tests {
         assert_eq!(
             controller.map(|lease| lease.name),
             Ok("other".to_owned()),
-            "the lease that is named, and no other"
+            "an explicit lease overrides the default"
         );
         assert_eq!(of(&[("lease", "mysql")]), Err("missing model uuid".to_owned()));
         assert_eq!(of(&[("model", UUID)]), Err("missing lease".to_owned()));

@@ -1,14 +1,13 @@
-//! `meta.json`, which stands beside each `state.bin` of a controller's raft: without it, or with another checksum than the state has,
-//! a controller passes the snapshot over.
+//! A snapshot's `meta.json`. A controller ignores a snapshot if this file is missing or its
+//! checksum does not match.
 //!
 //! ```text
 //!   raft/snapshots/TERM-INDEX-MILLIS/   the newest by term, then index, is restored
-//!     state.bin                         Snapshot
-//!     meta.json                         {"Version":1,"ID":"TERM-INDEX-MILLIS","Term":…,"Index":…,"Configuration":{"Servers":[…]},
-//!                                        "Size":…,"CRC":"…", …}
+//!     state.bin                         the leases
+//!     meta.json                         Version, ID, Term, Index, Configuration, Size, CRC, …
 //! ```
 //!
-//! Who the controllers are is nothing that this program knows, so a new one is made like one that they wrote.
+//! Tenure does not know the list of controllers, so it derives new metadata from an existing file.
 
 use std::fmt;
 
@@ -16,15 +15,16 @@ use crc::{CRC_64_XZ, Crc};
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
-/// How far a new snapshot goes beyond the one that it is made like. What is in a controller's log behind that one is then covered, and
-/// not applied on top. Raft takes a snapshot after 8,192 entries, but looks for that every few minutes only.
+/// How far the new snapshot's index is ahead of the old one. It must cover the rest of the
+/// controller's log, which would otherwise be applied on top. Juju takes a snapshot after 8,192
+/// entries, but checks only every few minutes.
 const AHEAD: u64 = 1_000_000;
 
-/// What a controller's raft knows of a snapshot.
+/// The contents of a `meta.json`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Meta(Map<String, Value>);
 
-/// Why a text is no `meta.json` that a snapshot can be made like.
+/// Why a `meta.json` cannot be used as a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidMeta(&'static str);
 
@@ -37,21 +37,21 @@ impl fmt::Display for InvalidMeta {
 impl std::error::Error for InvalidMeta {}
 
 impl Meta {
-    /// Reads one.
+    /// Parses a `meta.json`.
     ///
     /// # Errors
-    /// What it lacks.
+    /// The JSON is invalid, or a required field is missing.
     pub fn read(text: &str) -> Result<Meta, InvalidMeta> {
         let fields: Map<String, Value> =
-            serde_json::from_str(text).map_err(|_| InvalidMeta("it is no JSON object"))?;
+            serde_json::from_str(text).map_err(|_| InvalidMeta("expected a JSON object"))?;
         let has_number = |name: &str| fields.get(name).is_some_and(Value::is_u64);
         if !has_number("Term") || !has_number("Index") {
-            return Err(InvalidMeta("it has no Term and Index"));
+            return Err(InvalidMeta("Term or Index is missing"));
         }
         let servers = fields.get("Configuration").and_then(|of| of.get("Servers")?.as_array());
         match servers.is_some_and(|servers| !servers.is_empty()) {
             true => Ok(Meta(fields)),
-            false => Err(InvalidMeta("it names no Servers in its Configuration")),
+            false => Err(InvalidMeta("Configuration lists no Servers")),
         }
     }
 
@@ -59,12 +59,13 @@ impl Meta {
         self.0.get(name).and_then(Value::as_u64).unwrap_or_default()
     }
 
-    /// By which the newest of several is known: term and index.
+    /// The term and index, by which snapshots are ordered.
     pub fn place(&self) -> (u64, u64) {
         (self.number("Term"), self.number("Index"))
     }
 
-    /// That of a newer snapshot of the same controllers, whose `state.bin` has these bytes. `millis` is the time, since 1970.
+    /// The metadata for a newer snapshot with this `state.bin` and the same controllers. `millis`
+    /// is the Unix time.
     #[must_use]
     pub fn after(&self, state: &[u8], millis: u64) -> Meta {
         let (term, index) = (self.number("Term"), self.number("Index").saturating_add(AHEAD));
@@ -87,7 +88,7 @@ impl Meta {
     }
 }
 
-/// As raft writes it.
+/// Formats the file's contents.
 impl fmt::Display for Meta {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", Value::Object(self.0.clone()))
@@ -113,7 +114,7 @@ mod tests {
         assert_eq!(new.id(), "2-1008193-1700000000000");
         assert!(new.place() > old.place());
         let (before, after) = (&old.0, &new.0);
-        // The check value of CRC-64/XZ, which Go's crc64.ECMA is: 995dc9bbdf1939fa.
+        // Go's crc64.ECMA is CRC-64/XZ, whose check value is 995dc9bbdf1939fa.
         assert_eq!((&after["CRC"], &after["Size"]), (&json!("mV3Ju98ZOfo="), &json!(9)));
         for same in ["Version", "Term", "Peers", "Configuration", "ConfigurationIndex"] {
             assert_eq!(before[same], after[same], "{same}");

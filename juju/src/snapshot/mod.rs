@@ -1,4 +1,4 @@
-//! The snapshot of Juju's leases that its raft keeps: YAML, version 1, as Juju 2.5 to 2.9 write and read it.
+//! Reads and writes the lease snapshots of Juju 2.5 to 2.9 (YAML, version 1).
 //!
 //! ```text
 //!   version: 1
@@ -11,11 +11,11 @@
 //!       duration: 1m0s
 //!   pinned:
 //!     ? …: - machine-0
-//!   global-time: 0001-01-01T00:00:30Z              the clock of all starts; it began at the year 1
+//!   global-time: 0001-01-01T00:00:30Z              Juju's lease clock, which starts in the year 1
 //! ```
 //!
-//! Restoring refuses what Juju refuses, in its words: another version, or entries that are missing. Beyond that this reader is the
-//! stricter one: what it does not know, or finds twice, it refuses with the line.
+//! A wrong version or missing entries are rejected with Juju's messages. Unlike Juju, the reader
+//! also rejects unknown and duplicate keys, and reports their line.
 
 mod meta;
 mod moment;
@@ -37,17 +37,17 @@ use yaml::{Kind, Node};
 
 /// The version that is read and written.
 const VERSION: &str = "1";
-/// Bytes of a snapshot: some hundred thousand leases.
+/// The maximum size of a snapshot, enough for several hundred thousand leases.
 pub const SNAPSHOT_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// All leases, their pins, and the clock that they are counted by.
+/// All leases and pins at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Those that are held.
+    /// The held leases.
     pub entries: BTreeMap<Key, Entry>,
-    /// Who pins which, held or not.
+    /// The entities that pin each lease, whether it is held or not.
     pub pinned: BTreeMap<Key, BTreeSet<String>>,
-    /// What the clock read.
+    /// The lease clock when the snapshot was taken.
     pub global_time: Moment,
 }
 
@@ -58,31 +58,31 @@ pub struct Key {
     pub namespace: String,
     /// The model's uuid.
     pub model: String,
-    /// The application, or what is controlled.
+    /// The application's name, or the UUID of a model or controller.
     pub lease: String,
 }
 
 /// A lease that is held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// By whom.
+    /// The holder's name.
     pub holder: String,
-    /// Since when, or since its last extend.
+    /// The time of the claim or last extend.
     pub start: Moment,
-    /// For how long from then.
+    /// The duration from `start`.
     pub duration: GoDuration,
 }
 
-/// Why a text is no snapshot.
+/// Why a snapshot is invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InvalidSnapshot {
-    /// Of another version.
+    /// The version is not supported.
     Version(String),
-    /// It says nothing of entries: Juju would lose every lease by it.
+    /// `entries` is missing. Restoring such a snapshot would drop every lease.
     NoEntries,
-    /// It is too long to be one.
+    /// The size exceeds [`SNAPSHOT_BYTES_MAX`].
     TooLong(usize),
-    /// A line is not what Juju writes.
+    /// A line is invalid.
     Line(InvalidYaml),
 }
 
@@ -117,17 +117,17 @@ fn wrong<T>(line: usize, why: impl fmt::Display) -> Result<T, InvalidYaml> {
 }
 
 impl Snapshot {
-    /// Reads one.
+    /// Parses a snapshot.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// The snapshot is invalid.
     pub fn read(text: &str) -> Result<Snapshot, InvalidSnapshot> {
         if text.len() > SNAPSHOT_BYTES_MAX {
             return Err(InvalidSnapshot::TooLong(text.len()));
         }
         let document = yaml::read(text)?;
         let mut fields = Fields::of(&document, &["version", "entries", "pinned", "global-time"])?;
-        // Before all else: of another version, nothing can be said.
+        // Check the version first, because it determines the meaning of the other fields.
         match fields.take("version").map(text_of).transpose()? {
             Some(VERSION) => {}
             other => return Err(InvalidSnapshot::Version(other.unwrap_or("0").to_owned())),
@@ -144,7 +144,7 @@ impl Snapshot {
     }
 }
 
-/// A mapping's entries by their words.
+/// A mapping's values by field name.
 struct Fields<'a> {
     line: usize,
     fields: BTreeMap<&'a str, &'a Node>,
@@ -156,10 +156,17 @@ impl<'a> Fields<'a> {
         for (key, value) in map_of(node)? {
             let word = text_of(key)?;
             if !known.contains(&word) {
-                return wrong(key.line, format!("{word} is none of {}", known.join(", ")));
+                return wrong(
+                    key.line,
+                    format!(
+                        "unknown field {}; expected one of {}",
+                        api::rules::Quoted(word),
+                        known.join(", ")
+                    ),
+                );
             }
             if fields.insert(word, value).is_some() {
-                return wrong(key.line, format!("{word} stands there twice"));
+                return wrong(key.line, format!("{word} appears twice"));
             }
         }
         Ok(Fields { line: node.line, fields })
@@ -174,7 +181,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// A mapping from leases to something; each lease once.
+/// Parses a mapping with unique lease keys.
 fn keyed<T>(
     node: &Node,
     read: impl Fn(&Node) -> Result<T, InvalidYaml>,
@@ -184,7 +191,7 @@ fn keyed<T>(
         let at = key.line;
         let key = read_key(key)?;
         if all.contains_key(&key) {
-            return wrong(at, format!("the lease {} stands there twice", key.lease));
+            return wrong(at, format!("the lease {} appears twice", key.lease));
         }
         all.insert(key, read(value)?);
     }
@@ -200,7 +207,7 @@ fn read_key(node: &Node) -> Result<Key, InvalidYaml> {
         return wrong(node.line, format!("namespace {} not valid", api::rules::Quoted(namespace)));
     }
     if !api::is_model_uuid(model) {
-        return wrong(node.line, format!("model-uuid {} is no uuid", api::rules::Quoted(model)));
+        return wrong(node.line, format!("model-uuid {} is not a UUID", api::rules::Quoted(model)));
     }
     Ok(Key { namespace: namespace.to_owned(), model: model.to_owned(), lease: lease.to_owned() })
 }
@@ -211,7 +218,7 @@ fn entry(node: &Node) -> Result<Entry, InvalidYaml> {
     let start = moment(fields.need("start")?)?;
     let duration = fields.need("duration")?;
     let text = text_of(duration)?;
-    // Nanoseconds as a bare number are a duration too, as Juju's commands write them.
+    // Juju's commands write durations as a bare number of nanoseconds.
     let nanos = text.parse::<i64>().ok().map(GoDuration::from_nanos);
     let read = nanos.map_or_else(|| GoDuration::parse(text), Ok);
     match read {
@@ -221,14 +228,19 @@ fn entry(node: &Node) -> Result<Entry, InvalidYaml> {
 }
 
 fn entities(node: &Node) -> Result<BTreeSet<String>, InvalidYaml> {
-    let Kind::List(items) = &node.kind else { return wrong(node.line, "it is no list of entities") };
+    let Kind::List(items) = &node.kind else { return wrong(node.line, "expected a list of entities") };
     items.iter().map(|item| text_of(item).map(str::to_owned)).collect()
 }
 
 fn moment(node: &Node) -> Result<Moment, InvalidYaml> {
     let text = text_of(node)?;
     Moment::parse(text).map_or_else(
-        || wrong(node.line, format!("{} is no time such as 0001-01-01T00:00:30Z", api::rules::Quoted(text))),
+        || {
+            wrong(
+                node.line,
+                format!("{} is not a time such as 0001-01-01T00:00:30Z", api::rules::Quoted(text)),
+            )
+        },
         Ok,
     )
 }
@@ -236,18 +248,18 @@ fn moment(node: &Node) -> Result<Moment, InvalidYaml> {
 fn map_of(node: &Node) -> Result<&[(Node, Node)], InvalidYaml> {
     match &node.kind {
         Kind::Map(entries) => Ok(entries),
-        _ => wrong(node.line, "it is no mapping"),
+        _ => wrong(node.line, "expected a mapping"),
     }
 }
 
 fn text_of(node: &Node) -> Result<&str, InvalidYaml> {
     match &node.kind {
         Kind::Scalar(text) => Ok(text),
-        _ => wrong(node.line, "it is no single value"),
+        _ => wrong(node.line, "expected a single value"),
     }
 }
 
-/// As Juju writes it.
+/// Formats the snapshot exactly as Juju does.
 impl fmt::Display for Snapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "version: {VERSION}")?;

@@ -1,4 +1,4 @@
-//! A reading of Juju's global clock: a time that began with the year 1 and has nothing to do with the wall's.
+//! Juju's global lease clock. It starts in the year 1 and is unrelated to the wall clock.
 
 use std::fmt;
 
@@ -8,20 +8,21 @@ use input::duration::GoDuration;
 
 const SECOND: i64 = 1_000_000_000;
 const DAY: i64 = 24 * 60 * 60 * SECOND;
-/// The day of the year 1, 1 January, as days are counted since 4714 BC.
+/// The Julian day number of 0001-01-01.
 const FIRST_DAY: i32 = 1_721_426;
 
-/// Nanoseconds since the year 1 began. It reaches to the year 292: the clock counts how long a cluster has run.
+/// Nanoseconds since 0001-01-01. The clock measures a cluster's running time, so 292 years are
+/// enough.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment(i64);
 
 impl Moment {
-    /// So many nanoseconds after the clock began; none before.
+    /// Returns `None` if `nanos` is negative.
     pub fn from_nanos(nanos: i64) -> Option<Moment> {
         (nanos >= 0).then_some(Moment(nanos))
     }
 
-    /// How many nanoseconds after the clock began.
+    /// Nanoseconds since the clock started.
     pub fn as_nanos(self) -> i64 {
         self.0
     }
@@ -45,14 +46,14 @@ impl Moment {
         Moment::from_nanos(days.checked_mul(DAY)?.checked_add(nanos)?)
     }
 
-    /// How long from this moment to `start` and `duration` after it: negative where that is past.
+    /// The time from this moment until `start + duration`. Negative if that is in the past.
     pub fn until(self, start: Moment, duration: GoDuration) -> GoDuration {
         let from_here = start.0 - self.0;
         GoDuration::from_nanos(from_here.saturating_add(duration.as_nanos()))
     }
 }
 
-/// The three numbers of a date or a time, each of its number of digits.
+/// Parses the three fixed-width numbers of a date or time.
 fn numbers(text: &str, between: char, digits: [usize; 3]) -> Option<[u32; 3]> {
     let mut parts = text.split(between);
     let mut next = |digits: usize| {
@@ -91,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_read_as_they_are_written() {
+    fn known_moments_round_trip() {
         let table = [
             (0, "0001-01-01T00:00:00Z"),
             (1_500_000_000, "0001-01-01T00:00:01.5Z"),
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_moment_is_none() {
+    fn invalid_moments_are_rejected() {
         for text in [
             "",
             "0001-01-01",
@@ -129,7 +130,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn every_moment_is_read_as_it_is_written(nanos in 0..i64::MAX) {
+        fn any_moment_round_trips(nanos in 0..i64::MAX) {
             proptest::prop_assert_eq!(Moment::parse(&Moment(nanos).to_string()), Some(Moment(nanos)));
         }
     }

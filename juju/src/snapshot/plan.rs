@@ -1,8 +1,8 @@
-//! What a snapshot asks of a cluster: claims for what remained, and pins; and a snapshot of what a cluster has. Pure.
+//! Converts between a snapshot and Tenure's claims and pins.
 //!
-//! A lease keeps what remained of it, rounded up to a millisecond, and to the least that a namespace takes: never less. One that was
-//! over already, and that nothing pins, is left out: Juju's next tick would have ended it. One that is over and pinned is kept, for
-//! its pin keeps it.
+//! An imported lease keeps its remaining time, rounded up to a millisecond and to the default
+//! minimum TTL. An expired lease is skipped unless it is pinned, because Juju's next tick would
+//! have ended it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,35 +13,35 @@ use api::rules::{TTL_MAX, TTL_MIN_DEFAULT};
 use super::{Entry, Key, Moment, Snapshot};
 use input::duration::GoDuration;
 
-/// What to ask of a cluster.
+/// The plan for importing a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Import {
-    /// In the order of their keys.
+    /// The leases to import, in key order.
     pub wanted: Vec<Wanted>,
-    /// How many leases were over.
+    /// The number of expired leases that were skipped.
     pub over: usize,
 }
 
 /// One lease: what to claim, and what to pin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// Our namespace.
+    /// The Tenure namespace.
     pub namespace: String,
-    /// Its name.
+    /// The lease's name.
     pub name: String,
-    /// Who holds it and for how long yet; none where it is only pinned.
+    /// The holder and remaining time, or `None` if the lease is only pinned.
     pub held: Option<(String, Duration)>,
-    /// Who pins it.
+    /// The entities that pin the lease.
     pub pins: BTreeSet<String>,
 }
 
 impl Snapshot {
-    /// What a cluster is to be asked, so that it has these leases.
+    /// Plans the claims and pins that recreate these leases.
     pub fn import(&self) -> Import {
         let keys: BTreeSet<&Key> = self.entries.keys().chain(self.pinned.keys()).collect();
         let mut import = Import::default();
         for key in keys {
-            // Whatever was read has one of Juju's namespaces.
+            // Parsing has already validated the namespace.
             let Some(namespace) = JujuNamespace::parse(&key.namespace) else { continue };
             let pins = self.pinned.get(key).cloned().unwrap_or_default();
             let entry = self.entries.get(key);
@@ -57,13 +57,14 @@ impl Snapshot {
 
     fn remaining(&self, entry: &Entry, pinned: bool) -> Option<(String, Duration)> {
         let remaining = self.global_time.until(entry.start, entry.duration).as_nanos();
-        // One that ends at this very moment stays until the next.
+        // A lease is still valid exactly at its deadline.
         let nanos = u64::try_from(remaining).ok().or_else(|| pinned.then_some(0))?;
         let millis = nanos.div_ceil(1_000_000).clamp(TTL_MIN_DEFAULT.as_millis(), TTL_MAX.as_millis());
         Some((entry.holder.clone(), Duration::from_millis(millis)))
     }
 
-    /// Takes in a lease of a cluster's: what it is `held` by, for how long, and how long yet. One that is not of Juju's is passed over.
+    /// Adds a Tenure lease, unless it is outside Juju's namespaces. `held` is the holder, the TTL
+    /// and the remaining time.
     pub fn export(
         &mut self,
         namespace: &str,
@@ -88,7 +89,7 @@ impl Snapshot {
         }
     }
 
-    /// An empty one, whose clock reads as much as a lease can have lasted: none began before it.
+    /// An empty snapshot. Its clock is at the maximum TTL, so that no start time is negative.
     pub fn empty() -> Snapshot {
         let reading = i64::try_from(TTL_MAX.as_nanos()).ok().and_then(Moment::from_nanos);
         Snapshot { global_time: reading.unwrap_or_default(), ..Snapshot::default() }

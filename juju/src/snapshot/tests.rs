@@ -1,4 +1,4 @@
-//! Snapshots: Juju's own form, what it refuses, and there and back again.
+//! Tests parsing, formatting, import and export of snapshots.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use input::duration::GoDuration;
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 const OTHER: &str = "f00dcafe-0000-4000-8000-0123456789ab";
 
-/// As Juju writes it: two leases of one model, one of another with the same name, and a pin.
+/// A snapshot in Juju's format, with two models that share a lease name, and a pinned lease.
 const TEXT: &str = "\
 version: 1
 entries:
@@ -52,7 +52,7 @@ fn pins(of: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn jujus_form_is_read_and_written_to_the_letter() {
+fn jujus_format_round_trips_exactly() {
     let snapshot = Snapshot::read(TEXT).unwrap();
     assert_eq!(snapshot.entries.len(), 3);
     assert_eq!(
@@ -77,7 +77,7 @@ fn quotes_and_bare_nanoseconds_are_read_too() {
 }
 
 #[test]
-fn what_juju_refuses_is_refused_in_its_words() {
+fn wrong_version_and_missing_entries_use_jujus_messages() {
     let refused = |from: &str, to: &str| Snapshot::read(&TEXT.replace(from, to)).unwrap_err().to_string();
     assert_eq!(refused("version: 1", "version: 2"), "snapshot version 2 not valid");
     assert_eq!(refused("version: 1\n", ""), "snapshot version 0 not valid");
@@ -92,13 +92,13 @@ fn what_juju_refuses_is_refused_in_its_words() {
 }
 
 #[test]
-fn what_juju_does_not_write_is_refused_with_its_line() {
+fn errors_name_the_line_and_cause() {
     let table = [
-        ("holder: mysql/0", "holder:", 6, "no single value"),
-        ("holder: mysql/0", "owner: mysql/0", 6, "owner is none of holder, start, duration"),
-        ("holder: mysql/0", "start: 0001-01-01T00:00:10Z", 7, "start stands there twice"),
+        ("holder: mysql/0", "holder:", 6, "a single value"),
+        ("holder: mysql/0", "owner: mysql/0", 6, "\"owner\"; expected one of holder, start, duration"),
+        ("holder: mysql/0", "start: 0001-01-01T00:00:10Z", 7, "start appears twice"),
         ("namespace: singular-controller", "namespace: leader", 15, "namespace \"leader\" not valid"),
-        ("model-uuid: f00dcafe-0000-4000-8000-0123456789ab", "model-uuid: f00d", 9, "\"f00d\" is no uuid"),
+        ("model-uuid: f00dcafe-0000-4000-8000-0123456789ab", "model-uuid: f00d", 9, "\"f00d\" is not a UUID"),
         (
             "model-uuid: f00dcafe-0000-4000-8000-0123456789ab",
             "model-uuid: 8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11",
@@ -106,10 +106,10 @@ fn what_juju_does_not_write_is_refused_with_its_line() {
             "twice",
         ),
         ("duration: 30s", "duration: soon", 14, "duration \"soon\""),
-        ("start: 0001-01-01T00:00:00Z", "start: now", 19, "is no time such as"),
-        (": - machine-0\n    - machine-1", ": machine-0", 25, "no list of entities"),
+        ("start: 0001-01-01T00:00:00Z", "start: now", 19, "not a time"),
+        (": - machine-0\n    - machine-1", ": machine-0", 25, "a list of entities"),
         ("global-time: 0001-01-01T00:00:30Z", "", 1, "global-time is missing"),
-        ("pinned:", "pins:", 21, "pins is none of version, entries, pinned, global-time"),
+        ("pinned:", "pins:", 21, "\"pins\"; expected one of version, entries, pinned, global-time"),
     ];
     for (from, to, line, why) in table {
         match Snapshot::read(&TEXT.replacen(from, to, 1)) {
@@ -123,7 +123,7 @@ fn what_juju_does_not_write_is_refused_with_its_line() {
 }
 
 #[test]
-fn a_lease_keeps_what_remained_of_it_and_what_is_over_goes() {
+fn import_keeps_remaining_time_and_skips_expired_leases() {
     let import = Snapshot::read(TEXT).unwrap().import();
     let wanted = |model: &str, holder: &str, millis, of: &[&str]| Wanted {
         namespace: format!("application-leadership:{model}"),
@@ -142,7 +142,7 @@ fn a_lease_keeps_what_remained_of_it_and_what_is_over_goes() {
 }
 
 #[test]
-fn what_ends_now_stays_for_the_least_ttl_and_what_is_pinned_stays_too() {
+fn expiring_and_pinned_leases_get_the_minimum_ttl() {
     let at = |start: &str| {
         let text = TEXT.replace("start: 0001-01-01T00:00:10Z", &format!("start: {start}"));
         text.replace("duration: 1m0s", "duration: 1s")
@@ -150,14 +150,14 @@ fn what_ends_now_stays_for_the_least_ttl_and_what_is_pinned_stays_too() {
     let first = |text: &str| Snapshot::read(text).unwrap().import().wanted[0].clone();
     let least = Some(("mysql/0".to_owned(), Duration::from_millis(1_000)));
     assert_eq!(first(&at("0001-01-01T00:00:29Z")).held, least, "bang on");
-    assert_eq!(first(&at("0001-01-01T00:00:01Z")).held, least, "over, and pinned");
+    assert_eq!(first(&at("0001-01-01T00:00:01Z")).held, least, "expired and pinned");
     let pins_gone =
         at("0001-01-01T00:00:01Z").replace("    - machine-1\n", "").replace("  : - machine-0", "  : []");
     assert_eq!(first(&pins_gone).name, "mysql");
     assert_eq!(
         first(&pins_gone).namespace,
         format!("application-leadership:{OTHER}"),
-        "over, and not pinned"
+        "expired and not pinned"
     );
 }
 
@@ -171,14 +171,14 @@ fn a_pin_without_a_holder_is_kept() {
 }
 
 #[test]
-fn what_a_cluster_has_comes_back_as_it_was() {
+fn export_then_import_preserves_leases() {
     let mut snapshot = Snapshot::empty();
     let ours = format!("application-leadership:{MODEL}");
     let held = Some(("mysql/0", Duration::from_secs(60), Duration::from_millis(12_345)));
     snapshot.export(&ours, "mysql", held, pins(&["machine-0"]));
     snapshot.export(&ours, "redis", None, pins(&["machine-1"]));
     snapshot.export("default", "not-jujus", held, pins(&[]));
-    // Longer than any lease lasts: it began before the clock did, and keeps what remains.
+    // This TTL exceeds the maximum, so the start is clamped. The remaining time is preserved.
     let odd = Some(("pg/0", Duration::from_secs(200_000), Duration::from_secs(10)));
     snapshot.export(&ours, "pg", odd, pins(&[]));
     let again = Snapshot::read(&snapshot.to_string()).unwrap();
@@ -200,7 +200,7 @@ fn any_key() -> impl Strategy<Value = Key> {
     })
 }
 
-/// Whatever may stand in a name, and whatever YAML would take for something else.
+/// Arbitrary names, including some that look like YAML syntax or other types.
 fn any_text() -> impl Strategy<Value = String> {
     let odd = prop::sample::select(vec![
         "no", "12", "~", "- a", "? b", ": c", "a: b", "a #b", "'", "\"", "{}", "[]", "&x", "\\n",
@@ -210,7 +210,7 @@ fn any_text() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn every_snapshot_is_read_as_it_was_written(
+    fn any_snapshot_round_trips(
         entries in btree_map(any_key(), (any_text(), 0..1_000_000_000_000_i64, any::<i64>()), 0..6),
         pinned in btree_map(any_key(), btree_set(any_text(), 1..4), 0..4),
         now in 0..1_000_000_000_000_i64,

@@ -1,11 +1,11 @@
-//! Juju's wire, as Juju's own load tool speaks it: a connection a holder, each logged in as the one agent of the command line, whatever
-//! holder it claims for; claims that are extends too; and a block until the lease is released.
+//! The load target for Juju's API. As in Juju's own load tool, each holder has a connection, and
+//! all connections log in as the same agent. A repeated claim extends the lease.
 //!
-//! Unlike that tool: a login that is told `try again` is made again on the same connection, after pauses that grow; an operation that
-//! timed out is repeated, and ends no holder; and a holder whose server is gone goes to the next.
+//! Unlike that tool, this one recovers from errors. It retries a throttled login on the same
+//! connection with backoff, repeats an operation that timed out, and fails over to the next server.
 //!
-//! There are no tokens on this wire: every grant has the same, [`NO_TOKEN`], and the verdict judges none. A holder counts its belief
-//! from before the claim was sent, for as long as surely fits into the duration on the leaders' clock.
+//! Juju has no fencing tokens, so every grant gets [`NO_TOKEN`] and tokens are not checked. A
+//! holder's belief starts before the claim is sent, and is shortened to allow for clock drift.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,24 +19,25 @@ use crate::history::Nanos;
 use crate::target::{Attempt, Granted, No, Seat, Session, Target};
 use crate::workload::Share;
 
-/// What stands for the token where there is none.
+/// The placeholder for a grant's token.
 pub(crate) const NO_TOKEN: u64 = 0;
-/// How long a holder waits for an answer to a claim: longer than Juju's own manager tries, so that what it took is measured.
+/// The timeout of a claim. It exceeds the retry period of Juju's lease manager, so that slow claims
+/// are measured.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(90);
-/// How often a login is made on one connection, and the pause before the second: each one after is twice as long.
+/// Login attempts per connection. The pause between them starts at `LOGIN_PAUSE` and doubles.
 const LOGINS: u32 = 5;
 const LOGIN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Connections to the servers of a share.
+/// Opens the connections of one worker.
 pub(crate) struct Juju {
     endpoints: Vec<Endpoint>,
     login: Login,
-    /// Where the CA's file cannot be used, connecting says so.
+    /// An invalid CA file is reported when connecting.
     connector: Result<TlsConnector, String>,
 }
 
 impl Juju {
-    /// Connections for the holders of this share. Endpoints were checked where they were read.
+    /// The endpoints have already been validated.
     pub(crate) fn new(share: &Share, login: Login) -> Juju {
         let ca: Option<PathBuf> = share.trust.clone().map(|trust| trust.ca);
         Juju {
@@ -55,11 +56,13 @@ impl Juju {
                 Err(fault) => return Err(fault.to_string()),
             }
         }
-        Err(format!("try again, {LOGINS} times: the server limits how many agents log in a second"))
+        Err(format!(
+            "the login was rejected {LOGINS} times with \"try again\": the server limits the rate of logins"
+        ))
     }
 }
 
-/// Doubled each time, and longer by up to a half, so that those who were turned away together do not come together.
+/// Exponential backoff with up to 50% jitter, so that rejected holders do not retry together.
 fn login_pause(tries: u32, seat: &Seat) -> Duration {
     // A multiplicative hash: neighbours land far apart.
     let spread = seat.number.wrapping_mul(2_654_435_769) >> 16;
@@ -90,12 +93,13 @@ pub(crate) struct OneAgent {
 }
 
 impl OneAgent {
-    /// A run that ends says whose claim it was, and what to do: Juju's own words say neither.
+    /// Adds the lease, the holder and a remedy to a fatal error. Juju's message has none of them.
     fn explained(&self, no: No) -> No {
         let No::Wrong { why } = no else { return no };
         let remedy = match why.as_str() {
             "permission denied" => {
-                ": log in as that holder's unit (--unit), or have a server for load tests allow any, with --load-test-any-holder"
+                ": log in as that holder's unit (--unit), or start a test server with \
+                 --load-test-any-holder"
             }
             _ => "",
         };
@@ -113,7 +117,7 @@ impl OneAgent {
 }
 
 impl Session for OneAgent {
-    // Juju knows a holder by its name, so that a claim repeated is the same claim.
+    // Juju identifies a holder by name, so a retry is the same request.
     async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
         self.ask().await
     }
@@ -131,7 +135,7 @@ impl Session for OneAgent {
     }
 }
 
-/// Until when a holder may believe that claimed so long, before it sent.
+/// When the belief ends for a claim that was sent at `sent`.
 fn until(sent: Nanos, ttl_ms: u64) -> Nanos {
     sent.plus(Duration::from_nanos(surely_within(Ttl::from_millis(ttl_ms)).as_nanos()))
 }
@@ -162,8 +166,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn belief_counts_from_before_the_claim_and_is_shorter_than_its_duration() {
-        // As `hold_ms` of 15 s is: 15,000 * 990 / 1,010.
+    fn belief_allows_for_clock_drift() {
+        // The same as `hold_ms` for 15 s: 15,000 * 990 / 1,010.
         assert_eq!(until(Nanos(7), 15_000).since(Nanos(7)).as_millis(), 14_702);
     }
 
@@ -181,6 +185,6 @@ mod tests {
         assert_eq!(login_pause(3, &seat(1)), first * 8);
         let all: std::collections::BTreeSet<_> =
             (0..100).map(|number| login_pause(0, &seat(number))).collect();
-        assert!(all.len() > 20, "a hundred holders come at {} times", all.len());
+        assert!(all.len() > 20, "100 holders have only {} distinct pauses", all.len());
     }
 }

@@ -1,4 +1,5 @@
-//! What an operator may set of the Juju door. The names are Juju's own, with `_` for `-`, so that each has one in the environment.
+//! The settings of the Juju front end. They use Juju's names, with `_` instead of `-` so that they
+//! also work as environment variables.
 
 use std::time::Duration;
 
@@ -6,35 +7,35 @@ use super::error::ConfigError;
 use super::raw::Raws;
 use super::value;
 
-/// The Juju door's settings.
+/// The settings of the Juju front end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Juju {
-    /// Whether there is such a door.
+    /// Whether Juju's API is served.
     pub enabled: bool,
-    /// Any agent may claim for any holder: for load tools alone, and with `--dev` alone.
+    /// Lets any agent claim for any holder. Only for load tests, and requires `--dev`.
     pub load_test_any_holder: bool,
-    /// An agent that does not ping for so long is gone.
+    /// An agent is disconnected after this time without a ping.
     pub ping_timeout: Duration,
     /// How agents' logins are throttled.
     pub throttle: Throttle,
 }
 
-/// How agents' logins are throttled; users never are.
+/// The limits on agents' logins. They do not apply to users.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Throttle {
-    /// Juju 2.7's way: logins that may come at once; 0 is any number.
+    /// The burst size of the token bucket, as in Juju 2.7. 0 means unlimited.
     pub ratelimit_max: u32,
-    /// And how often one more may.
+    /// The time in which the bucket gains one login.
     pub ratelimit_rate: Duration,
-    /// Juju 2.5's way: logins under way at a time; 0 is any number.
+    /// The maximum number of concurrent logins, as in Juju 2.5. 0 means unlimited.
     pub login_rate_limit: u32,
-    /// Each of them takes at least so long,
+    /// The minimum delay of a login, if `login_rate_limit` is set.
     pub login_min_pause: Duration,
-    /// and at most so long.
+    /// The maximum delay of a login, if `login_rate_limit` is set.
     pub login_max_pause: Duration,
-    /// How long one too many waits before it is told to try again.
+    /// The delay before a login over `login_rate_limit` is rejected.
     pub login_retry_pause: Duration,
 }
 
@@ -59,7 +60,7 @@ impl Juju {
         }
     }
 
-    /// Each login's pause is drawn between two others.
+    /// Checks that the minimum pause does not exceed the maximum.
     pub(super) fn check_pauses(&self, raws: &Raws) -> Result<(), ConfigError> {
         let Throttle { login_min_pause: min, login_max_pause: max, .. } = self.throttle;
         if min <= max {
@@ -72,11 +73,11 @@ impl Juju {
                 raws.from("juju.agent_login_min_pause"),
                 raws.from("juju.agent_login_max_pause"),
             ),
-            why: "each login's pause is drawn between the two",
+            why: "each login pauses for a random time between the two",
         })
     }
 
-    /// A load test's freedom is for `--dev` alone.
+    /// Checks that `load_test_any_holder` is used only with `--dev`.
     pub(super) fn check_load_test(&self, raws: &Raws, dev: bool) -> Result<(), ConfigError> {
         if !self.load_test_any_holder || dev {
             return Ok(());
@@ -87,7 +88,7 @@ impl Juju {
                 "juju.load_test_any_holder is true{}, and --dev is not given",
                 raws.from("juju.load_test_any_holder")
             ),
-            why: "with it any agent may take any other's lease: it is for load tools, on this machine alone",
+            why: "it lets any agent take any other agent's lease, so it is only for local load tests",
         })
     }
 }
@@ -101,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_shut_and_throttled_as_jujus_is_unless_somebody_says_otherwise() {
+    fn defaults_match_juju_and_can_be_overridden() {
         let juju = of("listen = \"127.0.0.1:0\"").unwrap().juju;
         assert!(!juju.enabled && !juju.load_test_any_holder);
         assert_eq!(juju.ping_timeout.as_secs(), 180);
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_out_of_bounds_says_what_is_wanted() {
+    fn invalid_values_name_the_valid_range() {
         let cases = [
             ("agent_ratelimit_max = -1", "a whole number from 0 to 1000000"),
             ("agent_ratelimit_max = 1.5", "a whole number from 0 to 1000000"),
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_open_it_and_let_a_load_test_do_as_it_likes_with_dev() {
+    fn flags_enable_juju_and_any_holder() {
         let flags = Flags { dev: true, juju: true, load_test_any_holder: true, ..Flags::default() };
         let juju = Config::load_with(&flags, &|_| None).unwrap().juju;
         assert!(juju.enabled && juju.load_test_any_holder);

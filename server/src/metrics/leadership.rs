@@ -1,4 +1,4 @@
-//! When the workers of this member started, and how often: they start with the process, or with its lead.
+//! Tracks this member's leadership changes, for the metrics and Juju's engine report.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,8 +6,8 @@ use juju::introspection::History;
 
 use crate::tls;
 
-/// What is remembered. Whoever looks at the member's status now and then tells it here; a lead that came and went between two looks
-/// is not counted.
+/// The tracker is updated by polling. It misses a leadership that starts and ends between two
+/// polls.
 #[derive(Debug)]
 pub(crate) struct LeadershipTracker(Mutex<History>);
 
@@ -18,7 +18,7 @@ impl LeadershipTracker {
         LeadershipTracker(Mutex::new(History { began, changed, changes: 0, leads: 0, is_leading: false }))
     }
 
-    /// Takes in whether this member leads.
+    /// Records whether this member leads, and returns the history.
     pub(crate) fn look(&self, is_leading: bool) -> History {
         let mut history = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if history.is_leading != is_leading {
@@ -42,7 +42,7 @@ mod tests {
     use super::LeadershipTracker;
 
     #[test]
-    fn each_change_of_the_lead_is_counted_once() {
+    fn each_leadership_change_is_counted_once() {
         let workers = LeadershipTracker::new();
         assert_eq!((workers.look(false).changes, workers.look(false).leads), (0, 0));
         workers.look(true);

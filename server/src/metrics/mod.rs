@@ -1,7 +1,7 @@
-//! How a member is, as numbers for Prometheus: those that it knows anyway, read when they are asked for.
+//! The member's metrics in Prometheus's text format. They are read from its status on request.
 //!
-//! Where Juju counts the same, the name is Juju's; what only we have begins with `tenure_`. Nothing here has a label of a lease's or a
-//! holder's name: the number of series does not grow with what is held.
+//! Metrics that Juju also has use Juju's names, and the others start with `tenure_`. No label
+//! contains a lease or holder name, so the number of series is constant.
 
 mod leadership;
 
@@ -12,18 +12,17 @@ use replica::Status;
 
 pub(crate) use leadership::LeadershipTracker;
 
-/// All that is told.
+/// The sources of all metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
-    /// How the member is.
     pub(crate) status: Status,
-    /// How often its part changed.
+    /// This member's leadership changes.
     pub(crate) history: History,
-    /// Logins of Juju's agents that are under way, where the door is open.
+    /// Juju logins in progress, if Juju's API is enabled.
     pub(crate) logins: Option<u32>,
 }
 
-/// Whether a number can fall.
+/// The Prometheus metric type.
 #[derive(Clone, Copy)]
 enum Kind {
     Counter,
@@ -42,21 +41,16 @@ impl Metrics {
                 "juju_raft_state_follower",
                 Kind::Counter,
                 whole(follows + 1),
-                "Times that this member began to follow, the start among them.",
+                "Times this member became a follower, including at startup.",
             ),
             (
                 "juju_raft_state_leader",
                 Kind::Counter,
                 whole(history.leads),
-                "Times that this member took the lead.",
+                "Times this member became the leader.",
             ),
-            ("tenure_acquires", Kind::Gauge, whole(status.acquires), "Acquires that are not answered."),
-            (
-                "tenure_commands_queued",
-                Kind::Gauge,
-                whole(status.queued),
-                "Commands that are in no batch yet.",
-            ),
+            ("tenure_acquires", Kind::Gauge, whole(status.acquires), "Pending acquires."),
+            ("tenure_commands_queued", Kind::Gauge, whole(status.queued), "Commands waiting for a batch."),
             (
                 "tenure_lease_clock_skipped_seconds",
                 Kind::Counter,
@@ -68,29 +62,34 @@ impl Metrics {
                 "tenure_raft_applied_index",
                 Kind::Counter,
                 whole(status.applied),
-                "The last entry that is applied here.",
+                "Index of the last entry that this member applied.",
             ),
-            ("tenure_raft_last_index", Kind::Gauge, whole(status.last), "The last entry of the log here."),
+            (
+                "tenure_raft_last_index",
+                Kind::Gauge,
+                whole(status.last),
+                "Index of the last entry in this member's log.",
+            ),
             ("tenure_raft_leads", Kind::Gauge, yes(status.leads), "Whether this member leads."),
             ("tenure_raft_term", Kind::Counter, whole(status.term), "The term."),
             (
                 "tenure_reads",
                 Kind::Counter,
                 whole(status.reads),
-                "Reads that took a word of the leader's, since the start.",
+                "Linearizable reads, each of which needed confirmation from the leader.",
             ),
-            ("tenure_serving", Kind::Gauge, yes(status.serving), "Whether this member serves."),
+            ("tenure_serving", Kind::Gauge, yes(status.serving), "Whether this member serves requests."),
             (
                 "tenure_unsynced_seconds",
                 Kind::Gauge,
                 seconds(status.unsynced_for),
-                "How long the oldest record waits for its sync.",
+                "Age of the oldest unsynced log record.",
             ),
-            ("tenure_waits", Kind::Gauge, whole(status.waits), "Waits that are not answered."),
-            ("tenure_watches", Kind::Gauge, whole(status.watches), "Watches that go on."),
+            ("tenure_waits", Kind::Gauge, whole(status.waits), "Pending waits."),
+            ("tenure_watches", Kind::Gauge, whole(status.watches), "Active watches."),
         ];
         if let Some(logins) = logins {
-            let help = "Logins of Juju's agents that are under way.";
+            let help = "Logins of Juju agents in progress.";
             all.insert(0, ("juju_apiserver_active_login_attempts", Kind::Gauge, f64::from(*logins), help));
         }
         all
@@ -117,7 +116,7 @@ mod tests {
     use super::{LeadershipTracker, Metrics};
 
     #[test]
-    fn each_number_has_its_name_its_kind_and_its_meaning() {
+    fn metrics_match_the_golden_file() {
         let workers = LeadershipTracker::new();
         workers.look(true);
         workers.look(false);

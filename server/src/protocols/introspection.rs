@@ -1,8 +1,9 @@
-//! What operators of Juju's controllers ask for, at the paths that they know, with the words that they are answered.
+//! The HTTP handlers for `/metrics` and for the reports of [`juju::introspection`]. As in Juju,
+//! each path is also served under `/introspection`.
 //!
-//! The same is at `/introspection/…`, where Juju's own API server has it. Who may do it is asked of the one rule: the engine report is
-//! the cluster's, the leases are every namespace's, and a lease is revoked as any operator's revoke is, at once: its holder may believe
-//! in it for as long as it had left, as in Juju.
+//! The engine report and the metrics require access to the cluster. The lease report requires
+//! access to all namespaces. A revoke is immediate, as in Juju, so the holder may still believe in
+//! the lease for its remaining time.
 
 use std::convert::Infallible;
 
@@ -24,12 +25,12 @@ use crate::service::clean;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const NUMBERS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
-/// Why a lease was revoked, in its history.
+/// The reason that is stored in the lease's history.
 const WHY: &str = "revoked over /leases/revoke";
-/// How long a revoke may take, as Juju waits for it.
+/// The timeout of a revoke, which is the same as Juju's.
 const REVOKED_WITHIN_MS: u64 = 15_000;
 
-/// How the workers of this member are: Juju's engine report, YAML behind a line of title.
+/// Get the state of this member as a Juju engine report: a title line, followed by YAML.
 #[utoipa::path(
     get, path = "/depengine", tag = "member",
     responses(
@@ -47,11 +48,11 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, asking: Aski
     ([(header::CONTENT_TYPE, TEXT)], engine.to_string()).into_response()
 }
 
-/// How this member is, as numbers for Prometheus.
+/// Get this member's metrics in Prometheus's text format.
 #[utoipa::path(
     get, path = "/metrics", tag = "member",
     responses(
-        (status = 200, description = "The numbers", content_type = "text/plain"),
+        (status = 200, description = "The metrics", content_type = "text/plain"),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
@@ -65,12 +66,12 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, asking: Asking
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }
 
-/// Who holds what of Juju's leases, as this member has them: YAML.
+/// List Juju's leases as YAML, from this member's local state.
 #[utoipa::path(
     get, path = "/leases", tag = "member",
     params(
-        ("model" = Option<String>, Query, description = "Only models whose uuid has this in it"),
-        ("app" = Option<Vec<String>>, Query, description = "Only applications whose name has one of these in it, at most 64 of them; then no controllers' leases"),
+        ("model" = Option<String>, Query, description = "Only models whose UUID contains this text"),
+        ("app" = Option<Vec<String>>, Query, description = "Only applications whose name contains one of these texts (at most 64); omits controller leases"),
     ),
     responses(
         (status = 200, description = "The leases", content_type = "text/plain"),
@@ -88,7 +89,7 @@ pub(super) async fn leases(asking: Asking, uri: Uri) -> Response {
         Err(error) => return problem(error),
     };
     let page = LeasesPage::first(wanted);
-    // A part at a time: the client's reading sets the pace, however many leases there are.
+    // Stream one page at a time, at the speed at which the client reads.
     let text = stream::unfold(page, move |mut page| {
         let text = (!page.is_done()).then(|| asking.service.leases_page(&mut page));
         async move { text.map(|text| (Ok::<_, Infallible>(Bytes::from(text)), page)) }
@@ -103,17 +104,15 @@ fn wanted(uri: &Uri) -> Result<Wanted, Problem> {
             "model" => wanted.model = value,
             "app" if wanted.apps.len() == LEASES_APPS_MAX => {
                 let message = format!(
-                    "the query is wrong: app is there more than {LEASES_APPS_MAX} times, the limit: ask several times, or for parts that \
-                     more names have"
+                    "invalid query: app appears more than {LEASES_APPS_MAX} times, the limit; send \
+                     several requests, or use substrings that match more names"
                 );
                 return Err(Problem::new(Code::BadRequest, message).in_field("app"));
             }
             "app" => wanted.apps.push(value),
             _ => {
-                let message = format!(
-                    "the query is wrong: unknown parameter `{}`; there are model and app",
-                    clean(&field)
-                );
+                let message =
+                    format!("invalid query: unknown parameter `{}`; use model or app", clean(&field));
                 return Err(Problem::new(Code::BadRequest, message).in_field(clean(&field)));
             }
         }
@@ -124,25 +123,25 @@ fn wanted(uri: &Uri) -> Result<Wanted, Problem> {
 fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
     let query = Query::<Vec<(String, String)>>::try_from_uri(uri);
     query.map(|Query(pairs)| pairs).map_err(|rejection| {
-        Problem::new(Code::BadRequest, format!("the query is wrong: {}", clean(&rejection.body_text())))
+        Problem::new(Code::BadRequest, format!("invalid query: {}", clean(&rejection.body_text())))
     })
 }
 
-/// Revoke a lease of Juju's, at once: a form, in the body or in the query.
+/// Revoke a Juju lease immediately. The parameters may be in a form body or in the query.
 #[utoipa::path(
     post, path = "/leases/revoke", tag = "operator",
     params(
-        ("model" = String, Query, description = "The model's uuid"),
-        ("lease" = Option<String>, Query, description = "The application; of a singular lease the entity, and the model where none is given"),
-        ("ns" = Option<String>, Query, description = "application-leadership, where none is given, or singular-controller"),
+        ("model" = String, Query, description = "The model's UUID"),
+        ("lease" = Option<String>, Query, description = "The application, or the entity of a singular lease (default: the model)"),
+        ("ns" = Option<String>, Query, description = "application-leadership (default) or singular-controller"),
     ),
     responses(
-        (status = 200, description = "It is revoked, in Juju's words", content_type = "text/plain"),
-        (status = 400, description = "What is missing, or that nobody holds it, in Juju's words", content_type = "text/plain"),
+        (status = 200, description = "The lease was revoked", content_type = "text/plain"),
+        (status = 400, description = "A parameter is missing, or the lease is not held", content_type = "text/plain"),
         (status = 401, description = "`unauthenticated`", body = ErrorBody),
         (status = 403, description = "`forbidden`", body = ErrorBody),
-        (status = 405, description = "It takes a POST", content_type = "text/plain"),
-        (status = 503, description = "Surely not done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
+        (status = 405, description = "The method is not POST", content_type = "text/plain"),
+        (status = 503, description = "Nothing was done: `overloaded`, `late`, `behind`, `no_leader`, `stopping`, `disk_full`", body = ErrorBody),
         (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
     )
 )]
@@ -162,18 +161,18 @@ pub(super) async fn revoke(asking: Asking, uri: Uri, headers: HeaderMap, body: B
     }
 }
 
-/// Every other method there.
+/// Rejects methods other than POST with Juju's message.
 pub(super) async fn revoke_is_a_post(method: Method, _: Request) -> Response {
     let words = format!("revoking a lease requires a POST request, got \"{}\"", clean(method.as_str()));
     said(StatusCode::METHOD_NOT_ALLOWED, &words)
 }
 
-/// One line, as Juju answers.
+/// A response with one line of plain text.
 fn said(status: StatusCode, words: &str) -> Response {
     (status, [(header::CONTENT_TYPE, TEXT)], format!("{words}\n")).into_response()
 }
 
-/// The form's fields: of the body first, as Go reads them.
+/// The form's fields. As in Go, those in the body come before those in the query.
 fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, String)>, Problem> {
     let is_form = headers
         .get(header::CONTENT_TYPE)
@@ -184,7 +183,7 @@ fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, Str
             let wrong = |_| {
                 Problem::new(
                     Code::BadRequest,
-                    "the form is wrong: fields are NAME=VALUE, percent-encoded, with & between",
+                    "invalid form: send percent-encoded NAME=VALUE fields, separated by &",
                 )
             };
             pairs(&in_body.map_err(wrong)?)?
@@ -195,13 +194,13 @@ fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, Str
     Ok(fields)
 }
 
-/// Revokes the grant that there is now, and no other; false where there is none.
+/// Revokes the current grant, and never a later one. Returns false if the lease is not held.
 async fn take_away(asking: &Asking, lease: &RevokeForm) -> Result<bool, Problem> {
     if !is_model_uuid(&lease.model) {
         return Ok(false);
     }
     let (namespace, name) = (lease.namespace.of_model(&lease.model), lease.name.clone());
-    // Before it is looked whether there is anything to take away: that is told to nobody else.
+    // Authorize first, so that an unauthorized caller cannot learn whether the lease is held.
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
     asking.service.permit(&asking.caller, Verb::Revoke, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };

@@ -1,4 +1,5 @@
-//! The doors: one port, one router, one folder or file a door. Each turns what it hears into calls of the service.
+//! The front ends of the client port: HTTP, sessions and Juju. They share one router, and translate
+//! requests into calls of the service.
 
 mod backup;
 mod body;
@@ -36,13 +37,13 @@ pub(crate) use session::{Going, Registry, Times};
 
 use crate::service::Service;
 
-/// What every door needs.
+/// The state that all handlers share.
 #[derive(Clone)]
 pub(crate) struct RouterState {
     pub(crate) service: Arc<Service>,
     pub(crate) sessions: Arc<Registry>,
     pub(crate) times: Times,
-    /// The Juju door, where it is open.
+    /// `None` if Juju's API is disabled.
     pub(crate) juju: Option<Arc<juju::Hall>>,
     /// Turns true when the member begins to stop.
     pub(crate) stop: tokio::sync::watch::Receiver<bool>,
@@ -54,7 +55,7 @@ impl FromRef<RouterState> for Arc<Service> {
     }
 }
 
-/// Every path of the client port, for those who may ask by one of `names`.
+/// The routes of the client port. `names` restricts the host names that requests may use.
 pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
     let juju = if protocols.juju.is_some() { juju::routes() } else { Router::new() };
     Router::new()
@@ -94,7 +95,7 @@ pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
         .fallback(http::not_found)
         .method_not_allowed_fallback(http::method_not_allowed)
         .layer(from_fn_with_state(protocols.clone(), identify::identify))
-        // Behind that layer: Juju's clients say who they are once they are connected.
+        // Merged after the authentication layer, because Juju's clients log in after connecting.
         .merge(juju)
         .layer(from_fn_with_state(protocols.clone(), extra::guard))
         .layer(DefaultBodyLimit::max(lease::FRAME_BYTES_MAX))
@@ -102,7 +103,7 @@ pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
         .with_state(protocols)
 }
 
-/// Its other methods are refused in Juju's words.
+/// Rejects other methods with Juju's message.
 fn revoke_route() -> MethodRouter<RouterState> {
     post(introspection::revoke).fallback(introspection::revoke_is_a_post)
 }

@@ -1,5 +1,4 @@
-//! What the service tells of itself: who it is, how it is, its workers, and Juju's leases as this member has them. Nothing here waits
-//! for anybody.
+//! The member's identity, status, metrics and reports. All come from local state, without waiting.
 
 use std::sync::atomic::Ordering;
 
@@ -9,11 +8,11 @@ use replica::Status;
 use super::Service;
 use crate::metrics::Metrics;
 
-/// Leases of one look into the table, which is locked meanwhile.
+/// Leases per page. The table is locked while a page is read.
 const LOOK: usize = 250;
 
 impl Service {
-    /// Which member of which cluster this is: the cluster, then the member.
+    /// The cluster id and the member id.
     pub(crate) fn identity(&self) -> (u128, u64) {
         (self.cluster, self.welcome.member)
     }
@@ -23,17 +22,17 @@ impl Service {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// How the member is.
+    /// The member's status.
     pub(crate) fn status(&self) -> Status {
         self.backend.status()
     }
 
-    /// Whether newcomers are to be let in one by one, because so much is asked by those who are in.
+    /// Whether the load is so high that new connections must be paced.
     pub(crate) fn is_pressed(&self) -> bool {
         self.backend.is_pressed()
     }
 
-    /// How the workers are.
+    /// The data for Juju's engine report.
     pub(crate) fn engine(&self) -> Engine {
         let status = self.status();
         Engine {
@@ -47,20 +46,22 @@ impl Service {
         }
     }
 
-    /// The numbers that this member knows; of logins, the door knows.
+    /// The member's metrics. `logins` comes from the Juju front end.
     pub(crate) fn metrics(&self, logins: Option<u32>) -> Metrics {
         let status = self.status();
         Metrics { history: self.workers.look(status.leads), status, logins }
     }
 
-    /// Takes in whether this member leads, for the history of its workers; and what is stored under old spellings. Called all the time.
+    /// Records leadership changes, and refreshes the cache of names stored in older spellings.
+    /// Called periodically.
     pub(crate) fn look_at_lead(&self, status: &Status) {
         self.look_whether_level();
         self.copy_namespaces();
         self.workers.look(status.leads);
     }
 
-    /// The next part of the text of Juju's leases. The table is locked while they are read, and not while they are chosen and written.
+    /// Formats the next page of Juju's lease report. Filtering and formatting happen outside the
+    /// table's lock.
     pub(crate) fn leases_page(&self, page: &mut LeasesPage) -> String {
         let (after, mut seen) = (page.after(), None);
         self.backend.look(&mut |table, at| {

@@ -1,4 +1,4 @@
-//! What is written, and what is made of answers: those of the reference, to the letter.
+//! Tests requests and responses against Juju's exact wire format.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn frame(text: &str) -> Frame {
 }
 
 #[test]
-fn asks_are_written_as_jujus_own_agents_write_them() {
+fn requests_match_jujus_format() {
     let login =
         Login { model: MODEL.to_owned(), unit: "ubuntu-lite/0".to_owned(), password: "sesame".to_owned() };
     assert_eq!(
@@ -52,7 +52,7 @@ fn whole_seconds_are_floats_too() {
 }
 
 #[test]
-fn an_answer_without_an_error_is_done() {
+fn response_without_error_is_success() {
     for text in [
         r#"{"request-id":3,"response":{"results":[{}]}}"#,
         r#"{"request-id":3,"response":{}}"#,
@@ -65,7 +65,7 @@ fn an_answer_without_an_error_is_done() {
 }
 
 #[test]
-fn every_error_means_what_a_holder_does_next() {
+fn errors_are_classified() {
     let item = |message: &str, code: &str| {
         let error = json!({"message": message, "code": code});
         json!({"request-id": 1, "response": {"results": [{"error": error}]}}).to_string()
@@ -105,7 +105,7 @@ fn every_error_means_what_a_holder_does_next() {
 }
 
 #[test]
-fn a_login_is_good_for_the_model_that_was_asked_for_alone() {
+fn login_must_be_for_the_requested_model() {
     let text = |tag: &str| {
         json!({"request-id": 1, "response": {"model-tag": tag, "controller-tag": "controller-x",
             "server-version": "2.5.1", "facades": [{"name": "Pinger", "versions": [1]}],
@@ -114,7 +114,7 @@ fn a_login_is_good_for_the_model_that_was_asked_for_alone() {
     };
     assert_eq!(frame(&text(&format!("model-{MODEL}"))).logged_in(MODEL), Ok(()));
     let other = frame(&text("model-other")).logged_in(MODEL).unwrap_err();
-    assert_eq!(other.to_string(), "it is the model model-other");
+    assert_eq!(other.to_string(), "logged in to the wrong model: model-other");
     assert!(matches!(other.classify(), Failure::Invalid(_)));
     let denied = r#"{"request-id":1,"error":"invalid entity name or password","error-code":"unauthorized access","response":{}}"#;
     assert_eq!(frame(denied).logged_in(MODEL).unwrap_err().to_string(), "invalid entity name or password");

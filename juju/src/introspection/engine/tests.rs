@@ -1,4 +1,4 @@
-//! Reports against their goldens. `UPDATE_GOLDENFILES=1` writes them anew; read the diff as if someone else had written it.
+//! Compares reports with golden files. `UPDATE_GOLDENFILES=1` rewrites them; review the diff.
 
 use std::path::Path;
 
@@ -41,7 +41,7 @@ pub(in super::super) fn assert_golden(name: &str, found: &str) {
         std::fs::write(&path, found).unwrap();
     }
     let golden = std::fs::read_to_string(&path).unwrap();
-    assert_eq!(found, golden, "{name}: UPDATE_GOLDENFILES=1 writes it anew");
+    assert_eq!(found, golden, "{name}: set UPDATE_GOLDENFILES=1 to rewrite it");
 }
 
 #[test]
@@ -52,13 +52,13 @@ fn a_leader_runs_all_workers() {
 }
 
 #[test]
-fn on_a_follower_the_leaders_workers_are_stopped_in_jujus_words() {
+fn follower_reports_leader_workers_as_stopped() {
     let status = Status { member: 2, leader: Some(1), serving: true, ..Status::default() };
     assert_golden("follower.txt", &engine(status).to_string());
 }
 
 #[test]
-fn without_a_leader_nobody_is_served_and_the_report_says_so() {
+fn report_shows_a_missing_leader() {
     let status = Status { member: 2, trouble: Some(Unavailable::NoLeader), ..Status::default() };
     assert_golden("no_leader.txt", &engine(status).to_string());
 }
@@ -69,7 +69,7 @@ fn states_are_those_of_juju() {
     assert_eq!(
         state(Status { member: 4, ..Status::default() }),
         "Follower",
-        "one without a vote is no candidate"
+        "a non-voter is never a candidate"
     );
     assert_eq!(state(Status { member: 1, leader: Some(1), ..Status::default() }), "Candidate");
     let stopping = Engine { is_stopping: true, ..engine(Status::default()) };
@@ -86,7 +86,7 @@ fn a_full_disk_is_rafts_error() {
 }
 
 #[test]
-fn a_time_ago_is_told_as_people_tell_it() {
+fn age_uses_the_largest_unit() {
     let ago = |millis| Ago(Ttl::from_millis(millis)).to_string();
     let told = [0, 999, 1_000, 59_999, 60_000, 3_599_999, 7_200_000].map(ago);
     assert_eq!(

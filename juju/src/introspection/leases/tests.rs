@@ -1,4 +1,4 @@
-//! Juju's leases as text, against goldens; and a page at a time as all at once.
+//! Tests the format, paging and filters of the lease report.
 
 use lease::{GrantView, Holder, Instance, Key, LeaseView, Name, Namespace, Seq, Time, Token, Ttl};
 
@@ -30,7 +30,7 @@ fn at(millis: u64) -> Time {
     Time::ZERO.after(Ttl::from_millis(millis))
 }
 
-/// A table's leases in the order of their keys, with what is none of Juju's between them.
+/// Juju's leases mixed with others, in key order.
 fn table() -> Vec<LeaseView> {
     let models = |model: &str| format!("application-leadership:{model}");
     let controllers = |model: &str| format!("singular-controller:{model}");
@@ -63,7 +63,7 @@ fn text(wanted: &Wanted, page: usize) -> String {
             table.iter().filter(|view| Some(&view.key) > after.as_ref()).take(page).cloned().collect();
         text += &all.take(&views, views.len() < page, at(NOW));
     }
-    panic!("it has no end: {text}");
+    panic!("the report does not end: {text}");
 }
 
 fn wanted(model: &str, apps: &[&str]) -> Wanted {
@@ -71,12 +71,12 @@ fn wanted(model: &str, apps: &[&str]) -> Wanted {
 }
 
 #[test]
-fn leases_are_told_in_jujus_words() {
+fn report_matches_the_golden_file() {
     assert_golden("leases.yaml", &text(&Wanted::default(), 250));
 }
 
 #[test]
-fn a_page_at_a_time_is_as_all_at_once() {
+fn page_size_does_not_change_the_report() {
     for wanted in [Wanted::default(), wanted("8e6e", &[]), wanted("", &["sql"])] {
         let all = text(&wanted, 250);
         for page in 1..12 {
@@ -86,12 +86,12 @@ fn a_page_at_a_time_is_as_all_at_once() {
 }
 
 #[test]
-fn parts_of_names_choose_and_an_application_hides_the_controllers() {
+fn filters_match_substrings() {
     let of_b = text(&wanted("cafe", &[]), 250);
     assert!(of_b.starts_with("model-leases:\n  f00dcafe"), "{of_b}");
     assert_eq!(of_b.matches("holder:").count(), 1, "{of_b}");
     let of_sql = text(&wanted("", &["sql", "nothing"]), 250);
     assert!(!of_sql.contains("controller-leases") && !of_sql.contains("no/12"), "{of_sql}");
     assert_eq!(of_sql.matches("holder:").count(), 2, "{of_sql}");
-    assert_eq!(text(&wanted("", &["redis"]), 250), "{}\n", "nothing is an empty mapping, as Juju writes it");
+    assert_eq!(text(&wanted("", &["redis"]), 250), "{}\n", "an empty report is an empty mapping");
 }

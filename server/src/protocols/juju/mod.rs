@@ -1,26 +1,16 @@
-//! The Juju door: Juju's agents claim leaderships here as they do of Juju 2.5, over a WebSocket on the client port.
+//! The Juju front end: serves [`juju::apiserver`] over WebSockets on the client port.
 //!
 //! ```text
-//!  /model/UUID/api ─┐                 ┌ Admin (login)          ┌ secretary ─▶ by name ─▶ service
-//!  /api, / ─────────┴▶ connection ──▶ ├ LeadershipService ─────┤
-//!                      a task         ├ Singular ──────────────┘
-//!   ◀── replies, as they come ◀────── ├ LeadershipPinning, UpgradeSeries ─▶ service
-//!                                     └ Pinger
+//!  /model/UUID/api ─┬─▶ Task ─▶ juju::apiserver ─▶ JujuService ─▶ service
+//!  /api, / ─────────┘
 //! ```
 //!
-//! The leases are those of every other door, under the names that [`secretary`] gives them: application `mysql` of model UUID is the lease
-//! `mysql` in the namespace `application-leadership:UUID`. Juju knows a holder by its name, and so does this door: all its claims are of
-//! one instance, [`crate::service::ByName`].
-//!
-//! Promises:
-//! * It is shut unless it is asked for (`juju.enabled`, `--juju`): whoever has no Juju needs no second way in, and this one lets
-//!   strangers as far as a login, where all others turn them away before they can say anything.
-//! * Nothing is done before the login, and nothing of the service beside [`crate::identity::authorize`].
-//! * A client that breaks JSON, does not log in, does not ping or does not read is closed; what it waited for is given up.
-//! * An idle connection is small: as a session's, 1 KiB of read buffer, one timer, no queue. A call in flight has a future of its own,
-//!   so that a slow one delays no other; there are at most [`lease::JUJU_CALLS_MAX`].
-//!
-//! Left out: macaroons, nonces and redirects, for the token is all that is asked; every facade that has nothing to do with leases.
+//! * It is off by default (`juju.enabled`, `--juju`), because it accepts WebSockets from clients
+//!   that have not yet authenticated.
+//! * [`crate::identity::authorize`] checks every operation.
+//! * A client is disconnected if it sends invalid JSON, or fails to log in, ping or read. Its waits
+//!   are cancelled.
+//! * An idle connection holds only a 1 KiB read buffer and one timer.
 
 mod service;
 mod task;
@@ -48,7 +38,7 @@ use crate::config::{Juju, Throttle};
 use service::JujuService;
 use throttle::Turnstile;
 
-/// What all connections of the door share.
+/// The state that all Juju connections share.
 #[derive(Debug)]
 pub(crate) struct Hall {
     settings: Settings,
@@ -56,7 +46,7 @@ pub(crate) struct Hall {
 }
 
 impl Hall {
-    /// The door's, where it is open.
+    /// Returns `None` if Juju's API is disabled.
     pub(crate) fn open(juju: &Juju) -> Option<Arc<Hall>> {
         juju.enabled.then(|| {
             Arc::new(Hall {
@@ -66,25 +56,25 @@ impl Hall {
         })
     }
 
-    /// What an engine report says of the door, by Juju's keys.
+    /// The `api-server` section of the engine report.
     pub(super) fn report(&self) -> Vec<(&'static str, String)> {
         let Throttle { ratelimit_max, ratelimit_rate, .. } = self.turnstile.settings();
         let rate = api::Span(u64::try_from(ratelimit_rate.as_millis()).unwrap_or(u64::MAX));
         vec![("agent-ratelimit-max", ratelimit_max.to_string()), ("agent-ratelimit-rate", rate.to_string())]
     }
 
-    /// How many logins are under way.
+    /// The number of logins in progress.
     pub(super) fn logins(&self) -> u32 {
         self.turnstile.under_way()
     }
 
-    /// Throttles logins so from now on.
+    /// Changes the login limits.
     pub(crate) fn throttle(&self, throttle: &Throttle) {
         self.turnstile.set(throttle.clone());
     }
 }
 
-/// The door's paths. Whoever comes by them has not said who they are: the login asks.
+/// The routes of Juju's API. Clients authenticate after the upgrade, by logging in.
 pub(super) fn routes() -> Router<RouterState> {
     Router::new().route("/model/{uuid}/api", get(open)).route("/api", get(open)).route("/", get(open))
 }
@@ -98,7 +88,7 @@ async fn open(
     permit: Option<Extension<Arc<Permit>>>,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    // Whoever asks for no WebSocket means no Juju.
+    // A request without a WebSocket upgrade is not from a Juju client.
     let (Ok(upgrade), Some(hall)) = (upgrade, protocols.juju.clone()) else { return not_found(uri).await };
     if protocols.service.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();

@@ -19,7 +19,7 @@ use crate::protocols::session::{Going, Place, Told};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{ByName, Service, Waiting, stopping, unanswered};
 
-/// How often it is asked anew where what this member saw was old.
+/// Attempts per claim. A claim is retried if it was based on stale local state.
 const TRIES: usize = 3;
 
 /// The service, bound to one Juju connection.
@@ -171,12 +171,12 @@ impl apiserver::Service for JujuService {
     }
 }
 
-/// Whether what this member saw of the lease was not so any more at the leader.
+/// Whether the leader refused the call because this member's view of the lease was stale.
 fn is_overtaken(problem: &Problem) -> bool {
     matches!(problem.code, Code::Lost | Code::StaleToken | Code::NotYours | Code::Late)
 }
 
-/// A wait that is given up when nobody awaits it any more.
+/// Cancels a wait when dropped.
 struct GivenUp(Waiting);
 
 impl Drop for GivenUp {
@@ -185,7 +185,7 @@ impl Drop for GivenUp {
     }
 }
 
-/// How a connection is told to go: its task is woken, and its calls that wait end.
+/// Asks a connection to close. It wakes the task and ends the pending waits.
 #[derive(Default)]
 pub(super) struct Bell {
     rung: AtomicBool,
@@ -198,9 +198,9 @@ impl Bell {
         self.rung.load(Ordering::Acquire)
     }
 
-    /// Once it is rung.
+    /// Completes when the signal is set.
     pub(super) async fn rings(&self) {
-        // Asked for before the look, so that a ring in between is not missed.
+        // Subscribe before checking, so that a signal in between is not missed.
         let rings = self.calls.notified();
         if !self.is_rung() {
             rings.await;
@@ -210,7 +210,7 @@ impl Bell {
 
 impl Told for Bell {
     fn go(&self, going: &Going) {
-        // Juju has no word for "you may go": who only should stays.
+        // Juju's API has no advisory go-away notice, so that kind is ignored.
         if matches!(going, Going::Must(_) | Going::Now(_) | Going::NoMore) {
             self.rung.store(true, Ordering::Release);
             self.calls.notify_waiters();

@@ -1,4 +1,4 @@
-//! The door in front of a stand-in for the replica: of one that says no, that does not know, that says nothing.
+//! Tests the Juju front end with a fake replica that refuses, times out or never responds.
 
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -91,7 +91,7 @@ impl Agent {
     fn goodbye(&mut self) -> u16 {
         match self.0.read().unwrap() {
             Message::Close(Some(close)) => close.code.into(),
-            other => panic!("no goodbye: {other:?}"),
+            other => panic!("expected a close frame: {other:?}"),
         }
     }
 
@@ -105,15 +105,15 @@ impl Agent {
         self.send(id, "LeadershipService", 2, "ClaimLeadership", &params);
     }
 
-    /// The message and the code that a claim fails with; empty where it does not.
+    /// Claims, and returns the error's message and code. Both are empty on success.
     fn claim(&mut self, unit: &str) -> (String, String) {
         self.send_claim(2, unit);
         failure(&self.next())
     }
 }
 
-/// What a connection costs beside its socket's own: two allocations, of which neither may grow unseen. 2,000 of them under TLS took 7.5 KiB
-/// each, and 9.5 KiB with a wait.
+/// Bounds the two allocations that a connection needs besides its socket. With 2,000 TLS
+/// connections, each uses 7.5 KiB in total, or 9.5 KiB with a wait.
 #[test]
 fn an_idle_connection_is_small() {
     let sizes = (size_of::<task::Task>(), size_of::<Connection<JujuService>>());
@@ -135,7 +135,7 @@ fn refused(refusal: Refusal) -> Answer {
 }
 
 #[test]
-fn what_a_member_cannot_do_is_said_in_jujus_words_and_it_goes_on() {
+fn replica_errors_map_to_juju_errors() {
     let member = Member::start();
     let mut agent = member.unit("mysql/0");
     let timed_out = told("lease operation timed out", "");
@@ -161,7 +161,7 @@ fn what_a_member_cannot_do_is_said_in_jujus_words_and_it_goes_on() {
         member.fake.answer_next(answer);
         assert_eq!(&agent.claim("mysql/0"), expected);
     }
-    // Ten in a row change nothing either.
+    // Repeated errors do not affect the connection.
     for (answer, expected) in
         [(Answer::Unknown, &timed_out), (Answer::Queued { at: Reading::default() }, &denied)]
     {
@@ -174,7 +174,7 @@ fn what_a_member_cannot_do_is_said_in_jujus_words_and_it_goes_on() {
 }
 
 #[test]
-fn a_claim_that_was_overtaken_is_made_anew_from_what_is_there_now() {
+fn overtaken_claim_is_retried() {
     let member = Member::start();
     let mut agent = member.unit("mysql/0");
     for refusal in [Refusal::Late, Refusal::Lost { end: None }] {
@@ -183,9 +183,9 @@ fn a_claim_that_was_overtaken_is_made_anew_from_what_is_there_now() {
     }
 }
 
-// One claim for each connection stays unanswered, as long as a member has to answer it; nothing else waits for that.
+// On each connection, one claim stays pending until its timeout.
 #[test]
-fn a_slow_claim_delays_no_other_call_and_is_answered_in_the_end() {
+fn slow_claim_times_out_without_delaying_other_calls() {
     let member = Member::start();
     let mut agents = ["mysql/0", "mysql/1"].map(|unit| (unit, member.unit(unit)));
     member.fake.fall_silent();
@@ -203,11 +203,11 @@ fn a_slow_claim_delays_no_other_call_and_is_answered_in_the_end() {
         agent.send(9, "Pinger", 1, "Ping", &json!({}));
         assert_eq!(agent.next(), json!({"request-id": 9, "response": {}}));
     }
-    assert_eq!(member.fake.kept().len(), 2, "a claim that may have been made is not made again");
+    assert_eq!(member.fake.kept().len(), 2, "a claim with an unknown outcome is not retried");
 }
 
 #[test]
-fn a_member_that_stops_answers_what_is_under_way_before_it_says_goodbye() {
+fn stopping_member_answers_calls_before_closing() {
     let member = Member::start();
     let (mut claims, mut idle) = (member.unit("mysql/0"), member.unit("mysql/1"));
     member.fake.fall_silent();
@@ -220,7 +220,7 @@ fn a_member_that_stops_answers_what_is_under_way_before_it_says_goodbye() {
     };
     let going = Going::Must("the test ends".into());
     member.sessions.go(&going, going.clone());
-    assert_eq!(idle.goodbye(), 1001, "nothing of it is under way");
+    assert_eq!(idle.goodbye(), 1001, "an idle connection closes immediately");
     (asked.reply)(Answer::Unknown);
     assert_eq!(failure(&claims.next()), told("lease operation timed out", ""));
     assert_eq!(claims.goodbye(), 1001);

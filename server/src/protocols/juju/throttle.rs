@@ -1,14 +1,14 @@
-//! How agents' logins are throttled: in Juju 2.7's way, a bucket of logins that fills at a rate, and, where it is asked for, in 2.5's, so
-//! many at a time and each with a pause. Users are never asked here.
+//! Limits agents' logins with a token bucket, as Juju 2.7 does. Optionally, it also limits and
+//! delays concurrent logins, as Juju 2.5 does. Users are exempt.
 //!
 //! ```text
-//!  login ─▶ bucket ── empty: try again, at once
-//!             └─▶ a place among those under way ── none: a pause, then try again
-//!                    └─▶ a pause drawn between two bounds, in that place ─▶ who is it?
+//!  login ─▶ token bucket ── empty: reject immediately
+//!             └─▶ concurrency limit ── reached: pause, then reject
+//!                    └─▶ random pause ─▶ authenticate
 //! ```
 //!
-//! 2.5 pauses before it takes a place. Here the place is taken first: finding out who comes takes us microseconds, and places that were
-//! held for so long only would bound nothing.
+//! Juju 2.5 pauses before it counts a login. Here the pause counts too: authentication takes only
+//! microseconds, so the limit would otherwise have no effect.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use crate::config::Throttle;
 use crate::rate_limit::{Rate, TokenBucket};
 
-/// The throttle of one member.
+/// The login limiter of one member.
 #[derive(Debug)]
 pub(super) struct Turnstile(Mutex<State>);
 
@@ -27,13 +27,13 @@ struct State {
     under_way: u32,
 }
 
-/// A login that may go on, after `pause`; its place is free again when this is dropped.
+/// Lets a login proceed after `pause`. The login counts as in progress until this is dropped.
 pub(super) struct Passed {
     pub(super) pause: Duration,
     turnstile: Arc<Turnstile>,
 }
 
-/// A login that is to be told, after `pause`, to try again.
+/// The login must be rejected with `try again` after `pause`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TryAgain {
     pub(super) pause: Duration,
@@ -48,17 +48,17 @@ impl Turnstile {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How it throttles.
     pub(super) fn settings(&self) -> Throttle {
         self.state().set.clone()
     }
 
-    /// How many logins are under way.
+    /// The number of logins in progress.
     pub(super) fn under_way(&self) -> u32 {
         self.state().under_way
     }
 
-    /// Throttles so from now on. A bucket that is another begins full; those under way stay.
+    /// Changes the limits. The bucket is refilled if its size or rate changes. Logins in progress
+    /// still count.
     pub(super) fn set(&self, set: Throttle) {
         let mut state = self.state();
         let bucket = |set: &Throttle| (set.ratelimit_max, set.ratelimit_rate);
@@ -68,7 +68,7 @@ impl Turnstile {
         state.set = set;
     }
 
-    /// Lets one login on, or not yet. `chance` places its pause between the two bounds.
+    /// Admits or rejects a login. `chance` selects the pause between its minimum and maximum.
     pub(super) fn pass(self: &Arc<Self>, now: Instant, chance: u32) -> Result<Passed, TryAgain> {
         let mut state = self.state();
         if !state.draw(now) {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_bucket_turns_away_at_once_and_fills_at_its_rate() {
+    fn empty_bucket_rejects_and_refills() {
         let start = Instant::now();
         let turnstile = Turnstile::new(set(10, 0));
         let pass = |after| turnstile.pass(start + Duration::from_millis(after), 0).map(|passed| passed.pause);
@@ -135,11 +135,11 @@ mod tests {
         for _ in 0..10 {
             assert_eq!(pass(60_000), Ok(NONE));
         }
-        assert!(pass(60_000).is_err(), "it holds no more than its most");
+        assert!(pass(60_000).is_err(), "the bucket is capped at its burst size");
     }
 
     #[test]
-    fn the_eleventh_under_way_waits_and_is_turned_away_until_one_is_through() {
+    fn concurrent_logins_are_limited() {
         let now = Instant::now();
         let turnstile = Turnstile::new(set(0, 10));
         let mut under_way: Vec<Passed> = (0..10).map(|_| turnstile.pass(now, 0).ok().unwrap()).collect();
@@ -148,21 +148,21 @@ mod tests {
         assert_eq!(turnstile.pass(now, 0).err(), turned_away);
         under_way.pop();
         assert_eq!(turnstile.pass(now, u32::MAX).ok().unwrap().pause, Duration::from_secs(1));
-        assert!(turnstile.pass(now, 0).is_ok(), "the place was free again");
+        assert!(turnstile.pass(now, 0).is_ok(), "the permit was released");
     }
 
     #[test]
-    fn zero_is_any_number_and_a_change_counts_from_now_on() {
+    fn zero_is_unlimited_and_changes_apply_immediately() {
         let now = Instant::now();
         let turnstile = Turnstile::new(set(0, 0));
         let under_way: Vec<Passed> = (0..1_000).map(|_| turnstile.pass(now, 7).ok().unwrap()).collect();
         turnstile.set(set(1, 0));
         assert!(turnstile.pass(now, 0).is_ok() && turnstile.pass(now, 0).is_err());
         turnstile.set(set(1, 5));
-        assert!(turnstile.pass(now, 0).is_err(), "the same bucket is not filled by a change beside it");
+        assert!(turnstile.pass(now, 0).is_err(), "an unrelated change does not refill the bucket");
         turnstile.set(set(0, 1_001));
         let last = turnstile.pass(now, 0);
-        assert!(last.is_ok() && turnstile.pass(now, 0).is_err(), "those under way count");
+        assert!(last.is_ok() && turnstile.pass(now, 0).is_err(), "logins in progress still count");
         drop(under_way);
         assert!(turnstile.pass(now, 0).is_ok());
     }
