@@ -67,7 +67,7 @@ impl Juju {
             return Ok(());
         }
         Err(ConfigError::Broken {
-            rule: "juju.agent_login_min_pause <= juju.agent_login_max_pause".to_owned(),
+            rule: "juju.agent_login_min_pause must not exceed juju.agent_login_max_pause".to_owned(),
             values: format!(
                 "juju.agent_login_min_pause is {min:?}{}, juju.agent_login_max_pause is {max:?}{}",
                 raws.from("juju.agent_login_min_pause"),
@@ -126,7 +126,10 @@ mod tests {
             ("agent_ratelimit_rate = \"0ms\"", "from 1ms to 1m"),
             ("agent_ratelimit_rate = \"61s\"", "from 1ms to 1m"),
             ("agent_ratelimit_rate = 250", "from 1ms to 1m"),
-            ("agent_login_min_pause = \"2s\"", "juju.agent_login_min_pause <= juju.agent_login_max_pause"),
+            (
+                "agent_login_min_pause = \"2s\"",
+                "juju.agent_login_min_pause must not exceed juju.agent_login_max_pause",
+            ),
             ("ping_timeout = \"0s\"", "from 1ms to 24h"),
             ("enabled = \"yes\"", "true or false"),
             ("load_test_any_holder = true", "juju.load_test_any_holder needs --dev"),

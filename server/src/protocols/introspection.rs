@@ -43,7 +43,7 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, asking: Aski
     if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
-    let api_server = protocols.juju.as_ref().map(|hall| hall.report()).unwrap_or_default();
+    let api_server = protocols.juju.as_ref().map(|shared| shared.report()).unwrap_or_default();
     let engine = Engine { api_server, ..asking.service.engine() };
     ([(header::CONTENT_TYPE, TEXT)], engine.to_string()).into_response()
 }
@@ -61,7 +61,7 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, asking: Asking
     if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
-    let logins = protocols.juju.as_ref().map(|hall| hall.logins());
+    let logins = protocols.juju.as_ref().map(|shared| shared.logins());
     let metrics = asking.service.metrics(logins).to_string();
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }

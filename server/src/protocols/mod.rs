@@ -44,7 +44,7 @@ pub(crate) struct RouterState {
     pub(crate) sessions: Arc<Registry>,
     pub(crate) times: Times,
     /// `None` if Juju's API is disabled.
-    pub(crate) juju: Option<Arc<juju::Hall>>,
+    pub(crate) juju: Option<Arc<juju::JujuState>>,
     /// Turns true when the member begins to stop.
     pub(crate) stop: tokio::sync::watch::Receiver<bool>,
 }

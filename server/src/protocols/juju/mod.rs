@@ -40,16 +40,16 @@ use throttle::Turnstile;
 
 /// The state that all Juju connections share.
 #[derive(Debug)]
-pub(crate) struct Hall {
+pub(crate) struct JujuState {
     settings: Settings,
     turnstile: Arc<Turnstile>,
 }
 
-impl Hall {
+impl JujuState {
     /// Returns `None` if Juju's API is disabled.
-    pub(crate) fn open(juju: &Juju) -> Option<Arc<Hall>> {
+    pub(crate) fn open(juju: &Juju) -> Option<Arc<JujuState>> {
         juju.enabled.then(|| {
-            Arc::new(Hall {
+            Arc::new(JujuState {
                 settings: Settings { any_holder: juju.load_test_any_holder, ping_timeout: juju.ping_timeout },
                 turnstile: Turnstile::new(juju.throttle.clone()),
             })
@@ -89,17 +89,17 @@ async fn open(
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     // A request without a WebSocket upgrade is not from a Juju client.
-    let (Ok(upgrade), Some(hall)) = (upgrade, protocols.juju.clone()) else { return not_found(uri).await };
+    let (Ok(upgrade), Some(shared)) = (upgrade, protocols.juju.clone()) else { return not_found(uri).await };
     if protocols.service.is_stopping() {
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         let peer = arrived.map(|Extension(arrived)| arrived.peer);
-        let service = JujuService::new(&protocols, Arc::clone(&hall.turnstile), peer);
+        let service = JujuService::new(&protocols, Arc::clone(&shared.turnstile), peer);
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         let (cluster, _) = protocols.service.identity();
         let model = model.map(|Path(model)| model);
-        let connection = Arc::new(Connection::new(service, hall.settings, cluster, model, host));
+        let connection = Arc::new(Connection::new(service, shared.settings, cluster, model, host));
         task::Task {
             socket,
             connection,

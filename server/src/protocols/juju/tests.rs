@@ -44,7 +44,7 @@ impl Member {
             service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1)),
             sessions: Arc::clone(&sessions),
             times,
-            juju: Hall::open(&config.juju),
+            juju: JujuState::open(&config.juju),
             stop: stopping.clone(),
         };
         let runtime = Runtime::new().unwrap();
