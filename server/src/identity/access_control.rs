@@ -9,9 +9,9 @@ use api::{Code, Problem};
 use lease::Token;
 
 use super::audit::{Audit, Entry};
+use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
 use super::refusals::{LeftOut, Refusals};
-use super::seats::{Crowded, Place, Seats};
 use super::strangers::{Strangers, TooMany};
 use super::{Caller, Denied, Directory, Principal, Scope, Source, Unknown, Verb, authorize};
 
@@ -24,7 +24,7 @@ pub(crate) struct AccessControl {
     pub(crate) directory: Directory,
     audit: Option<Audit>,
     quotas: Quotas,
-    seats: Seats,
+    inflight_quotas: InflightQuotas,
     strangers: Strangers,
     refusals: Refusals,
     /// Authentication failures omitted from the audit log since the last summary entry.
@@ -41,7 +41,7 @@ pub(crate) enum AccessDenied {
     /// The caller's claim rate is exceeded. Holds the time until the next claim is allowed.
     TooOften(Duration),
     /// The principal has as many requests of this kind in flight as its quota allows.
-    Crowded(Crowded),
+    InflightQuotaExceeded(InflightQuotaExceeded),
 }
 
 impl AccessControl {
@@ -52,7 +52,7 @@ impl AccessControl {
             directory: Directory::new(cluster),
             audit: None,
             quotas: Quotas::default(),
-            seats: Seats::new(lease::QUEUE_MAX),
+            inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
             strangers: Strangers::new(Instant::now()),
             refusals: Refusals::new(Instant::now()),
             left_out: AtomicU64::new(0),
@@ -70,7 +70,7 @@ impl AccessControl {
     /// Derives the in-flight quotas from the number of commands of one kind that this member queues
     /// (`limits.commands`).
     pub(crate) fn with_room_for(mut self, commands: usize) -> AccessControl {
-        self.seats = Seats::new(commands);
+        self.inflight_quotas = InflightQuotas::new(commands);
         self
     }
 
@@ -86,8 +86,8 @@ impl AccessControl {
 
     /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
     pub(crate) fn admit(&self, principal: Arc<Principal>, peer: Option<SocketAddr>) -> Caller {
-        let seat = self.seats.of(&principal);
-        Caller::new(principal, peer).seated(seat)
+        let inflight_quota = self.inflight_quotas.of(&principal);
+        Caller::new(principal, peer).with_inflight_quota(inflight_quota)
     }
 
     /// Checks the rate limit for looking up an unknown token.
@@ -186,16 +186,16 @@ impl AccessControl {
     ///
     /// # Errors
     /// The quota is used up. The audit log records the refusal if it records requests of this kind.
-    pub(crate) fn place(
+    pub(crate) fn acquire_slot(
         &self,
         caller: &Caller,
         verb: Verb,
         scope: Scope<'_>,
-    ) -> Result<Option<Place>, AccessDenied> {
-        let Some(seat) = &caller.seat else { return Ok(None) };
-        seat.take(verb).map_err(|crowded| {
+    ) -> Result<Option<InflightSlot>, AccessDenied> {
+        let Some(inflight_quota) = &caller.inflight_quota else { return Ok(None) };
+        inflight_quota.try_acquire(verb).map_err(|exceeded| {
             self.crowded_out(caller, verb, scope);
-            AccessDenied::Crowded(crowded)
+            AccessDenied::InflightQuotaExceeded(exceeded)
         })
     }
 
@@ -312,5 +312,5 @@ pub(crate) struct Leave {
     /// The pending audit entry; `None` if the call is not audited.
     pub(crate) note: Option<Note>,
     /// The slot of the caller's in-flight quota; `None` if the call is not counted.
-    pub(crate) place: Option<Place>,
+    pub(crate) slot: Option<InflightSlot>,
 }
