@@ -9,9 +9,9 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use lease::Quoted;
 
 use super::reply::problem_as;
-use crate::service::Echo;
 
 /// The `Host` values that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
         return Err(format!(
             "the Host {} is not a loopback name, and this member listens on loopback: use localhost, \
              127.0.0.1 or [::1]",
-            Echo(foreign)
+            Quoted(foreign)
         ));
     }
     for origin in headers.get_all(header::ORIGIN) {
@@ -51,7 +51,7 @@ fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
             return Err(format!(
                 "the Origin {} does not match the Host: web pages of other sites may not call this \
                  member",
-                Echo(&origin)
+                Quoted(&origin)
             ));
         }
     }

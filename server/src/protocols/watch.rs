@@ -22,6 +22,7 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::sse::{self, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, Stream};
+use lease::Quoted;
 use tokio::sync::{Notify, oneshot};
 
 use super::RouterState;
@@ -30,7 +31,7 @@ use super::identify::Asking;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::identity::Caller;
-use crate::service::{Done, Echo, Service, Watching, stopping, unanswered, unauthenticated};
+use crate::service::{Done, Service, Watching, stopping, unanswered, unauthenticated};
 
 /// Events pulled at a time.
 const PULL: usize = 256;
@@ -79,7 +80,7 @@ fn after(watch: &Watch, headers: &HeaderMap) -> Result<Option<u64>, Problem> {
             let last = String::from_utf8_lossy(last.as_bytes());
             let message = format!(
                 "Last-Event-ID {} is not a revision: send that of the last event, or leave it out",
-                Echo(&last)
+                Quoted(&last)
             );
             Err(Problem::new(Code::BadRequest, message).in_field("Last-Event-ID"))
         }

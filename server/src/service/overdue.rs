@@ -11,11 +11,11 @@
 use std::sync::Arc;
 
 use api::{Code, Problem};
-use lease::{Key, LeaseView, Revision, Ttl};
+use lease::{Key, LeaseView, Quoted, Revision, Ttl};
 use replica::{Read, Reading, Unavailable};
 
 use super::word::{lease_named, unavailable};
-use super::{Done, Echo, Service, retry_after_ms};
+use super::{Done, Service, retry_after_ms};
 
 /// The deadline for reading the lease after an acquire has timed out.
 const READ_WITHIN: Ttl = Ttl::from_millis(500);
@@ -101,7 +101,7 @@ fn still_held(
     say: impl FnOnce(String, String) -> String,
 ) -> Problem {
     let grant = view.and_then(|view| view.grant);
-    let by = grant.as_ref().map(|grant| format!(" by {}", Echo(grant.holder.as_str()))).unwrap_or_default();
+    let by = grant.as_ref().map(|grant| format!(" by {}", Quoted(grant.holder.as_str()))).unwrap_or_default();
     let message = say(lease_named(key.name.as_str(), key.namespace.as_str()), by);
     Problem {
         holder: grant.as_ref().map(|grant| grant.holder.as_str().to_owned()),

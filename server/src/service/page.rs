@@ -4,9 +4,7 @@
 //! needs no escaping in a URL.
 
 use api::{Code, Problem};
-use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX};
-
-use super::echo::Echo;
+use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX, Quoted};
 
 /// The cursor for the page after `key`.
 pub(super) fn cursor(key: &Key) -> String {
@@ -23,7 +21,7 @@ pub(super) fn parse(cursor: &str) -> Result<Key, Problem> {
     decode(cursor).ok_or_else(|| {
         let message = format!(
             "after {} is not a valid cursor: pass the `next` of a page unchanged, or omit it",
-            Echo(cursor)
+            Quoted(cursor)
         );
         Problem::new(Code::BadRequest, message).in_field("after")
     })

@@ -6,11 +6,10 @@ use std::time::Duration;
 use api::{Code, Problem, Span};
 use lease::{
     DEADLINE_DEFAULT, DEADLINE_MAX, Entity, Filter, Holder, Instance, InvalidName, Key, NAME_BYTES_MAX,
-    NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, Reason, Seq, TTL_DEFAULT, TTL_MAX, TTL_MIN,
-    TTL_MIN_DEFAULT, Token, Ttl, VALUE_BYTES_MAX, Value, WAIT_MAX, WHY_BYTES_MAX,
+    NAMESPACE_BYTES_MAX, Name, Namespace, PAGE_LEASES_MAX, Quoted, Reason, Seq, TTL_DEFAULT, TTL_MAX,
+    TTL_MIN, TTL_MIN_DEFAULT, Token, Ttl, VALUE_BYTES_MAX, Value, WAIT_MAX, WHY_BYTES_MAX,
 };
 
-use super::echo::Echo;
 use crate::spelling::composed;
 
 /// The key of `namespace` and `name`.
@@ -58,7 +57,7 @@ pub(super) fn reason(text: &str) -> Result<Reason, Problem> {
         if matches!(why, InvalidName::Forbidden { .. }) {
             return bad_name("why", text, &why, WHY_BYTES_MAX);
         }
-        let message = format!("why {}: {why}; keep it short", Echo(text));
+        let message = format!("why {}: {why}; keep it short", Quoted(text));
         Problem::new(Code::TooLarge, message).in_field("why")
     })
 }
@@ -77,7 +76,7 @@ pub(super) fn prefix(text: &str) -> Result<String, Problem> {
 
 pub(super) fn value(text: &str) -> Result<Value, Problem> {
     Value::parse(text).map_err(|why| {
-        let message = format!("value {}: {why}; keep it short and store the rest elsewhere", Echo(text));
+        let message = format!("value {}: {why}; keep it short and store the rest elsewhere", Quoted(text));
         debug_assert!(text.len() > VALUE_BYTES_MAX, "only its length can be wrong");
         Problem::new(Code::TooLarge, message).in_field("value")
     })
@@ -86,12 +85,12 @@ pub(super) fn value(text: &str) -> Result<Value, Problem> {
 fn bad_name(field: &str, text: &str, why: &InvalidName, limit: usize) -> Problem {
     let message = match why {
         InvalidName::Empty => format!("{field} is empty: give 1 to {limit} bytes of UTF-8"),
-        InvalidName::TooLong { .. } => format!("{field} {}: {why}; choose a shorter one", Echo(text)),
+        InvalidName::TooLong { .. } => format!("{field} {}: {why}; choose a shorter one", Quoted(text)),
         InvalidName::Forbidden { .. } => {
-            format!("{field} {}: {why}; choose one without control and invisible characters", Echo(text))
+            format!("{field} {}: {why}; choose one without control and invisible characters", Quoted(text))
         }
-        InvalidName::Dots { .. } => format!("{field} {}: {why}; choose one without it", Echo(text)),
-        _ => format!("{field} {}: {why}; leave that out", Echo(text)),
+        InvalidName::Dots { .. } => format!("{field} {}: {why}; choose one without it", Quoted(text)),
+        _ => format!("{field} {}: {why}; leave that out", Quoted(text)),
     };
     Problem::new(Code::BadName, message).in_field(field)
 }

@@ -1,12 +1,12 @@
 //! Converts call results to replies. Each error message names the value, the limit and the remedy.
 
 use api::{Code, Counted, Ending, Free, Grant, Problem, Released, Reply, Span, Stale, Watching};
-use lease::{Full, Granted, Holder, Outcome, Refusal, Revision, Token, Ttl};
+use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
 use replica::{Answer, Reading, Unavailable, Unwatchable, Waited, Whose};
 
 use super::shown::{checked, end_of, ends_of, free_lease, lease_of, page_of};
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
-use super::{Asked, Done, Echo, Unfit, Verb, members, namespaces, tokens};
+use super::{Asked, Done, Unfit, Verb, members, namespaces, tokens};
 
 impl Done {
     /// Converts the result to a reply. `chance` supplies the jitter for extend and retry times.
@@ -137,7 +137,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
             let message = format!(
                 "{lease} is held by {whom}, {}, for at least another {} (token {token}): wait for it, \
                  then claim again",
-                Echo(holder.as_str()),
+                Quoted(holder.as_str()),
                 Span(remaining.as_millis()),
             );
             Problem {
@@ -150,7 +150,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
         }
         Refusal::Cooldown { holder, remaining } => {
             let admitted = match &holder {
-                Some(holder) => format!("only {} may claim it", Echo(holder.as_str())),
+                Some(holder) => format!("only {} may claim it", Quoted(holder.as_str())),
                 None => "it cannot be claimed".to_owned(),
             };
             let remaining_ms = remaining.as_millis();
@@ -197,7 +197,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
             let message = format!(
                 "ttl_ms {} is out of bounds: namespace {} allows {} to {} milliseconds ({} to {})",
                 ttl.as_millis(),
-                Echo(&asked.namespace),
+                Quoted(&asked.namespace),
                 min.as_millis(),
                 max.as_millis(),
                 Span(min.as_millis()),
@@ -207,7 +207,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
         }
         Refusal::Full { what, limit } => {
             let what = match what {
-                Full::Leases => format!("leases in namespace {}", Echo(&asked.namespace)),
+                Full::Leases => format!("leases in namespace {}", Quoted(&asked.namespace)),
                 Full::Pins => format!("pins on {lease}"),
                 Full::Namespaces => "namespaces".to_owned(),
             };
@@ -278,7 +278,7 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
     let message = match (whose, asked.verb.token()) {
         (Whose::AnotherLeases, Some(wrong)) => {
             let by = held.as_ref().map_or(String::new(), |(holder, token)| {
-                format!(", which {} holds under token {token}", Echo(holder.as_str()))
+                format!(", which {} holds under token {token}", Quoted(holder.as_str()))
             });
             format!(
                 "token {wrong} belongs to another lease, not to {lease}{by}: name the lease that the \
@@ -431,7 +431,7 @@ impl std::fmt::Display for Named<'_> {
 }
 
 pub(super) fn lease_named(name: &str, namespace: &str) -> String {
-    format!("lease {} in namespace {}", Echo(name), Echo(namespace))
+    format!("lease {} in namespace {}", Quoted(name), Quoted(namespace))
 }
 
 /// Displays a grant in a message.
