@@ -11,7 +11,6 @@ use lease::{
 use replica::{Answer, Reading, Unavailable, Unwatchable, Waited};
 
 use super::backend::Changed;
-use super::members::Around;
 use crate::identity::Caller;
 
 /// The result of a call. The replica's thread creates it, and the protocol's task converts it with
@@ -157,4 +156,11 @@ impl Verb {
             Verb::Claim | Verb::Pin | Verb::Unpin => None,
         }
     }
+}
+
+/// Facts about the cluster that accompany a member list.
+pub(crate) struct Around {
+    pub(super) cluster: String,
+    pub(super) removed: Vec<u64>,
+    pub(super) peer_ca: Vec<String>,
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::{ChangeMembers, Code, Member, Members, Problem, Reply};
+use api::{ChangeMembers, Code, Problem};
 use replica::{MemberChange, MemberView, ReplyFn, Unchanged};
 
-use super::{Done, Service, parse, word};
+use super::done::Around;
+use super::{Done, Service, parse};
 use crate::tls;
 
 impl Service {
@@ -53,39 +54,5 @@ fn changed(change: api::MemberChange) -> MemberChange {
         api::MemberChange::SetAddress { id, address } => MemberChange::Move { id, address },
         api::MemberChange::Drain { id, end } => MemberChange::Drain { id, on: !end },
         api::MemberChange::TransferLeadership { to } => MemberChange::Lead(to),
-    }
-}
-
-/// Facts about the cluster that accompany a member list.
-pub(crate) struct Around {
-    cluster: String,
-    removed: Vec<u64>,
-    peer_ca: Vec<String>,
-}
-
-/// The reply to a membership call.
-pub(super) fn worded(changed: Result<Vec<MemberView>, Unchanged>, around: Around, chance: u32) -> Reply {
-    let Around { cluster, removed, peer_ca } = around;
-    match changed {
-        Ok(members) => {
-            let members = members.into_iter().map(shown).collect();
-            Reply::Members(Members { members, cluster, removed, peer_ca, stale: None })
-        }
-        Err(Unchanged::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
-        Err(Unchanged::Unknown) => Reply::Error(word::unknown()),
-        Err(Unchanged::NoLeader) => Reply::Error(word::unavailable(replica::Unavailable::NoLeader, chance)),
-    }
-}
-
-fn shown(member: MemberView) -> Member {
-    let MemberView { id, address, is_voter, leads, drains, lacks, heard_ago } = member;
-    Member {
-        id,
-        address,
-        voter: is_voter,
-        leads,
-        draining: drains,
-        lacks,
-        heard_ago_ms: heard_ago.map(lease::Ttl::as_millis),
     }
 }

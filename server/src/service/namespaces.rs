@@ -4,15 +4,15 @@
 //! settings are copied to the normalized name, which all calls use. Both copies are changed
 //! together, because the old one still governs leases stored under the old name.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::{ChangeNamespaces, NamespaceChange, NamespaceView, Namespaces, Problem};
+use api::{ChangeNamespaces, NamespaceChange, Problem};
 use lease::{Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Settings, Ttl};
 
 use super::settings::{Changing, show};
 use super::{Done, Service, parse};
-use crate::spelling::{composed, is_same};
+use crate::spelling::is_same;
 
 /// Every cluster version supports namespace settings.
 const SINCE: u32 = 0;
@@ -95,23 +95,4 @@ fn changed(before: NamespaceSettings, change: &NamespaceChange) -> NamespaceSett
         leases_max: change.leases_max.unwrap_or(before.leases_max),
         history_max: change.history_max.unwrap_or(before.history_max),
     }
-}
-
-/// Converts namespace settings to their API form.
-pub(super) fn worded(namespaces: &BTreeMap<Namespace, NamespaceSettings>) -> Namespaces {
-    let view = |(namespace, it): (&Namespace, &NamespaceSettings)| NamespaceView {
-        namespace: namespace.to_string(),
-        ttl_ms_min: it.ttl_min.as_millis(),
-        ttl_ms_max: it.ttl_max.as_millis(),
-        cooldown_ms: it.cooldown.as_millis(),
-        leases_max: it.leases_max,
-        history_max: it.history_max,
-    };
-    // Hide a legacy spelling if its normalized copy exists.
-    let is_shown = |(namespace, _): &(&Namespace, _)| {
-        let namespace = namespace.as_str();
-        let composed = composed(namespace);
-        composed == namespace || !namespaces.contains_key(&*composed)
-    };
-    Namespaces { namespaces: namespaces.iter().filter(is_shown).map(view).collect() }
 }

@@ -1,13 +1,16 @@
 //! Converts leases, pages, history, events and settings to their API types.
 
+use std::collections::BTreeMap;
+
 use api::{
     Checked, Cooldown, End, EndOf, Ends, Event, EventEnding, EventGrant, EventPin, EventToken, EventValue,
-    Held, Lease, Page, Pinned, What,
+    Held, Lease, Member, NamespaceView, Namespaces, Page, Pinned, TokenView, Tokens, What,
 };
-use lease::{Key, LeaseView, PAGE_BYTES_MAX, Why};
-use replica::Reading;
+use lease::{Credential, CredentialId, Key, LeaseView, Namespace, NamespaceSettings, PAGE_BYTES_MAX, Why};
+use replica::{MemberView, Reading};
 
 use super::{Asked, Verb, page};
+use crate::spelling::composed;
 
 /// A page of at most `limit` leases. It has fewer if more might not fit into a frame.
 pub(super) fn page_of(mut views: Vec<LeaseView>, limit: usize, at: Reading) -> Page {
@@ -166,4 +169,51 @@ pub(super) fn end_of(end: lease::End, at: Reading) -> End {
         ago_ms: end.at.until(at.now).as_millis(),
         remained_ms: end.remained.as_millis(),
     }
+}
+
+pub(super) fn member_of(member: MemberView) -> Member {
+    let MemberView { id, address, is_voter, leads, drains, lacks, heard_ago } = member;
+    Member {
+        id,
+        address,
+        voter: is_voter,
+        leads,
+        draining: drains,
+        lacks,
+        heard_ago_ms: heard_ago.map(lease::Ttl::as_millis),
+    }
+}
+
+/// Converts credentials to their API form, without the hashes.
+pub(super) fn tokens_of(credentials: &BTreeMap<CredentialId, Credential>, now: u64) -> Tokens {
+    let view = |(id, it): (&CredentialId, &Credential)| TokenView {
+        id: id.to_string(),
+        principal: it.principal.to_string(),
+        role: it.role.to_string(),
+        namespace: it.namespace.as_ref().map(ToString::to_string),
+        lease: it.lease.as_ref().map(ToString::to_string),
+        expires_in_ms: it.expires.map(|at| at.saturating_sub(now).saturating_mul(1_000)),
+        revoked: it.revoked,
+        claims_per_second: it.claims_per_second,
+    };
+    Tokens { tokens: credentials.iter().map(view).collect() }
+}
+
+/// Converts namespace settings to their API form.
+pub(super) fn namespaces_of(namespaces: &BTreeMap<Namespace, NamespaceSettings>) -> Namespaces {
+    let view = |(namespace, it): (&Namespace, &NamespaceSettings)| NamespaceView {
+        namespace: namespace.to_string(),
+        ttl_ms_min: it.ttl_min.as_millis(),
+        ttl_ms_max: it.ttl_max.as_millis(),
+        cooldown_ms: it.cooldown.as_millis(),
+        leases_max: it.leases_max,
+        history_max: it.history_max,
+    };
+    // Hide a legacy spelling if its normalized copy exists.
+    let is_shown = |(namespace, _): &(&Namespace, _)| {
+        let namespace = namespace.as_str();
+        let composed = composed(namespace);
+        composed == namespace || !namespaces.contains_key(&*composed)
+    };
+    Namespaces { namespaces: namespaces.iter().filter(is_shown).map(view).collect() }
 }

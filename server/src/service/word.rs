@@ -1,12 +1,15 @@
 //! Converts call results to replies. Each error message names the value, the limit and the remedy.
 
-use api::{Code, Counted, Ending, Free, Grant, Problem, Released, Reply, Span, Stale, Watching};
+use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
-use replica::{Answer, Reading, Unavailable, Unwatchable, Waited, Whose};
+use replica::{Answer, MemberView, Reading, Unavailable, Unchanged, Unwatchable, Waited, Whose};
 
-use super::shown::{checked, end_of, ends_of, free_lease, lease_of, page_of};
+use super::done::Around;
+use super::shown::{
+    checked, end_of, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of,
+};
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
-use super::{Asked, Done, Unfit, Verb, members, namespaces, tokens};
+use super::{Asked, Done, Unfit, Verb};
 
 impl Done {
     /// Converts the result to a reply. `chance` supplies the jitter for extend and retry times.
@@ -33,12 +36,12 @@ impl Done {
                 problem.revision = Some(at.revision.0);
                 Reply::Error(problem)
             }
-            Done::Members(changed, around) => members::worded(changed, around, chance()),
+            Done::Members(changed, around) => members(changed, around, chance()),
             Done::Tokens(credentials) => {
                 let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
-                Reply::Tokens(tokens::worded(&credentials, now))
+                Reply::Tokens(tokens_of(&credentials, now))
             }
-            Done::Namespaces(namespaces) => Reply::Namespaces(namespaces::worded(&namespaces)),
+            Done::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
             Done::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
             Done::Watching(Err(why)) => Reply::Error(unwatchable(why, chance())),
             Done::Waited(Waited::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
@@ -443,5 +446,19 @@ impl std::fmt::Display for Of<'_> {
             Some(token) => write!(f, "the grant of token {token}"),
             None => f.write_str("the grant"),
         }
+    }
+}
+
+/// The reply to a membership call.
+fn members(changed: Result<Vec<MemberView>, Unchanged>, around: Around, chance: u32) -> Reply {
+    let Around { cluster, removed, peer_ca } = around;
+    match changed {
+        Ok(members) => {
+            let members = members.into_iter().map(member_of).collect();
+            Reply::Members(Members { members, cluster, removed, peer_ca, stale: None })
+        }
+        Err(Unchanged::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
+        Err(Unchanged::Unknown) => Reply::Error(unknown()),
+        Err(Unchanged::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, chance)),
     }
 }
