@@ -81,7 +81,9 @@ impl AccessControl {
 
     /// Reopens the audit log.
     pub(crate) fn reopen_audit(&self) {
-        self.audit.iter().for_each(Audit::reopen);
+        if let Some(audit) = &self.audit {
+            audit.reopen();
+        }
     }
 
     /// Creates the caller for an authenticated principal, with the principal's in-flight quota.
@@ -313,4 +315,13 @@ pub(crate) struct Leave {
     pub(crate) note: Option<Note>,
     /// The slot of the caller's in-flight quota; `None` if the call is not counted.
     pub(crate) slot: Option<InflightSlot>,
+}
+
+impl Leave {
+    /// Writes the audit entry, if there is one, and releases the quota slot.
+    pub(crate) fn finish(self, outcome: Came, token: Option<Token>) {
+        if let Some(note) = self.note {
+            note.outcome(outcome, token);
+        }
+    }
 }

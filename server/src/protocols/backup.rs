@@ -60,7 +60,7 @@ pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking)
     };
     let begun = begin(&protocols).await;
     let came = begun.as_ref().map_or_else(Came::of, |_| Came::Done("begun"));
-    leave.note.into_iter().for_each(|note| note.outcome(came, None));
+    leave.finish(came, None);
     let place = match begun {
         Ok(place) => place,
         Err(error) => return problem(error),

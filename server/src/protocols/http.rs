@@ -182,7 +182,7 @@ pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
 pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, uri: Uri) -> Response {
     match read_query::<Wait>(&uri) {
         Ok(wait) => {
-            let begin = |sink| protocols.service.wait(&asking.caller, &wait, sink);
+            let begin = |responder| protocols.service.wait(&asking.caller, &wait, responder);
             answer_when_due(protocols.clone(), &asking.caller, begin).await
         }
         Err(error) => problem(error),
@@ -211,21 +211,19 @@ pub(super) async fn acquire(
     asking: Asking,
     Body(acquire): Body<Acquire>,
 ) -> Response {
-    let begin = |sink| protocols.service.acquire(&asking.caller, acquire, sink);
+    let begin = |responder| protocols.service.acquire(&asking.caller, acquire, responder);
     answer_when_due(protocols.clone(), &asking.caller, begin).await
 }
-
-type Sink = Box<dyn FnOnce(Done) + Send>;
 
 /// Runs a wait or an acquire until it completes, it times out, the member stops or the credential
 /// ends.
 async fn answer_when_due(
     protocols: RouterState,
     caller: &Caller,
-    begin: impl FnOnce(Sink) -> Result<(Waiting, Option<Duration>), Problem>,
+    begin: impl FnOnce(oneshot::Sender<Done>) -> Result<(Waiting, Option<Duration>), Problem>,
 ) -> Response {
     let (sender, receiver) = oneshot::channel();
-    let (waiting, timeout) = match begin(Box::new(move |done| drop(sender.send(done)))) {
+    let (waiting, timeout) = match begin(sender) {
         Ok(begun) => begun,
         Err(error) => return problem(error),
     };
@@ -432,7 +430,7 @@ pub(super) async fn answer(asking: &Asking, call: Call) -> Response {
 pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
     let (patience, is_command) = (patience(&call), call.has_effect());
     let (sender, receiver) = oneshot::channel();
-    service.submit(caller, call, move |done| drop(sender.send(done)));
+    service.submit(caller, call, sender);
     match tokio::time::timeout(patience, receiver).await {
         Ok(done) => worded(done, is_command),
         Err(_) => Reply::Error(unanswered(is_command)),

@@ -95,10 +95,7 @@ async fn begin(
     let woken = Arc::new(Notify::new());
     let wake = Arc::clone(&woken);
     let (sender, begun) = oneshot::channel();
-    let watching =
-        protocols
-            .service
-            .watch(caller, watch, Arc::new(move || wake.notify_one()), move |done| drop(sender.send(done)))?;
+    let watching = protocols.service.watch(caller, watch, Arc::new(move || wake.notify_one()), sender)?;
     match tokio::time::timeout(BEGINS_WITHIN, begun).await {
         Ok(Ok(Done::Watching(Ok(_)))) => {}
         Ok(Ok(done)) => match done.reply(&mut rand::random) {

@@ -5,25 +5,21 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::{Code, Problem, Step};
 use lease::FRAME_OPERATIONS_MAX;
 
-use super::{Done, Service, prepare, rights, word};
+use super::responder::AuditedResponder;
+use super::{Done, Responder, Service, prepare, rights, word};
 use crate::identity::{self, Caller, Came, Scope};
 
 /// Starts all steps of a bulk call. An invalid step fails alone.
-pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
-    service: &Service,
-    caller: &Arc<Caller>,
-    steps: Vec<Step>,
-    sink: S,
-) {
+pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, responder: impl Responder) {
     if steps.len() > FRAME_OPERATIONS_MAX {
         let message = format!(
             "the bulk call has {} steps, and the limit is {FRAME_OPERATIONS_MAX}: send it in parts",
             steps.len()
         );
-        return sink(Done::refused(Problem::new(Code::TooLarge, message).in_field("call.bulk")));
+        return responder.reject(Problem::new(Code::TooLarge, message).in_field("call.bulk"));
     }
     if steps.is_empty() {
-        return sink(Done::Bulk(Vec::new()));
+        return responder.respond(Done::Bulk(Vec::new()));
     }
     // Under overload, reject a frame of only claims as a whole. Formatting an error for each claim
     // would add to the load.
@@ -31,30 +27,31 @@ pub(super) fn begin<S: FnOnce(Done) + Send + 'static>(
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
         // One audit entry covers all steps.
-        let note = service.access_control.note(caller, identity::Verb::Claim, Scope::Namespace(None));
-        let note = note.map(|note| note.about(format_args!("a bulk call of {} claims", steps.len())));
-        note.into_iter().for_each(|note| note.outcome(Came::Refused(Code::Overloaded.as_str()), None));
-        return sink(Done::refused(word::overloaded(after, rand::random())));
+        if let Some(note) = service.access_control.note(caller, identity::Verb::Claim, Scope::Namespace(None))
+        {
+            let note = note.about(format_args!("a bulk call of {} claims", steps.len()));
+            note.outcome(Came::Refused(Code::Overloaded.as_str()), None);
+        }
+        return responder.reject(word::overloaded(after, rand::random()));
     }
-    let gather = Arc::new(Gather::new(steps.len(), sink));
+    let results = steps.iter().map(|_| None).collect();
+    let collector =
+        Arc::new(Mutex::new(Collector { results, pending: steps.len(), responder: Some(responder) }));
     let only = caller.only();
     let mut proposals = Vec::with_capacity(steps.len());
     for (index, step) in steps.into_iter().enumerate() {
-        let gather = Arc::clone(&gather);
-        let leave = match rights::permit_step(service, caller, &step) {
-            Ok(leave) => leave,
+        let responder = StepResponder { collector: Arc::clone(&collector), index };
+        let (verb, scope) = rights::asked_by(&step);
+        let responder = match service.permit(caller, verb, scope) {
+            Ok(leave) => AuditedResponder::new(leave, responder),
             Err(problem) => {
-                gather.put(index, Done::refused(problem));
+                responder.reject(problem);
                 continue;
             }
         };
-        let put = rights::noting(leave, move |done| gather.put(index, done));
         match prepare::step(step) {
-            Ok((asked, draft)) => {
-                let asked = asked.seen_by(caller);
-                proposals.push(draft.only_for(only.clone()).answered(asked, put));
-            }
-            Err(problem) => put(Done::refused(problem)),
+            Ok((asked, draft)) => proposals.push(draft.into_proposal(caller, only.clone(), asked, responder)),
+            Err(problem) => responder.reject(problem),
         }
     }
     service.ask(proposals);
@@ -69,39 +66,33 @@ pub(super) fn deadline_ms(step: &Step) -> Option<u64> {
     }
 }
 
-/// Collects the outcomes of the steps, and responds after the last one.
-struct Gather<S>(Mutex<Gathered<S>>);
-
-struct Gathered<S> {
-    outcomes: Vec<Option<Done>>,
-    left: usize,
-    sink: Option<S>,
+/// Collects the results of a bulk call's steps.
+struct Collector<R> {
+    results: Vec<Option<Done>>,
+    /// The number of `None`s in `results`.
+    pending: usize,
+    /// The responder of the whole call. The last step takes it.
+    responder: Option<R>,
 }
 
-impl<S: FnOnce(Done)> Gather<S> {
-    fn new(steps: usize, sink: S) -> Gather<S> {
-        let outcomes = std::iter::repeat_with(|| None).take(steps).collect();
-        Gather(Mutex::new(Gathered { outcomes, left: steps, sink: Some(sink) }))
-    }
-
-    fn put(&self, index: usize, done: Done) {
-        let finished = self.0.lock().unwrap_or_else(PoisonError::into_inner).put(index, done);
-        // Respond outside the lock, because the responder takes the session's lock.
-        if let Some((sink, outcomes)) = finished {
-            sink(Done::Bulk(outcomes));
-        }
-    }
+/// Stores the result of one step, and responds to the bulk call if it was the last.
+struct StepResponder<R> {
+    collector: Arc<Mutex<Collector<R>>>,
+    index: usize,
 }
 
-impl<S> Gathered<S> {
-    fn put(&mut self, index: usize, done: Done) -> Option<(S, Vec<Done>)> {
-        let before = self.outcomes.get_mut(index)?.replace(done);
-        debug_assert!(before.is_none(), "step {index} was answered twice");
-        self.left -= usize::from(before.is_none());
-        if self.left > 0 {
-            return None;
+impl<R: Responder> Responder for StepResponder<R> {
+    fn respond(self, result: Done) {
+        let mut collector = self.collector.lock().unwrap_or_else(PoisonError::into_inner);
+        collector.results[self.index] = Some(result);
+        collector.pending -= 1;
+        if collector.pending == 0
+            && let Some(responder) = collector.responder.take()
+        {
+            let results = std::mem::take(&mut collector.results);
+            // Unlock first, because the responder takes the session's lock.
+            drop(collector);
+            responder.respond(Done::Bulk(results.into_iter().flatten().collect()));
         }
-        let outcomes = std::mem::take(&mut self.outcomes).into_iter().flatten().collect();
-        Some((self.sink.take()?, outcomes))
     }
 }

@@ -8,17 +8,17 @@ use std::sync::Arc;
 use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
-use super::{Asked, Done, NEWEST, Service, Unfit, Verb, parse, stored};
+use super::{Asked, Done, NEWEST, Responder, Service, Unfit, Verb, parse, stored};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {
-    pub(super) fn check(&self, caller: &Arc<Caller>, check: Check, sink: impl FnOnce(Done) + Send + 'static) {
+    pub(super) fn check(&self, caller: &Arc<Caller>, check: Check, responder: impl Responder) {
         let key = match parse::key(&check.namespace, &check.name) {
             Ok(key) => key,
-            Err(problem) => return sink(Done::refused(problem)),
+            Err(problem) => return responder.reject(problem),
         };
         let (caller, known) = (Arc::clone(caller), Arc::clone(&self.stored));
-        self.read(NEWEST, sink, move |table, at| {
+        self.read(NEWEST, responder, move |table, at| {
             let token = Token::from_u64(check.token);
             let key = stored::key_of(table, &key, token)
                 .or_else(|| known.get(table, &key).map(|lease| lease.key))

@@ -7,31 +7,31 @@ use api::{ChangeMembers, Code, Problem};
 use replica::{MemberChange, MemberView, ReplyFn, Unchanged};
 
 use super::done::Around;
-use super::{Done, Service, parse};
+use super::{Done, Responder, Service, parse};
 use crate::tls;
 
 impl Service {
-    pub(super) fn members(&self, asked: ChangeMembers, sink: impl FnOnce(Done) + Send + 'static) {
+    pub(super) fn members(&self, asked: ChangeMembers, responder: impl Responder) {
         let deadline = match parse::deadline(asked.deadline_ms) {
             Ok(deadline) => deadline,
-            Err(problem) => return sink(Done::refused(problem)),
+            Err(problem) => return responder.reject(problem),
         };
         if asked.stale && asked.change.is_some() {
             let message = "stale cannot be combined with a change, which only the leader can make: omit one of \
                  them";
-            return sink(Done::refused(Problem::new(Code::BadRequest, message).in_field("stale")));
+            return responder.reject(Problem::new(Code::BadRequest, message).in_field("stale"));
         }
         let from = asked.stale.then(|| self.stale());
         let change = asked.change.map_or(MemberChange::List, changed);
         let peer_ca = match self.peer_ca.as_deref().map_or(Ok(Vec::new()), tls::fingerprints) {
             Ok(peer_ca) => peer_ca.iter().map(|print| print.to_string()).collect(),
-            Err(error) => return sink(Done::refused(Problem::new(Code::Members, error.to_string()))),
+            Err(error) => return responder.reject(Problem::new(Code::Members, error.to_string())),
         };
         let (cluster, backend) = (format!("{:032x}", self.cluster), Arc::clone(&self.backend));
         let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, Unchanged>| {
             let around = Around { cluster, removed: backend.removed(), peer_ca };
             let done = Done::Members(changed, around);
-            sink(match from {
+            responder.respond(match from {
                 Some(from) => Done::Stale(from, Box::new(done)),
                 None => done,
             });

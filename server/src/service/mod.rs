@@ -34,6 +34,7 @@ mod page;
 mod parse;
 mod prepare;
 mod respell;
+mod responder;
 mod rights;
 mod settings;
 mod shown;
@@ -53,7 +54,7 @@ use std::sync::{
 };
 use std::time::Duration;
 
-use api::{Call, Code, Problem, Stale, Step, Welcome};
+use api::{Call, Code, Problem, Stale, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Key, Revision, Ttl};
 use replica::{Answer, Read};
 
@@ -64,6 +65,8 @@ pub(crate) use echo::{Echo, clean};
 use later::{End, Place};
 pub(crate) use parse::bounds;
 use prepare::Draft;
+use responder::AuditedResponder;
+pub(crate) use responder::Responder;
 pub(crate) use rights::{not_looked_for, unauthenticated};
 use stored::Stored;
 pub(crate) use time::retry_after_ms;
@@ -156,78 +159,66 @@ impl Service {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Starts a call and sends its result to `sink`. Hellos, waits, acquires, watches and cancels
+    /// Starts a call and sends its result to `responder`. Hellos, waits, acquires, watches and cancels
     /// have their own entry points.
-    pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, sink: impl FnOnce(Done) + Send + 'static) {
+    pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
-            return sink(Done::refused(stopping()));
+            return responder.reject(stopping());
         }
         let call = rights::narrowed(caller, call);
         let permitted = match rights::asked(&call) {
             Some((verb, scope)) => self.permit(caller, verb, scope),
             None => self.still(caller).map(|()| Leave::default()),
         };
-        let sink = match permitted {
-            Ok(leave) => rights::noting(tokens::about(leave, &call), sink),
-            Err(problem) => return sink(Done::refused(problem)),
+        let responder = match permitted {
+            Ok(leave) => AuditedResponder::new(tokens::about(leave, &call), responder),
+            Err(problem) => return responder.reject(problem),
         };
         match call {
-            Call::Claim(claim) => self.step(caller, Step::Claim(claim), sink),
-            Call::Extend(extend) => self.step(caller, Step::Extend(extend), sink),
-            Call::Release(release) => self.step(caller, Step::Release(release), sink),
-            Call::Bulk(steps) => bulk::begin(self, caller, steps, sink),
-            Call::Get(get) => self.get(&get, sink),
-            Call::List(list) => self.list(&list, sink),
-            Call::Count(count) => self.count(&count, sink),
-            Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), sink),
-            Call::Revoke(revoke) => self.propose(caller, prepare::revoke(revoke), sink),
-            Call::Pin(pin) => self.propose(caller, prepare::pin(pin), sink),
-            Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), sink),
-            Call::History(history) => self.history(&history, sink),
-            Call::Check(check) => self.check(caller, check, sink),
-            Call::Members(members) => self.members(members, sink),
-            Call::Tokens(tokens) => self.tokens(tokens, sink),
-            Call::Namespaces(namespaces) => self.namespaces(namespaces, sink),
+            Call::Claim(claim) => self.propose(caller, prepare::claim(claim), responder),
+            Call::Extend(extend) => self.propose(caller, prepare::extend(extend), responder),
+            Call::Release(release) => self.propose(caller, prepare::release(release), responder),
+            Call::Bulk(steps) => bulk::begin(self, caller, steps, responder),
+            Call::Get(get) => self.get(&get, responder),
+            Call::List(list) => self.list(&list, responder),
+            Call::Count(count) => self.count(&count, responder),
+            Call::Transfer(transfer) => self.propose(caller, prepare::transfer(transfer), responder),
+            Call::Revoke(revoke) => self.propose(caller, prepare::revoke(revoke), responder),
+            Call::Pin(pin) => self.propose(caller, prepare::pin(pin), responder),
+            Call::Unpin(unpin) => self.propose(caller, prepare::unpin(unpin), responder),
+            Call::History(history) => self.history(&history, responder),
+            Call::Check(check) => self.check(caller, check, responder),
+            Call::Members(members) => self.members(members, responder),
+            Call::Tokens(tokens) => self.tokens(tokens, responder),
+            Call::Namespaces(namespaces) => self.namespaces(namespaces, responder),
             Call::Hello(_) | Call::Wait(_) | Call::Acquire(_) | Call::Watch(_) | Call::Cancel(_) => {
-                sink(Done::refused(Problem::new(
+                responder.reject(Problem::new(
                     Code::NotFound,
                     "hello, wait, acquire, watch and cancel cannot be submitted as ordinary calls",
-                )));
+                ));
             }
         }
     }
 
-    fn step(&self, caller: &Caller, step: Step, sink: impl FnOnce(Done) + Send + 'static) {
-        self.propose(caller, prepare::step(step), sink);
-    }
-
-    fn propose(
-        &self,
-        caller: &Caller,
-        prepared: Result<(Asked, Draft), Problem>,
-        sink: impl FnOnce(Done) + Send + 'static,
-    ) {
+    fn propose(&self, caller: &Caller, prepared: Result<(Asked, Draft), Problem>, responder: impl Responder) {
         match prepared {
-            Ok((asked, draft)) => {
-                let asked = asked.seen_by(caller);
-                self.ask_one(draft.only_for(caller.only()).answered(asked, sink));
-            }
-            Err(problem) => sink(Done::refused(problem)),
+            Ok((asked, draft)) => self.ask_one(draft.into_proposal(caller, caller.only(), asked, responder)),
+            Err(problem) => responder.reject(problem),
         }
     }
 
-    fn get(&self, get: &api::Get, sink: impl FnOnce(Done) + Send + 'static) {
+    fn get(&self, get: &api::Get, responder: impl Responder) {
         let stored = Arc::clone(&self.stored);
         match parse::key(&get.namespace, &get.name) {
-            Ok(key) => self.read(get.stale, sink, move |table, at| {
+            Ok(key) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
                 Done::Lease { key, view, at }
             }),
-            Err(problem) => sink(Done::refused(problem)),
+            Err(problem) => responder.reject(problem),
         }
     }
 
-    fn list(&self, list: &api::List, sink: impl FnOnce(Done) + Send + 'static) {
+    fn list(&self, list: &api::List, responder: impl Responder) {
         let asked = || {
             let filter =
                 parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), list.holder.as_deref())?;
@@ -236,37 +227,37 @@ impl Service {
         };
         let stored = Arc::clone(&self.stored);
         match asked() {
-            Ok((filter, after, limit)) => self.read(list.stale, sink, move |table, at| {
+            Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
                 // One extra lease shows whether there is a next page.
                 Done::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
             }),
-            Err(problem) => sink(Done::refused(problem)),
+            Err(problem) => responder.reject(problem),
         }
     }
 
-    fn count(&self, count: &api::Count, sink: impl FnOnce(Done) + Send + 'static) {
+    fn count(&self, count: &api::Count, responder: impl Responder) {
         let stored = Arc::clone(&self.stored);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
-            Ok(filter) => self.read(count.stale, sink, move |table, at| Done::Counted {
+            Ok(filter) => self.read(count.stale, responder, move |table, at| Done::Counted {
                 held: stored.count(table, &filter),
                 at,
             }),
-            Err(problem) => sink(Done::refused(problem)),
+            Err(problem) => responder.reject(problem),
         }
     }
 
-    fn history(&self, history: &api::History, sink: impl FnOnce(Done) + Send + 'static) {
+    fn history(&self, history: &api::History, responder: impl Responder) {
         let asked = || {
             let namespace = parse::namespace(&history.namespace)?;
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
         match asked() {
-            Ok((namespace, name, limit)) => self.read(NEWEST, sink, move |table, at| Done::Ends {
+            Ok((namespace, name, limit)) => self.read(NEWEST, responder, move |table, at| Done::Ends {
                 ends: stored::history(table, &namespace, name.as_ref(), limit),
                 at,
             }),
-            Err(problem) => sink(Done::refused(problem)),
+            Err(problem) => responder.reject(problem),
         }
     }
 
@@ -279,7 +270,7 @@ impl Service {
     fn read(
         &self,
         stale: bool,
-        sink: impl FnOnce(Done) + Send + 'static,
+        responder: impl Responder,
         look: impl FnOnce(&lease::Table, replica::Reading) -> Done + Send + 'static,
     ) {
         // Take the age before reading, so that the state is never older than reported.
@@ -297,23 +288,23 @@ impl Service {
                     if !stale {
                         known.learn(table);
                     }
-                    sink(look(table, at));
+                    responder.respond(look(table, at));
                 }
-                Err(why) => sink(Done::Unavailable(why)),
+                Err(why) => responder.respond(Done::Unavailable(why)),
             }),
         });
     }
 
-    /// Starts a wait, and returns its handle and timeout. `sink` gets the result unless the wait is
+    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the wait is
     /// cancelled.
     ///
     /// # Errors
-    /// The call was rejected. `sink` gets nothing.
+    /// The call was rejected. `responder` gets nothing.
     pub(crate) fn wait(
         self: &Arc<Self>,
         caller: &Caller,
         wait: &api::Wait,
-        sink: impl FnOnce(Done) + Send + 'static,
+        responder: impl Responder,
     ) -> Result<(Waiting, Option<Duration>), Problem> {
         if self.is_stopping() {
             return Err(stopping());
@@ -322,21 +313,21 @@ impl Service {
         self.permit(caller, identity::Verb::Wait, scope)?;
         let key = parse::key(&wait.namespace, &wait.name)?;
         let timeout = parse::timeout(wait.timeout_ms)?;
-        let reply = Box::new(move |waited| sink(Done::Waited(waited)));
+        let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
         let after = wait.after.map(Revision);
         let place = self.wait_for(key.clone(), after, reply);
         Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Freedom { after } }, timeout))
     }
 
-    /// Starts an acquire, and returns its handle and timeout. `sink` gets the result.
+    /// Starts an acquire, and returns its handle and timeout. `responder` gets the result.
     ///
     /// # Errors
-    /// The call was rejected. `sink` gets nothing.
+    /// The call was rejected. `responder` gets nothing.
     pub(crate) fn acquire(
         self: &Arc<Self>,
         caller: &Caller,
         acquire: api::Acquire,
-        sink: impl FnOnce(Done) + Send + 'static,
+        responder: impl Responder,
     ) -> Result<(Waiting, Option<Duration>), Problem> {
         if self.is_stopping() {
             return Err(stopping());
@@ -348,14 +339,17 @@ impl Service {
             .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
         let (timeout, (asked, claim)) = match prepared {
             Ok(prepared) => prepared,
-            Err(problem) => return Err(rights::refused(leave, problem)),
+            Err(problem) => {
+                leave.finish(identity::Came::of(&problem), None);
+                return Err(problem);
+            }
         };
-        let sink = rights::noting_acquire(leave, sink);
+        let responder = AuditedResponder::for_acquire(leave, responder);
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, sink),
-            (answer, _) => sink(Done::Answered { asked, answer }),
+            (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
+            (answer, _) => responder.respond(Done::Answered { asked, answer }),
         };
         let place = self.acquire_for(claim, Box::new(reply));
         Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Turn }, timeout))

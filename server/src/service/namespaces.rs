@@ -10,32 +10,33 @@ use std::sync::Arc;
 use api::{ChangeNamespaces, NamespaceChange, Problem};
 use lease::{Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Settings, Ttl};
 
+use super::responder::NoResponder;
 use super::settings::{Changing, show};
-use super::{Done, Service, parse};
+use super::{Done, Responder, Service, parse};
 use crate::spelling::is_same;
 
 /// Every cluster version supports namespace settings.
 const SINCE: u32 = 0;
 
 impl Service {
-    pub(super) fn namespaces(&self, asked: ChangeNamespaces, sink: impl FnOnce(Done) + Send + 'static) {
+    pub(super) fn namespaces(&self, asked: ChangeNamespaces, responder: impl Responder) {
         let understood = || -> Result<_, Problem> {
             let change = asked.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
             Ok((parse::deadline(asked.deadline_ms)?, change.transpose()?))
         };
         let shown = |settings: &Settings| Done::Namespaces(settings.namespaces.clone());
         match understood() {
-            Ok((deadline, None)) => show(&self.backend, shown, deadline, Box::new(sink)),
+            Ok((deadline, None)) => show(&self.backend, shown, deadline, responder),
             Ok((deadline, Some((namespace, change)))) => Changing {
                 backend: Arc::clone(&self.backend),
                 changes: Box::new(move |settings| Ok(changes(settings, &namespace, &change))),
                 since: SINCE,
                 shown,
                 deadline,
-                sink: Box::new(sink),
+                responder,
             }
             .begin(),
-            Err(problem) => sink(Done::refused(problem)),
+            Err(problem) => responder.reject(problem),
         }
     }
 }
@@ -54,7 +55,7 @@ impl Service {
                 since: SINCE,
                 shown: |settings| Done::Namespaces(settings.namespaces.clone()),
                 deadline: DEADLINE_DEFAULT,
-                sink: Box::new(drop),
+                responder: NoResponder,
             };
             changing.begin();
         }

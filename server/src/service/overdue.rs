@@ -15,7 +15,7 @@ use lease::{Key, LeaseView, Quoted, Revision, Ttl};
 use replica::{Read, Reading, Unavailable};
 
 use super::word::{lease_named, unavailable};
-use super::{Done, Service, retry_after_ms};
+use super::{Done, Responder, Service, retry_after_ms};
 
 /// The deadline for reading the lease after an acquire has timed out.
 const READ_WITHIN: Ttl = Ttl::from_millis(500);
@@ -56,20 +56,20 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 impl Service {
     /// Responds to an acquire that the leader gave up in state `at`. If the local state is older,
     /// it may show the wrong holder, so the lease is read after a barrier.
-    pub(super) fn tell_not_its_turn(&self, key: Key, at: Reading, sink: impl FnOnce(Done) + Send + 'static) {
+    pub(super) fn tell_not_its_turn(&self, key: Key, at: Reading, responder: impl Responder) {
         let mut problem = None;
         self.backend.look(&mut |table, own| {
             problem = (at.revision <= own.revision).then(|| acquire(&key, self.stored.get(table, &key), own));
         });
         if let Some(problem) = problem {
-            return sink(Done::refused(problem));
+            return responder.reject(problem);
         }
         let stored = Arc::clone(&self.stored);
         self.backend.read(Read {
             stale: false,
             deadline: READ_WITHIN,
             reply: Box::new(move |read| {
-                sink(match read {
+                responder.respond(match read {
                     Ok((table, at)) => Done::refused(acquire(&key, stored.get(table, &key), at)),
                     Err(why) => Done::Unavailable(why),
                 });

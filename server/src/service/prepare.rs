@@ -4,7 +4,8 @@ use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
 use replica::{Named, Proposal, TransferPolicy, Watched};
 
-use super::{Asked, Done, Verb, parse};
+use super::{Asked, Done, Responder, Verb, parse};
+use crate::identity::Caller;
 
 /// A proposal without a responder.
 pub(super) struct Draft {
@@ -38,15 +39,19 @@ impl Draft {
         Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
     }
 
-    /// Restricts the command to grants of `holder`, if that is set.
-    pub(super) fn only_for(mut self, holder: Option<Holder>) -> Draft {
-        self.named.iter_mut().for_each(|named| named.holder.clone_from(&holder));
-        self
-    }
-
-    pub(super) fn answered(self, asked: Asked, sink: impl FnOnce(Done) + Send + 'static) -> Proposal {
+    /// Completes the proposal. If `only_holder` is set, the leader refuses the command for a grant of
+    /// any other holder.
+    pub(super) fn into_proposal(
+        self,
+        caller: &Caller,
+        only_holder: Option<Holder>,
+        asked: Asked,
+        responder: impl Responder,
+    ) -> Proposal {
         let Draft { command, named, heir, deadline } = self;
-        let reply = Box::new(move |answer| sink(Done::Answered { asked, answer }));
+        let named = named.map(|named| Named { holder: only_holder, ..named });
+        let asked = asked.seen_by(caller);
+        let reply = Box::new(move |answer| responder.respond(Done::Answered { asked, answer }));
         Proposal { command, named, heir, deadline, reply }
     }
 }
@@ -55,26 +60,30 @@ impl Draft {
 pub(super) fn step(step: Step) -> Prepared<Draft> {
     match step {
         Step::Claim(claim) => self::claim(claim),
-        Step::Extend(extend) => {
-            // Zero makes the leader use the grant's current ttl.
-            let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
-            let token = parse::token(extend.token)?;
-            let asked = Asked::of(extend.namespace, extend.name, Verb::Extend(token));
-            let command = Command::Extend { token, ttl };
-            let draft = Draft::of(&asked, extend.instance, command, extend.deadline_ms)?;
-            Ok((asked, draft))
-        }
-        Step::Release(release) => {
-            let token = parse::token(release.token)?;
-            let asked = Asked::of(release.namespace, release.name, Verb::Release(token));
-            let command = Command::Release { token };
-            let draft = Draft::of(&asked, release.instance, command, release.deadline_ms)?;
-            Ok((asked, draft))
-        }
+        Step::Extend(extend) => self::extend(extend),
+        Step::Release(release) => self::release(release),
     }
 }
 
-fn claim(claim: api::Claim) -> Prepared<Draft> {
+pub(super) fn extend(extend: api::Extend) -> Prepared<Draft> {
+    // Zero makes the leader use the grant's current ttl.
+    let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
+    let token = parse::token(extend.token)?;
+    let asked = Asked::of(extend.namespace, extend.name, Verb::Extend(token));
+    let command = Command::Extend { token, ttl };
+    let draft = Draft::of(&asked, extend.instance, command, extend.deadline_ms)?;
+    Ok((asked, draft))
+}
+
+pub(super) fn release(release: api::Release) -> Prepared<Draft> {
+    let token = parse::token(release.token)?;
+    let asked = Asked::of(release.namespace, release.name, Verb::Release(token));
+    let command = Command::Release { token };
+    let draft = Draft::of(&asked, release.instance, command, release.deadline_ms)?;
+    Ok((asked, draft))
+}
+
+pub(super) fn claim(claim: api::Claim) -> Prepared<Draft> {
     let api::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
     let asked = Asked::of(namespace, name, Verb::Claim);
     let claim = claimed(&asked, &holder, instance, seq, ttl_ms, value.as_deref())?;

@@ -13,30 +13,28 @@ use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
 
-use super::{Backend, Done, word};
+use super::{Backend, Done, Responder, word};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
 
-/// Receives the result.
-pub(crate) type Sink = Box<dyn FnOnce(Done) + Send>;
 /// Computes the changes from the current settings; `None` if nothing would change.
 type Changes = Box<dyn Fn(&Settings) -> Result<Option<Vec<Change>>, Problem> + Send>;
 /// Selects the part of the settings to return.
 type Shown = fn(&Settings) -> Done;
 
 /// A settings change in progress.
-pub(super) struct Changing {
+pub(super) struct Changing<R> {
     pub(super) backend: Arc<dyn Backend>,
     pub(super) changes: Changes,
     /// The cluster version that the change requires.
     pub(super) since: u32,
     pub(super) shown: Shown,
     pub(super) deadline: Ttl,
-    pub(super) sink: Sink,
+    pub(super) responder: R,
 }
 
-impl Changing {
+impl<R: Responder> Changing<R> {
     /// Applies the change and responds with the new settings.
     pub(super) fn begin(self) {
         self.read(TRIES);
@@ -52,11 +50,11 @@ impl Changing {
                     Ok(Some(changes)) if known => self.set(version, changes, tries),
                     Ok(Some(changes)) => self.ask(version, changes, tries),
                     // The read was linearizable, so these settings are current.
-                    Ok(None) => (self.sink)((self.shown)(settings)),
-                    Err(problem) => (self.sink)(Done::refused(problem)),
+                    Ok(None) => self.responder.respond((self.shown)(settings)),
+                    Err(problem) => self.responder.reject(problem),
                 }
             }
-            Err(why) => (self.sink)(Done::Unavailable(why)),
+            Err(why) => self.responder.respond(Done::Unavailable(why)),
         });
         backend.read(Read { stale: false, deadline, reply });
     }
@@ -68,12 +66,14 @@ impl Changing {
                 changes.insert(0, Change::ClusterVersion(since));
                 self.set(version, changes, tries);
             }
-            Err(Unchanged::Refused(why)) => (self.sink)(Done::refused(Problem::new(Code::Members, why))),
-            Err(Unchanged::NoLeader) => (self.sink)(Done::Unavailable(replica::Unavailable::NoLeader)),
+            Err(Unchanged::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
+            Err(Unchanged::NoLeader) => {
+                self.responder.respond(Done::Unavailable(replica::Unavailable::NoLeader))
+            }
             Err(Unchanged::Unknown) => {
                 let message = "the leader did not confirm that all members support this change. Nothing was \
                      changed; check that all members run this member's version, then retry";
-                (self.sink)(Done::refused(Problem::new(Code::Members, message)));
+                self.responder.reject(Problem::new(Code::Members, message));
             }
         });
         backend.change_members(MemberChange::Knows(since), deadline, reply);
@@ -83,12 +83,12 @@ impl Changing {
         let (backend, deadline) = (Arc::clone(&self.backend), self.deadline);
         let reply = Box::new(move |answer| match answer {
             Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
-                let (shown, sink) = (self.shown, self.sink);
+                let (shown, responder) = (self.shown, self.responder);
                 // The change is applied, so a failed read must be reported as unknown, not as a
                 // failure.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
-                    Ok((table, _)) => sink(shown(table.settings())),
-                    Err(_) => sink(Done::refused(word::unknown())),
+                    Ok((table, _)) => responder.respond(shown(table.settings())),
+                    Err(_) => responder.reject(word::unknown()),
                 });
                 self.backend.read(Read { stale: false, deadline: self.deadline, reply });
             }
@@ -96,14 +96,16 @@ impl Changing {
                 self.read(tries - 1);
             }
             Answer::Decided { outcome: Outcome::Refused(Refusal::Settings(why)), .. } => {
-                (self.sink)(Done::refused(Problem::new(Code::BadRequest, why)));
+                self.responder.reject(Problem::new(Code::BadRequest, why));
             }
-            Answer::Unavailable(why) | Answer::NotBegun(why) => (self.sink)(Done::Unavailable(why)),
-            Answer::Decided { .. } => (self.sink)(Done::refused(Problem::new(
+            Answer::Unavailable(why) | Answer::NotBegun(why) => {
+                self.responder.respond(Done::Unavailable(why))
+            }
+            Answer::Decided { .. } => self.responder.reject(Problem::new(
                 Code::Version,
                 "the change kept conflicting with other changes of the settings: try again",
-            ))),
-            _ => (self.sink)(Done::refused(word::unknown())),
+            )),
+            _ => self.responder.reject(word::unknown()),
         });
         let command = Command::Set { version, changes };
         backend.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });
@@ -111,10 +113,10 @@ impl Changing {
 }
 
 /// Responds with the settings from a linearizable read.
-pub(super) fn show(backend: &Arc<dyn Backend>, shown: Shown, deadline: Ttl, sink: Sink) {
+pub(super) fn show(backend: &Arc<dyn Backend>, shown: Shown, deadline: Ttl, responder: impl Responder) {
     let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
-        Ok((table, _)) => sink(shown(table.settings())),
-        Err(why) => sink(Done::Unavailable(why)),
+        Ok((table, _)) => responder.respond(shown(table.settings())),
+        Err(why) => responder.respond(Done::Unavailable(why)),
     });
     backend.read(Read { stale: false, deadline, reply });
 }

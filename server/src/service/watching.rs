@@ -6,7 +6,7 @@ use api::Problem;
 use lease::{Event, Filter, Key, Name, Revision};
 use replica::Watched;
 
-use super::{Done, Service, Ticket, prepare, rights, shown, stopping, word};
+use super::{Done, Responder, Service, Ticket, prepare, rights, shown, stopping, word};
 use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
@@ -20,17 +20,17 @@ pub(crate) struct Watching {
 }
 
 impl Service {
-    /// Starts a watch and reports to `sink` whether it started. After that, `wake` is called when
+    /// Starts a watch and reports to `responder` whether it started. After that, `wake` is called when
     /// there are events to pull.
     ///
     /// # Errors
-    /// The call was rejected. `sink` gets nothing.
+    /// The call was rejected. `responder` gets nothing.
     pub(crate) fn watch(
         self: &Arc<Self>,
         caller: &Arc<Caller>,
         watch: &api::Watch,
         wake: replica::Wake,
-        sink: impl FnOnce(Done) + Send + 'static,
+        responder: impl Responder,
     ) -> Result<Watching, Problem> {
         if self.is_stopping() {
             return Err(stopping());
@@ -41,7 +41,7 @@ impl Service {
             rights::one_or_all(&watch.namespace, watch.name.as_deref()),
         )?;
         let (watched, only) = self.widened(prepare::watched(watch)?);
-        let reply = Box::new(move |begun| sink(Done::Watching(begun)));
+        let reply = Box::new(move |begun| responder.respond(Done::Watching(begun)));
         let ticket = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
         Ok(Watching { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
     }

@@ -8,7 +8,7 @@ use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, St
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
 use crate::protocols::json;
-use crate::service::{Done, Service, Waiting, patience};
+use crate::service::{Done, Responder, Service, Waiting, patience};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
@@ -32,11 +32,11 @@ pub(super) fn begin(
         Call::Hello(hello) => return Some(ServerFrame::reply(id, service.hello(&hello))),
         Call::Cancel(cancel) => return Some(ServerFrame::reply(id, give_up(outbox, cancel))),
         Call::Wait(wait) => outbox.begin(id, Kind::Wait, None).and_then(|ticket| {
-            begin_wait(outbox, (id, ticket), now, |sink| service.wait(caller, &wait, sink))
+            begin_wait(outbox, (id, ticket), now, |responder| service.wait(caller, &wait, responder))
         }),
         Call::Acquire(acquire) => match outbox.begin(id, Kind::Wait, None) {
             Ok(ticket) => {
-                begin_wait(outbox, (id, ticket), now, |sink| service.acquire(caller, acquire, sink))
+                begin_wait(outbox, (id, ticket), now, |responder| service.acquire(caller, acquire, responder))
             }
             Err(problem) => {
                 service.not_begun(caller, &Call::Acquire(acquire), &problem);
@@ -80,7 +80,7 @@ fn begin_call(
     let due = now + patience(&call);
     let ticket = outbox.begin(id, kind, Some(due));
     let ticket = ticket.inspect_err(|problem| service.not_begun(caller, &call, problem))?;
-    service.submit(caller, call, sink(outbox, id, ticket));
+    service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, ticket });
     Ok(Some(due))
 }
 
@@ -90,15 +90,13 @@ fn countable(steps: &[Step]) -> usize {
     steps.len().min(lease::FRAME_OPERATIONS_MAX)
 }
 
-type Sink = Box<dyn FnOnce(Done) + Send>;
-
 fn begin_wait(
     outbox: &Arc<Outbox>,
     (id, ticket): (u64, u64),
     now: Instant,
-    begin: impl FnOnce(Sink) -> Result<(Waiting, Option<Duration>), Problem>,
+    begin: impl FnOnce(SessionResponder) -> Result<(Waiting, Option<Duration>), Problem>,
 ) -> Result<Option<Instant>, Problem> {
-    match begin(Box::new(sink(outbox, id, ticket))) {
+    match begin(SessionResponder { outbox: Arc::clone(outbox), id, ticket }) {
         Ok((waiting, timeout)) => {
             let due = timeout.map(|timeout| now + timeout);
             outbox.attach(id, ticket, waiting, due);
@@ -111,9 +109,17 @@ fn begin_wait(
     }
 }
 
-fn sink(outbox: &Arc<Outbox>, id: u64, ticket: u64) -> impl FnOnce(Done) + Send + 'static {
-    let outbox = Arc::clone(outbox);
-    move |done| outbox.finish(id, ticket, done)
+/// Delivers the result of one call to its session's outbox.
+struct SessionResponder {
+    outbox: Arc<Outbox>,
+    id: u64,
+    ticket: u64,
+}
+
+impl Responder for SessionResponder {
+    fn respond(self, result: Done) {
+        self.outbox.finish(self.id, self.ticket, result);
+    }
 }
 
 fn begin_watch(
@@ -132,7 +138,8 @@ fn begin_watch(
             outbox.ready(id);
         }
     };
-    match service.watch(caller, watch, Arc::new(wake), sink(outbox, id, ticket)) {
+    let responder = SessionResponder { outbox: Arc::clone(outbox), id, ticket };
+    match service.watch(caller, watch, Arc::new(wake), responder) {
         Ok(watching) => {
             outbox.keep_watch(id, Arc::new(watching));
             Ok(Some(due))

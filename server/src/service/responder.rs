@@ -1,0 +1,107 @@
+//! Where the result of a call goes.
+//!
+//! | responder | destination |
+//! |---|---|
+//! | `oneshot::Sender` | a task that awaits one call, such as an HTTP handler |
+//! | `SessionResponder` | the outbox of a session |
+//! | `StepResponder` | one position in the reply to a bulk call |
+//! | [`AuditedResponder`] | the audit log, and then another responder |
+//! | [`NoResponder`] | nowhere |
+//!
+//! Responders are plain structs that nest by value. A command boxes its responder once, at the
+//! boundary to the replica (`Draft::into_proposal`).
+
+use lease::{Outcome, Token};
+use replica::{Answer, Unavailable};
+use tokio::sync::oneshot;
+
+use super::Done;
+use crate::identity::{Came, Leave};
+
+/// The receiver of one call's result.
+pub(crate) trait Responder: Sized + Send + 'static {
+    /// Delivers the result. This may run before the call's submission returns, or on the replica's
+    /// thread, so it must not block.
+    fn respond(self, result: Done);
+
+    /// Delivers an error.
+    fn reject(self, problem: api::Problem) {
+        self.respond(Done::refused(problem));
+    }
+}
+
+impl Responder for oneshot::Sender<Done> {
+    fn respond(self, result: Done) {
+        // The receiver may have timed out.
+        drop(self.send(result));
+    }
+}
+
+impl<F: FnOnce(Done) + Send + 'static> Responder for F {
+    fn respond(self, result: Done) {
+        self(result);
+    }
+}
+
+/// Discards the result.
+pub(super) struct NoResponder;
+
+impl Responder for NoResponder {
+    fn respond(self, _: Done) {}
+}
+
+/// Audits the result and releases the call's quota slot, then passes the result on. Dropping it
+/// unused also releases the slot, and audits the call as unanswered.
+pub(super) struct AuditedResponder<R> {
+    leave: Leave,
+    is_acquire: bool,
+    inner: R,
+}
+
+impl<R> AuditedResponder<R> {
+    pub(super) fn new(leave: Leave, inner: R) -> Self {
+        AuditedResponder { leave, is_acquire: false, inner }
+    }
+
+    pub(super) fn for_acquire(leave: Leave, inner: R) -> Self {
+        AuditedResponder { leave, is_acquire: true, inner }
+    }
+}
+
+impl<R: Responder> Responder for AuditedResponder<R> {
+    fn respond(self, result: Done) {
+        let (outcome, token) = audit_outcome(&result, self.is_acquire);
+        self.leave.finish(outcome, token);
+        self.inner.respond(result);
+    }
+}
+
+/// The audit outcome of a change, and the token of the affected grant.
+fn audit_outcome(done: &Done, is_acquire: bool) -> (Came, Option<Token>) {
+    let answer = match done {
+        Done::Answered { answer, .. } => answer,
+        Done::Members(Ok(_), _) | Done::Tokens(_) | Done::Namespaces(_) => return (Came::Done("done"), None),
+        Done::Reply(api::Reply::Error(problem)) => return (Came::of(problem), None),
+        Done::Members(Err(replica::Unchanged::Unknown), _) => return (Came::Done("unknown"), None),
+        // A refusal can leave a partial effect: a draining member that still leads, or a leadership
+        // transfer that did not complete.
+        Done::Members(Err(replica::Unchanged::Refused(_)), _) => return (Came::Done("refused"), None),
+        Done::Unavailable(_) => return (Came::Refused("unavailable"), None),
+        _ => return (Came::Refused("refused"), None),
+    };
+    let (outcome, token) = match answer {
+        Answer::Decided { outcome: Outcome::Granted(it), .. } => ("granted", Some(it.token)),
+        Answer::Decided { outcome: Outcome::Extended(it), .. } => ("extended", Some(it.token)),
+        Answer::Decided { outcome: Outcome::Released { token }, .. } => ("released", Some(*token)),
+        Answer::Decided { outcome: Outcome::Ending { token, .. }, .. } => ("ending", Some(*token)),
+        Answer::Decided { outcome: Outcome::Done | Outcome::Set { .. }, .. } => ("done", None),
+        Answer::Unknown => ("unknown", None),
+        // An interrupted acquire may have a claim in flight, so its entry must not be sampled.
+        Answer::Unavailable(why) if is_acquire && !matches!(why, Unavailable::Overloaded { .. }) => {
+            ("unavailable", None)
+        }
+        Answer::Unavailable(_) | Answer::NotBegun(_) => return (Came::Refused("unavailable"), None),
+        _ => return (Came::Refused("refused"), None),
+    };
+    (Came::Done(outcome), token)
+}
