@@ -8,7 +8,8 @@ use std::sync::Arc;
 use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
-use super::{Asked, Done, NEWEST, Responder, Service, Unfit, Verb, parse, stored};
+use super::reads::NEWEST;
+use super::{Asked, Done, Responder, Service, Unfit, Verb, parse, stored};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {

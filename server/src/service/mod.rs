@@ -33,6 +33,7 @@ mod overdue;
 mod page;
 mod parse;
 mod prepare;
+mod reads;
 mod respell;
 mod responder;
 mod rights;
@@ -43,6 +44,7 @@ mod stored;
 mod tests;
 mod time;
 mod tokens;
+mod waits;
 mod watching;
 mod word;
 
@@ -54,15 +56,13 @@ use std::sync::{
 };
 use std::time::Duration;
 
-use api::{Call, Code, Problem, Stale, Welcome};
-use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Key, Revision, Ttl};
-use replica::{Answer, Read};
+use api::{Call, Code, Problem, Welcome};
+use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::ByName;
 pub(crate) use done::{Asked, Done, Unfit, Verb};
 pub(crate) use echo::{Echo, clean};
-use later::{End, Place};
 pub(crate) use parse::bounds;
 use prepare::Draft;
 use responder::AuditedResponder;
@@ -71,10 +71,11 @@ pub(crate) use rights::{not_looked_for, unauthenticated};
 use stored::Stored;
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::Wanted;
+pub(crate) use waits::Waiting;
 pub(crate) use watching::Watching;
 
 use crate::admission::Gate;
-use crate::identity::{self, AccessControl, Caller, Leave, Scope};
+use crate::identity::{AccessControl, Caller, Leave};
 use crate::metrics::LeadershipTracker;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
@@ -90,6 +91,7 @@ pub(crate) struct Service {
     backend: Arc<dyn Backend>,
     welcome: Welcome,
     stopping: AtomicBool,
+    /// The first operator token is still being installed.
     first_token: AtomicBool,
     /// Keys stored in a legacy spelling. Loaded once this member has caught up with the leader.
     stored: Arc<Stored>,
@@ -103,25 +105,6 @@ pub(crate) struct Service {
     workers: LeadershipTracker,
     pub(crate) access_control: Arc<AccessControl>,
 }
-
-/// A handle to a pending wait or acquire.
-pub(crate) struct Waiting {
-    service: Arc<Service>,
-    place: Place,
-    key: Key,
-    what: WaitsFor,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WaitsFor {
-    /// The lease is free, at revision `after` or later if that is set.
-    Freedom { after: Option<Revision> },
-    /// The lease is granted to the caller.
-    Turn,
-}
-
-/// The `stale` argument of a linearizable read.
-const NEWEST: bool = false;
 
 impl Service {
     /// Creates the service on top of a member's replica.
@@ -205,198 +188,6 @@ impl Service {
             Ok((asked, draft)) => self.ask_one(draft.into_proposal(caller, caller.only(), asked, responder)),
             Err(problem) => responder.reject(problem),
         }
-    }
-
-    fn get(&self, get: &api::Get, responder: impl Responder) {
-        let stored = Arc::clone(&self.stored);
-        match parse::key(&get.namespace, &get.name) {
-            Ok(key) => self.read(get.stale, responder, move |table, at| {
-                let view = stored.get(table, &key).map(Box::new);
-                Done::Lease { key, view, at }
-            }),
-            Err(problem) => responder.reject(problem),
-        }
-    }
-
-    fn list(&self, list: &api::List, responder: impl Responder) {
-        let asked = || {
-            let filter =
-                parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), list.holder.as_deref())?;
-            let after = list.after.as_deref().map(page::parse).transpose()?;
-            Ok((filter, after, page::limit(list.limit)?))
-        };
-        let stored = Arc::clone(&self.stored);
-        match asked() {
-            Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
-                // One extra lease shows whether there is a next page.
-                Done::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
-            }),
-            Err(problem) => responder.reject(problem),
-        }
-    }
-
-    fn count(&self, count: &api::Count, responder: impl Responder) {
-        let stored = Arc::clone(&self.stored);
-        match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
-            Ok(filter) => self.read(count.stale, responder, move |table, at| Done::Counted {
-                held: stored.count(table, &filter),
-                at,
-            }),
-            Err(problem) => responder.reject(problem),
-        }
-    }
-
-    fn history(&self, history: &api::History, responder: impl Responder) {
-        let asked = || {
-            let namespace = parse::namespace(&history.namespace)?;
-            let name = history.name.as_deref().map(parse::name).transpose()?;
-            Ok((namespace, name, page::newest(history.limit)?))
-        };
-        match asked() {
-            Ok((namespace, name, limit)) => self.read(NEWEST, responder, move |table, at| Done::Ends {
-                ends: stored::history(table, &namespace, name.as_ref(), limit),
-                at,
-            }),
-            Err(problem) => responder.reject(problem),
-        }
-    }
-
-    /// The member and age of the local state, for the reply to a stale read.
-    fn stale(&self) -> Stale {
-        let age = self.backend.age();
-        Stale { member: age.member, heard_ago_ms: age.heard_ago.map(Ttl::as_millis) }
-    }
-
-    fn read(
-        &self,
-        stale: bool,
-        responder: impl Responder,
-        look: impl FnOnce(&lease::Table, replica::Reading) -> Done + Send + 'static,
-    ) {
-        // Take the age before reading, so that the state is never older than reported.
-        let from = stale.then(|| self.stale());
-        let known = Arc::clone(&self.stored);
-        let look = move |table: &lease::Table, at| match from {
-            Some(from) => Done::Stale(from, Box::new(look(table, at))),
-            None => look(table, at),
-        };
-        self.backend.read(Read {
-            stale,
-            deadline: DEADLINE_DEFAULT,
-            reply: Box::new(move |table| match table {
-                Ok((table, at)) => {
-                    if !stale {
-                        known.learn(table);
-                    }
-                    responder.respond(look(table, at));
-                }
-                Err(why) => responder.respond(Done::Unavailable(why)),
-            }),
-        });
-    }
-
-    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the wait is
-    /// cancelled.
-    ///
-    /// # Errors
-    /// The call was rejected. `responder` gets nothing.
-    pub(crate) fn wait(
-        self: &Arc<Self>,
-        caller: &Caller,
-        wait: &api::Wait,
-        responder: impl Responder,
-    ) -> Result<(Waiting, Option<Duration>), Problem> {
-        if self.is_stopping() {
-            return Err(stopping());
-        }
-        let scope = Scope::Lease { namespace: &wait.namespace, name: &wait.name, holder: None };
-        self.permit(caller, identity::Verb::Wait, scope)?;
-        let key = parse::key(&wait.namespace, &wait.name)?;
-        let timeout = parse::timeout(wait.timeout_ms)?;
-        let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
-        let after = wait.after.map(Revision);
-        let place = self.wait_for(key.clone(), after, reply);
-        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Freedom { after } }, timeout))
-    }
-
-    /// Starts an acquire, and returns its handle and timeout. `responder` gets the result.
-    ///
-    /// # Errors
-    /// The call was rejected. `responder` gets nothing.
-    pub(crate) fn acquire(
-        self: &Arc<Self>,
-        caller: &Caller,
-        acquire: api::Acquire,
-        responder: impl Responder,
-    ) -> Result<(Waiting, Option<Duration>), Problem> {
-        if self.is_stopping() {
-            return Err(stopping());
-        }
-        let api::Acquire { namespace, name, holder, .. } = &acquire;
-        let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-        let leave = self.permit(caller, identity::Verb::Claim, scope)?;
-        let prepared = parse::timeout(acquire.timeout_ms)
-            .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
-        let (timeout, (asked, claim)) = match prepared {
-            Ok(prepared) => prepared,
-            Err(problem) => {
-                leave.finish(identity::Came::of(&problem), None);
-                return Err(problem);
-            }
-        };
-        let responder = AuditedResponder::for_acquire(leave, responder);
-        let key = claim.key.clone();
-        let (service, asks) = (Arc::downgrade(self), key.clone());
-        let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
-            (answer, _) => responder.respond(Done::Answered { asked, answer }),
-        };
-        let place = self.acquire_for(claim, Box::new(reply));
-        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Turn }, timeout))
-    }
-}
-
-impl Service {
-    fn look(
-        &self,
-        key: &Key,
-        worded: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
-    ) -> Problem {
-        let mut problem = None;
-        self.backend.look(&mut |table, at| problem = Some(worded(self.stored.get(table, key), at)));
-        problem.unwrap_or_else(|| worded(None, replica::Reading::default()))
-    }
-}
-
-impl Waiting {
-    /// Cancels the call. An acquire loses its queue position, and its responder still gets a
-    /// result.
-    pub(crate) fn cancel(&self) {
-        let how = if self.is_acquire() { End::GivenUp } else { End::Cancelled };
-        self.place.end(&*self.service.backend, how);
-    }
-
-    /// Ends the call because its connection closed. An acquire keeps its queue position for a
-    /// while, so that the client can resume.
-    pub(crate) fn leave(&self) {
-        let how = if self.is_acquire() { End::Left } else { End::Cancelled };
-        self.place.end(&*self.service.backend, how);
-    }
-
-    /// Cancels the call at its timeout. For a wait, returns the error to send.
-    ///
-    /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
-    /// within [`TURN_SLACK`], the outcome is unknown.
-    pub(crate) fn time_out(&self) -> Option<Problem> {
-        self.cancel();
-        let WaitsFor::Freedom { after } = self.what else { return None };
-        let trouble = self.service.backend.status().trouble;
-        Some(self.service.look(&self.key, |view, at| overdue::wait(&self.key, after, trouble, view, at)))
-    }
-
-    /// Whether this is an acquire rather than a wait.
-    pub(crate) fn is_acquire(&self) -> bool {
-        matches!(self.what, WaitsFor::Turn)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, mpsc};
 
-use api::{Call, Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Reply, Step, Wait};
+use api::{Call, Claim, Code, Extend, Get, Grant, Hello, List, Problem, Release, Reply, Stale, Step, Wait};
 use replica::{Answer, Reading, Unavailable, Whose};
 
 use super::fake::Fake;

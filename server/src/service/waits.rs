@@ -1,0 +1,133 @@
+//! Calls that block: a *wait* completes when a lease is free, and an *acquire* when it is granted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::Problem;
+use lease::{Key, Revision};
+use replica::Answer;
+
+use super::later::{End, Place};
+use super::responder::AuditedResponder;
+use super::{Done, Responder, Service, overdue, parse, prepare, stopping};
+use crate::identity::{self, Caller, Scope};
+
+/// A handle to a pending wait or acquire.
+pub(crate) struct Waiting {
+    service: Arc<Service>,
+    place: Place,
+    key: Key,
+    what: WaitsFor,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum WaitsFor {
+    /// The lease is free, at revision `after` or later if that is set.
+    Freedom { after: Option<Revision> },
+    /// The lease is granted to the caller.
+    Turn,
+}
+
+impl Service {
+    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the wait is
+    /// cancelled.
+    ///
+    /// # Errors
+    /// The call was rejected. `responder` gets nothing.
+    pub(crate) fn wait(
+        self: &Arc<Self>,
+        caller: &Caller,
+        wait: &api::Wait,
+        responder: impl Responder,
+    ) -> Result<(Waiting, Option<Duration>), Problem> {
+        if self.is_stopping() {
+            return Err(stopping());
+        }
+        let scope = Scope::Lease { namespace: &wait.namespace, name: &wait.name, holder: None };
+        self.permit(caller, identity::Verb::Wait, scope)?;
+        let key = parse::key(&wait.namespace, &wait.name)?;
+        let timeout = parse::timeout(wait.timeout_ms)?;
+        let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
+        let after = wait.after.map(Revision);
+        let place = self.wait_for(key.clone(), after, reply);
+        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Freedom { after } }, timeout))
+    }
+
+    /// Starts an acquire, and returns its handle and timeout. `responder` gets the result.
+    ///
+    /// # Errors
+    /// The call was rejected. `responder` gets nothing.
+    pub(crate) fn acquire(
+        self: &Arc<Self>,
+        caller: &Caller,
+        acquire: api::Acquire,
+        responder: impl Responder,
+    ) -> Result<(Waiting, Option<Duration>), Problem> {
+        if self.is_stopping() {
+            return Err(stopping());
+        }
+        let api::Acquire { namespace, name, holder, .. } = &acquire;
+        let scope = Scope::Lease { namespace, name, holder: Some(holder) };
+        let leave = self.permit(caller, identity::Verb::Claim, scope)?;
+        let prepared = parse::timeout(acquire.timeout_ms)
+            .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
+        let (timeout, (asked, claim)) = match prepared {
+            Ok(prepared) => prepared,
+            Err(problem) => {
+                leave.finish(identity::Came::of(&problem), None);
+                return Err(problem);
+            }
+        };
+        let responder = AuditedResponder::for_acquire(leave, responder);
+        let key = claim.key.clone();
+        let (service, asks) = (Arc::downgrade(self), key.clone());
+        let reply = move |answer| match (answer, service.upgrade()) {
+            (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
+            (answer, _) => responder.respond(Done::Answered { asked, answer }),
+        };
+        let place = self.acquire_for(claim, Box::new(reply));
+        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Turn }, timeout))
+    }
+
+    fn look(
+        &self,
+        key: &Key,
+        worded: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
+    ) -> Problem {
+        let mut problem = None;
+        self.backend.look(&mut |table, at| problem = Some(worded(self.stored.get(table, key), at)));
+        problem.unwrap_or_else(|| worded(None, replica::Reading::default()))
+    }
+}
+
+impl Waiting {
+    /// Cancels the call. An acquire loses its queue position, and its responder still gets a
+    /// result.
+    pub(crate) fn cancel(&self) {
+        let how = if self.is_acquire() { End::GivenUp } else { End::Cancelled };
+        self.place.end(&*self.service.backend, how);
+    }
+
+    /// Ends the call because its connection closed. An acquire keeps its queue position for a
+    /// while, so that the client can resume.
+    pub(crate) fn leave(&self) {
+        let how = if self.is_acquire() { End::Left } else { End::Cancelled };
+        self.place.end(&*self.service.backend, how);
+    }
+
+    /// Cancels the call at its timeout. For a wait, returns the error to send.
+    ///
+    /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
+    /// within [`TURN_SLACK`], the outcome is unknown.
+    pub(crate) fn time_out(&self) -> Option<Problem> {
+        self.cancel();
+        let WaitsFor::Freedom { after } = self.what else { return None };
+        let trouble = self.service.backend.status().trouble;
+        Some(self.service.look(&self.key, |view, at| overdue::wait(&self.key, after, trouble, view, at)))
+    }
+
+    /// Whether this is an acquire rather than a wait.
+    pub(crate) fn is_acquire(&self) -> bool {
+        matches!(self.what, WaitsFor::Turn)
+    }
+}
