@@ -45,16 +45,9 @@ pub(crate) enum Source {
 
 impl Principal {
     /// A unit. It may act as `holder`, on its application's lease and the names under it.
+    #[cfg(test)]
     pub(crate) fn unit(holder: &str, namespace: &str, source: Source) -> Principal {
-        let holder = composed(holder);
-        Principal {
-            name: (*holder).into(),
-            role: Role::Unit,
-            namespace: Some((*composed(namespace)).into()),
-            lease: Some(application(&holder).into()),
-            claims_per_second: None,
-            source,
-        }
+        Principal { source, ..Principal::certified(Role::Unit, Some(namespace), holder, 0) }
     }
 
     /// The principal of a certificate that is valid until `until`.

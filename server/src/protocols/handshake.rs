@@ -23,7 +23,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use api::{Code, ErrorBody, Problem};
+use api::{Code, Problem};
 use futures_util::FutureExt;
 use lease::{HANDSHAKES_MAX, HANDSHAKES_OF_SOURCE_MAX};
 use rustls::ServerConfig;
@@ -32,6 +32,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::reply::raw_problem;
 use crate::log::Limited;
 use crate::tls::{Kept, Stream};
 use sources::Sources;
@@ -123,7 +124,9 @@ impl Handshakes {
                 tell_no_tls(peer);
                 // Send an HTTP error only if the request looks like HTTP.
                 if first[0].is_ascii_uppercase() {
-                    farewell(stream, plain_answer().as_bytes()).await;
+                    let message =
+                        "this port speaks TLS: use https, and verify the member with the cluster's CA";
+                    farewell(stream, raw_problem(Problem::new(Code::BadRequest, message)).as_bytes()).await;
                 }
                 return None;
             }
@@ -173,7 +176,7 @@ impl Handshakes {
 
 /// Sends a final message and drains the socket. Closing with unread data would reset the connection
 /// before the client sees the message.
-async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]) {
+pub(super) async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]) {
     let goodbye = async {
         stream.write_all(words).await?;
         stream.shutdown().await?;
@@ -194,15 +197,4 @@ fn tell_failed(peer: SocketAddr, error: &std::io::Error) {
     if let Some(held_back) = FAILED.pass(Instant::now()) {
         tracing::warn!(%peer, %error, held_back, "a TLS handshake failed");
     }
-}
-
-/// The response to a plain HTTP request.
-fn plain_answer() -> String {
-    let message = "this port speaks TLS: use https, and verify the member with the cluster's CA";
-    let error = Problem::new(Code::BadRequest, message);
-    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
-    format!(
-        "HTTP/1.1 400 Bad Request\r\ncontent-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
-        body.len()
-    )
 }

@@ -143,10 +143,7 @@ pub(super) async fn get_unnamed(asking: Asking, Path(namespace): Path<String>) -
     )
 )]
 pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
-    match read_query::<List>(&uri) {
-        Ok(list) => answer(&asking, Call::List(list)).await,
-        Err(error) => problem(error),
-    }
+    answer_query(&asking, &uri, Call::List).await
 }
 
 /// Count the held leases.
@@ -161,10 +158,7 @@ pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
     )
 )]
 pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
-    match read_query::<Count>(&uri) {
-        Ok(count) => answer(&asking, Call::Count(count)).await,
-        Err(error) => problem(error),
-    }
+    answer_query(&asking, &uri, Call::Count).await
 }
 
 /// Wait until a lease is free, or until `timeout_ms` has passed.
@@ -345,10 +339,7 @@ pub(super) async fn unpin(asking: Asking, Body(unpin): Body<Unpin>) -> Response 
     )
 )]
 pub(super) async fn history(asking: Asking, uri: Uri) -> Response {
-    match read_query::<History>(&uri) {
-        Ok(history) => answer(&asking, Call::History(history)).await,
-        Err(error) => problem(error),
-    }
+    answer_query(&asking, &uri, Call::History).await
 }
 
 /// Check whether a token belongs to the current grant of a lease. Resources use this for fencing.
@@ -365,10 +356,7 @@ pub(super) async fn history(asking: Asking, uri: Uri) -> Response {
     )
 )]
 pub(super) async fn check(asking: Asking, uri: Uri) -> Response {
-    match read_query::<Check>(&uri) {
-        Ok(check) => answer(&asking, Call::Check(check)).await,
-        Err(error) => problem(error),
-    }
+    answer_query(&asking, &uri, Call::Check).await
 }
 
 /// Middleware that rejects a query on a path that takes none, so that no parameter is silently
@@ -420,6 +408,18 @@ pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
     };
     let message = format!("{} does not take {method}: use {takes}", clean(uri.path()));
     problem_as(StatusCode::METHOD_NOT_ALLOWED, Problem::new(Code::BadRequest, message))
+}
+
+/// Parses the query, builds a call from it and executes that.
+pub(super) async fn answer_query<T: DeserializeOwned>(
+    asking: &Asking,
+    uri: &Uri,
+    call: fn(T) -> Call,
+) -> Response {
+    match read_query(uri).map(call) {
+        Ok(call) => answer(asking, call).await,
+        Err(error) => problem(error),
+    }
 }
 
 pub(super) async fn answer(asking: &Asking, call: Call) -> Response {

@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 
 use super::RouterState;
 use super::reply::problem;
-use crate::identity::{Caller, Principal, Source, TooMany, Unknown};
+use crate::identity::{Caller, Principal, TooMany, Unknown};
 use crate::service::{Service, not_looked_for, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
@@ -197,9 +197,6 @@ fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Princi
     match &name.role {
         _ if !service.goes_on_from(name.cluster) => Err(Unknown::Nameless),
         Role::Operator(who) => Ok(Arc::new(Principal::certified(lease::Role::Operator, None, who, until))),
-        Role::Client { role: lease::Role::Unit, namespace: Some(namespace), who } => {
-            Ok(Arc::new(Principal::unit(who, namespace, Source::Certificate { until })))
-        }
         Role::Client { role, namespace, who } => {
             Ok(Arc::new(Principal::certified(*role, namespace.as_deref(), who, until)))
         }

@@ -5,21 +5,21 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use api::ErrorBody;
 use axum::Router;
 use axum::response::Response;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::{TowerToHyperService, TowerToHyperServiceFuture};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::connection_admission::ConnectionAdmission;
 use super::extra::{self, EXTRA, full, tell_full};
-use super::handshake::Secured;
+use super::handshake::{Secured, farewell};
 use super::identify::{Arrived, Presented};
+use super::reply::raw_problem;
 use crate::admission::Gate;
 pub(crate) use crate::admission::Permit;
 use crate::log::Limited;
@@ -189,34 +189,16 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
 
 /// Rejects a connection when the overflow permits are used up too. A plain connection gets a 503
 /// with a retry time. A TLS connection is just closed, because a response would cost a handshake.
-fn turn_away(mut stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
+fn turn_away(stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
     tell_full(Some(peer), limit);
     if is_tls {
         return;
     }
-    let answer = full_answer(limit);
+    let answer = raw_problem(full(limit));
     // Beyond this limit, close without a response: rejections must not exhaust resources.
     let Some(place) = DOORSTEP.get_or_init(|| Gate::new(TURNED_AWAY_MAX)).enter() else { return };
     tokio::spawn(async move {
-        let _place = place;
-        // Drain the request. Closing with unread data would reset the connection before the client
-        // sees the response.
-        let _ = tokio::time::timeout(Duration::from_secs(1), async {
-            stream.write_all(answer.as_bytes()).await?;
-            stream.shutdown().await?;
-            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
-        })
-        .await;
+        farewell(stream, answer.as_bytes()).await;
+        drop(place);
     });
-}
-
-fn full_answer(limit: usize) -> String {
-    let error = full(limit);
-    let seconds = error.retry_after_ms.unwrap_or_default().div_ceil(1_000);
-    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
-    format!(
-        "HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\nretry-after: {seconds}\r\ncontent-length: {}\r\n\
-         connection: close\r\n\r\n{body}",
-        body.len()
-    )
 }

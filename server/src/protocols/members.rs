@@ -5,9 +5,8 @@ use axum::http::Uri;
 use axum::response::Response;
 
 use super::body::Body;
-use super::http::{HowRead, answer, read_query};
+use super::http::{HowRead, answer, answer_query};
 use super::identify::Asking;
-use super::reply::problem;
 
 /// List the members as the leader sees them. With `stale`, return this member's local view.
 #[utoipa::path(
@@ -21,12 +20,8 @@ use super::reply::problem;
     )
 )]
 pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
-    match read_query(&uri) {
-        Ok(HowRead { stale }) => {
-            answer(&asking, Call::Members(ChangeMembers { stale, ..ChangeMembers::default() })).await
-        }
-        Err(error) => problem(error),
-    }
+    let call = |HowRead { stale }| Call::Members(ChangeMembers { stale, ..ChangeMembers::default() });
+    answer_query(&asking, &uri, call).await
 }
 
 /// Change the cluster's membership. Any member accepts this request.

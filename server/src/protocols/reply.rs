@@ -44,3 +44,14 @@ pub(super) fn problem_as(status: StatusCode, error: Problem) -> Response {
     }
     response
 }
+
+/// The HTTP/1.1 response for a problem, as text, for a connection that never reaches the router.
+pub(super) fn raw_problem(error: Problem) -> String {
+    let status = StatusCode::from_u16(error.code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let retry = error.retry_after_ms.map(|millis| format!("retry-after: {}\r\n", millis.div_ceil(1_000)));
+    let body = serde_json::to_string(&ErrorBody { error }).unwrap_or_default();
+    let headers = format!("{}content-length: {}", retry.unwrap_or_default(), body.len());
+    format!(
+        "HTTP/1.1 {status}\r\ncontent-type: application/json\r\n{headers}\r\nconnection: close\r\n\r\n{body}"
+    )
+}

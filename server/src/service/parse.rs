@@ -144,34 +144,20 @@ pub(crate) fn bounds(field: &str) -> Option<String> {
 
 /// How long the caller waits for a response.
 pub(super) fn deadline(deadline_ms: Option<u64>) -> Result<Ttl, Problem> {
-    let most = DEADLINE_MAX.as_millis();
-    match deadline_ms {
-        None => Ok(DEADLINE_DEFAULT),
-        Some(millis) if (1..=most).contains(&millis) => Ok(Ttl::from_millis(millis)),
-        Some(millis) => {
-            let message = format!(
-                "deadline_ms {millis} is out of bounds: give 1 to {most} milliseconds ({})",
-                Span(most)
-            );
-            Err(Problem::new(Code::BadRequest, message).in_field("deadline_ms"))
-        }
-    }
+    Ok(millis("deadline_ms", deadline_ms, DEADLINE_MAX)?.map_or(DEADLINE_DEFAULT, Ttl::from_millis))
 }
 
 /// The timeout of a wait; `None` means no timeout.
 pub(super) fn timeout(timeout_ms: Option<u64>) -> Result<Option<Duration>, Problem> {
-    let most = WAIT_MAX.as_millis();
-    match timeout_ms {
-        None => Ok(None),
-        Some(millis) if (1..=most).contains(&millis) => Ok(Some(Duration::from_millis(millis))),
-        Some(millis) => {
-            let message = format!(
-                "timeout_ms {millis} is out of bounds: give 1 to {most} milliseconds ({})",
-                Span(most)
-            );
-            Err(Problem::new(Code::BadRequest, message).in_field("timeout_ms"))
-        }
-    }
+    Ok(millis("timeout_ms", timeout_ms, WAIT_MAX)?.map(Duration::from_millis))
+}
+
+/// Checks that an optional number of milliseconds is between 1 and `max`.
+fn millis(field: &str, value: Option<u64>, max: Ttl) -> Result<Option<u64>, Problem> {
+    let max = max.as_millis();
+    let Some(millis) = value.filter(|millis| !(1..=max).contains(millis)) else { return Ok(value) };
+    let message = format!("{field} {millis} is out of bounds: give 1 to {max} milliseconds ({})", Span(max));
+    Err(Problem::new(Code::BadRequest, message).in_field(field))
 }
 
 /// The incarnation of the claiming holder and the claim's sequence number. `chance` generates an

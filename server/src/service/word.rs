@@ -129,7 +129,7 @@ fn grant(asked: Asked, granted: Granted, chance: u32) -> Grant {
 }
 
 fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut() -> u32) -> Problem {
-    let lease = Named(asked);
+    let lease = lease_label(asked);
     match refusal {
         Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_narrow => unseen(asked),
         Refusal::Held { holder, token, remaining, by_you } => {
@@ -178,7 +178,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
                 }
                 _ => format!(
                     "{} of {lease} has ended, and you have a newer grant: use its token, {current}",
-                    Of(asked)
+                    grant_label(asked)
                 ),
             };
             Problem { token: Some(current.as_u64()), ..Problem::new(Code::StaleToken, message) }
@@ -189,7 +189,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
             let remaining_ms = at.now.until(deadline).as_millis();
             let message = format!(
                 "{} of {lease} was revoked and ends in {}: finish, and release it before that",
-                Of(asked),
+                grant_label(asked),
                 Span(remaining_ms)
             );
             Problem { remaining_ms: Some(remaining_ms), ..Problem::new(Code::Ending, message) }
@@ -226,7 +226,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
 }
 
 fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
-    let (grant, lease) = (Of(asked), Named(asked));
+    let (grant, lease) = (grant_label(asked), lease_label(asked));
     let end = end.map(|end| end_of(end, at));
     let message = match (&end, asked.verb) {
         (Some(end), verb) => format!(
@@ -247,7 +247,7 @@ fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
 
 /// The error for checking a token of another lease.
 fn another_leases(asked: &Asked, token: Token) -> Problem {
-    let lease = Named(asked);
+    let lease = lease_label(asked);
     let message = format!("token {token} belongs to another lease, not to {lease}: reject it");
     Problem::new(Code::NotYours, message)
 }
@@ -261,7 +261,7 @@ fn unseen(asked: &Asked) -> Problem {
         Verb::Revoke(_) => "use the token of the current grant",
         _ => "use the token that the claim returned, or claim the lease again",
     };
-    let lease = Named(asked);
+    let lease = lease_label(asked);
     Problem::new(Code::Lost, format!("{token} does not match a current grant of {lease}: {remedy}"))
 }
 
@@ -277,7 +277,7 @@ fn never_given(asked: &Asked, newest: Option<Token>) -> Problem {
 }
 
 fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Problem {
-    let lease = Named(asked);
+    let lease = lease_label(asked);
     let message = match (whose, asked.verb.token()) {
         (Whose::AnotherLeases, Some(wrong)) => {
             let by = held.as_ref().map_or(String::new(), |(holder, token)| {
@@ -291,7 +291,7 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
         _ => format!(
             "{} of {lease} belongs to another instance: use the token and the instance of your own \
              claim",
-            Of(asked)
+            grant_label(asked)
         ),
     };
     let (holder, token) = held.unzip();
@@ -305,7 +305,7 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
 fn queued(asked: &Asked, chance: u32) -> Problem {
     let message = format!(
         "{} is free, but other clients are queued for it: use acquire to join the queue",
-        Named(asked)
+        lease_label(asked)
     );
     Problem::new(Code::Queued, message).retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), chance))
 }
@@ -314,7 +314,7 @@ fn not_waiting(asked: &Asked) -> Problem {
     let message = format!(
         "{} was not transferred: the successor is not in its queue; let the successor call acquire \
          first, or force the transfer",
-        Named(asked)
+        lease_label(asked)
     );
     Problem::new(Code::NotWaiting, message)
 }
@@ -322,7 +322,7 @@ fn not_waiting(asked: &Asked) -> Problem {
 fn replaced(asked: &Asked) -> Problem {
     let message = format!(
         "a newer call of this holder and instance replaced this call in the queue for {}",
-        Named(asked)
+        lease_label(asked)
     );
     Problem::new(Code::Queued, message)
 }
@@ -424,29 +424,16 @@ fn index_ahead(after: Revision, newest: Revision) -> Problem {
     Problem { revision: Some(newest.0), ..problem }
 }
 
-/// Displays a lease in a message.
-struct Named<'a>(&'a Asked);
-
-impl std::fmt::Display for Named<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&lease_named(&self.0.name, &self.0.namespace))
-    }
+fn lease_label(asked: &Asked) -> String {
+    lease_named(&asked.name, &asked.namespace)
 }
 
 pub(super) fn lease_named(name: &str, namespace: &str) -> String {
     format!("lease {} in namespace {}", Quoted(name), Quoted(namespace))
 }
 
-/// Displays a grant in a message.
-struct Of<'a>(&'a Asked);
-
-impl std::fmt::Display for Of<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.0.verb.token() {
-            Some(token) => write!(f, "the grant of token {token}"),
-            None => f.write_str("the grant"),
-        }
-    }
+fn grant_label(asked: &Asked) -> String {
+    asked.verb.token().map_or("the grant".to_owned(), |token| format!("the grant of token {token}"))
 }
 
 /// The reply to a membership call.

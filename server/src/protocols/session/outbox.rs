@@ -48,14 +48,19 @@ struct Inner {
     /// In-flight calls, sorted by id. Clients count ids up, so insertions and removals are near the
     /// ends.
     flights: VecDeque<Flight>,
+    /// Results that await sending, with their call ids.
     finished: VecDeque<(u64, Done)>,
+    /// The number of waits and acquires in `flights`.
     waits: usize,
+    /// The total steps of the commands in `flights`.
     steps: usize,
+    /// The number of reads in `flights`.
     reads: usize,
     /// Watches by the id of the call that started them. Usually empty.
     watches: BTreeMap<u64, Watch>,
     /// Ids of watches with pending events, without duplicates.
     ready: VecDeque<u64>,
+    /// The last ticket issued.
     tickets: u64,
     going: Option<Going>,
     waker: Option<Waker>,
@@ -180,17 +185,11 @@ impl Outbox {
 
     /// Delivers the result of call `id`. May be called from any thread.
     pub(super) fn finish(&self, id: u64, ticket: u64, done: Done) {
-        let waker = {
-            let mut inner = self.inner();
-            let Some(at) = inner.find(id, ticket) else { return };
-            inner.take(at);
-            inner.finished.push_back((id, done));
-            inner.waker.take()
-        };
-        // Wake outside the lock, because the woken task needs it.
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        let mut inner = self.inner();
+        let Some(at) = inner.find(id, ticket) else { return };
+        inner.take(at);
+        inner.finished.push_back((id, done));
+        wake(inner);
     }
 
     /// Removes call `id` after it failed to start.
@@ -220,22 +219,17 @@ impl Outbox {
 
     /// Marks watch `id` as having events. May be called from any thread.
     pub(super) fn ready(&self, id: u64) {
-        let waker = {
-            let mut inner = self.inner();
-            let Inner { watches, ready, .. } = &mut *inner;
-            match watches.get_mut(&id) {
-                Some(watch) if watch.is_ready => return,
-                Some(watch) => watch.is_ready = true,
-                // A notification can arrive before the watch is stored.
-                None if ready.contains(&id) => return,
-                None => {}
-            }
-            inner.ready.push_back(id);
-            inner.waker.take()
-        };
-        if let Some(waker) = waker {
-            waker.wake();
+        let mut inner = self.inner();
+        let Inner { watches, ready, .. } = &mut *inner;
+        match watches.get_mut(&id) {
+            Some(watch) if watch.is_ready => return,
+            Some(watch) => watch.is_ready = true,
+            // A notification can arrive before the watch is stored.
+            None if ready.contains(&id) => return,
+            None => {}
         }
+        inner.ready.push_back(id);
+        wake(inner);
     }
 
     /// Returns the next watch with events and clears its ready flag.
@@ -357,22 +351,26 @@ impl Outbox {
 
     /// Delivers a go-away notice.
     pub(crate) fn go(&self, going: &Going) {
-        let waker = {
-            let mut inner = self.inner();
-            // An advisory notice never replaces a pending notice.
-            if inner.going.is_none() || !matches!(going, Going::Should(_)) {
-                inner.going = Some(going.clone());
-            }
-            inner.waker.take()
-        };
-        if let Some(waker) = waker {
-            waker.wake();
+        let mut inner = self.inner();
+        // An advisory notice never replaces a pending notice.
+        if inner.going.is_none() || !matches!(going, Going::Should(_)) {
+            inner.going = Some(going.clone());
         }
+        wake(inner);
     }
 
     /// Takes the pending go-away notice.
     pub(super) fn take_going(&self) -> Option<Going> {
         self.inner().going.take()
+    }
+}
+
+/// Unlocks the outbox and then wakes the session's task, which needs the lock.
+fn wake(mut inner: MutexGuard<'_, Inner>) {
+    let waker = inner.waker.take();
+    drop(inner);
+    if let Some(waker) = waker {
+        waker.wake();
     }
 }
 
