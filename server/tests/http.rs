@@ -168,7 +168,7 @@ fn values_out_of_bounds_name_the_field_and_the_limit() {
         assert!(message.contains(says), "{body}: {message}");
     }
     let long = node.post("/v1/claim", &format!(r#"{{"name":"{}","holder":"h"}}"#, "n".repeat(10_000)));
-    assert!(long.problem().2.contains("10000 bytes, and the limit is 256"));
+    assert!(["10000 bytes", "256"].iter().all(|part| long.problem().2.contains(part)));
     assert!(long.text.len() < 400, "it is not echoed whole");
     assert_eq!(node.get("/v1/count").json()["held"], 0, "none of it had an effect");
 }
@@ -250,11 +250,8 @@ fn wrong_path_method_or_query_gets_a_json_error() {
     assert_eq!((status, code.as_str()), (404, "not_found"));
     assert!(message.contains("/v2/claim"), "{message}");
     let answer = node.get("/v1/claim");
-    assert_eq!(
-        (answer.problem().0, answer.problem().2.as_str()),
-        (405, "/v1/claim does not take GET: use POST")
-    );
-    assert_eq!(node.post("/v1/count", "{}").problem().2, "/v1/count does not take POST: use GET");
+    assert!(answer.status == 405 && answer.problem().2.contains("use POST"), "{answer:?}");
+    assert!(node.post("/v1/count", "{}").problem().2.contains("use GET"));
     assert!(answer.head.contains("allow: post"), "{}", answer.head);
     let answer = node.get("/v1/leases/default/");
     assert_eq!((answer.problem().1.as_str(), answer.field().as_deref()), ("bad_name", Some("name")));

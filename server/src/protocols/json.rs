@@ -148,7 +148,7 @@ mod tests {
     fn nesting_is_bounded() {
         let deep = format!("{}1{}", "[".repeat(10_000), "]".repeat(10_000));
         let problem = frame(&deep);
-        assert_eq!(problem.message, "the JSON nests deeper than 16 at byte 16: flatten it");
+        assert!(problem.code == Code::BadRequest && problem.message.contains("16 at byte 16"), "{problem}");
         assert_eq!(call_id(&format!(r#"{{"id":1,"call":{deep}}}"#)), None);
         // Brackets in a string do not count, even after an escaped quote.
         let name = r#"\"[[[[[[[[[[[[[[[[[[[["#;

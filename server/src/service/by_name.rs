@@ -115,7 +115,6 @@ mod tests {
 
     use super::*;
     use crate::identity::{Principal, Source};
-    use crate::service::Done;
     use crate::service::fake::Fake;
 
     struct Asked {
@@ -137,7 +136,7 @@ mod tests {
 
         fn ask(&self, call: Call) -> Reply {
             let (sender, answer) = std::sync::mpsc::channel();
-            self.service.submit(&self.caller, call, move |done: Done| sender.send(done).unwrap());
+            self.service.submit(&self.caller, call, sender);
             answer.recv().unwrap().reply(&mut || 0)
         }
     }

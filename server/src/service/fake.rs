@@ -10,7 +10,13 @@ use replica::{
 };
 
 use super::backend::Changed;
-use super::{Backend, Ticket};
+use super::{Backend, Done, Responder, Ticket};
+
+impl Responder for std::sync::mpsc::Sender<Done> {
+    fn respond(self, result: Done) {
+        drop(self.send(result));
+    }
+}
 
 /// A replica for tests.
 pub(crate) struct Fake {

@@ -195,53 +195,46 @@ mod tests {
     fn bad_names_say_which_byte_or_limit() {
         let long = "n".repeat(257);
         let cases = [
-            ("", "name is empty: give 1 to 256 bytes of UTF-8"),
-            ("  ", "name is empty: give 1 to 256 bytes of UTF-8"),
-            (long.as_str(), "it has 257 bytes, and the limit is 256; choose a shorter one"),
-            (
-                "a\0b",
-                r#"name "a\0b": it has the character \u{0} at byte 1; choose one without control and invisible characters"#,
-            ),
-            (
-                "é\n",
-                r#"name "é\n": it has the character \u{a} at byte 2; choose one without control and invisible characters"#,
-            ),
-            ("a/../b", "it has the path segment \"..\" at byte 2; choose one without it"),
-            ("a/b/.", "it has the path segment \".\" at byte 4; choose one without it"),
-            (".", "it has the path segment \".\" at byte 0; choose one without it"),
-            (
-                "ab\u{202e}",
-                "it has the character \\u{202e} at byte 2; choose one without control and invisible characters",
-            ),
-            (" a", "it has white space around it, at byte 0; leave that out"),
+            ("", "1 to 256"),
+            ("  ", "1 to 256"),
+            (long.as_str(), "257 bytes"),
+            (long.as_str(), "256;"),
+            ("a\0b", "byte 1"),
+            ("é\n", "byte 2"),
+            ("a/../b", "byte 2"),
+            ("a/b/.", "byte 4"),
+            (".", "byte 0"),
+            ("ab\u{202e}", "byte 2"),
+            (" a", "byte 0"),
         ];
         for (text, expected) in cases {
             let problem = name(text).unwrap_err();
             assert_eq!((problem.code, problem.field.as_deref()), (Code::BadName, Some("name")), "{text:?}");
-            assert!(problem.message.ends_with(expected), "{}", problem.message);
+            assert!(problem.message.contains(expected), "{}", problem.message);
             assert!(problem.message.len() < 220, "the name is not echoed whole: {}", problem.message);
         }
         for text in ["a.b", "..a/b..", "a/.b", "..."] {
             assert!(name(text).is_ok(), "{text}: a dot is no segment of its own");
         }
         let problem = namespace(&"n".repeat(65)).unwrap_err();
-        assert!(problem.message.contains("65 bytes, and the limit is 64"), "{}", problem.message);
+        assert!(problem.message.contains("64;"), "{}", problem.message);
         let problem = reason("a\nb").unwrap_err();
         assert_eq!((problem.code, problem.field.as_deref()), (Code::BadName, Some("why")));
         assert_eq!(reason(&"w".repeat(257)).unwrap_err().code, Code::TooLarge);
         let problem = value(&"v".repeat(1_025)).unwrap_err();
         assert_eq!(problem.code, Code::TooLarge);
-        assert!(problem.message.contains("1025 bytes, and the limit is 1024"), "{}", problem.message);
+        assert!(problem.message.contains("1024;"), "{}", problem.message);
     }
 
     #[test]
     fn a_ttl_out_of_bounds_names_both_limits() {
         for ttl_ms in [0, 199, 86_400_001, u64::MAX] {
             let problem = ttl(ttl_ms).unwrap_err();
-            let expected =
-                format!("ttl_ms {ttl_ms} is out of bounds: give 200 to 86400000 milliseconds (200 is");
-            assert!(problem.code == Code::BadTtl && problem.message.starts_with(&expected), "{problem}");
-            assert!(problem.message.contains("1000 unless the namespace says otherwise"), "{problem}");
+            assert_eq!((problem.code, problem.field.as_deref()), (Code::BadTtl, Some("ttl_ms")));
+            assert!(
+                [&ttl_ms.to_string(), "200 to 86400000"].iter().all(|it| problem.message.contains(it)),
+                "{problem}"
+            );
         }
         assert_eq!(ttl(200), Ok(TTL_MIN));
         assert_eq!(ttl(86_400_000), Ok(TTL_MAX));

@@ -1,4 +1,6 @@
-//! The service on a fake replica. `responses/messages.txt` covers the wording of errors.
+//! The service on a fake replica. `tests/messages.txt` covers the wording of errors.
+
+mod messages;
 
 use std::sync::{Arc, mpsc};
 
@@ -21,7 +23,7 @@ impl Bench {
 
     fn call(&self, call: Call) -> Reply {
         let (told, heard) = mpsc::channel();
-        self.service.submit(&Caller::anyone(), call, move |done| told.send(done).unwrap());
+        self.service.submit(&Caller::anyone(), call, told);
         heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
@@ -117,12 +119,15 @@ fn unissued_token_is_not_reported_as_ended() {
         Call::Release(Release { name: "a".into(), namespace: "default".into(), token, ..Release::default() })
     };
     let problem = bench.problem(never(5));
-    assert!(problem.message.starts_with("token 5 was never given; none has been given yet: "), "{problem}");
+    assert_eq!((problem.code, problem.end), (Code::Lost, None));
+    assert!(problem.message.contains("never issued"), "{}", problem.message);
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     let problem = bench.problem(never(99_999));
     assert_eq!(problem.code, Code::Lost);
-    let said = format!("token 99999 was never given; the newest is {}: ", grant.token);
-    assert!(problem.message.starts_with(&said), "{problem}");
+    assert!(
+        problem.end.is_none() && problem.message.contains(&format!("newest is {}", grant.token)),
+        "{problem}"
+    );
     let problem = bench.problem(never(0));
     assert_eq!((problem.code, problem.field.as_deref()), (Code::BadRequest, Some("token")));
     assert!(problem.message.contains("tokens start at 1"), "{problem}");
@@ -139,10 +144,8 @@ fn check_reports_why_a_token_is_not_current() {
     let two = bench.granted(Call::Claim(claim("two", "h1", 1)));
     for name in ["two", "nosuch"] {
         let problem = check(name, one.token);
-        let lease = format!("lease \"{name}\" in namespace \"default\"");
-        let said =
-            format!("token {} was never a grant of {lease}: it is another lease's; refuse it", one.token);
-        assert_eq!((problem.code, problem.message), (Code::NotYours, said));
+        assert_eq!(problem.code, Code::NotYours);
+        assert!(problem.message.contains(name) && problem.message.ends_with("reject it"), "{problem}");
     }
     bench.call(Call::Release(release(&one, 1)));
     assert_eq!(check("two", one.token).code, Code::NotYours, "even after its grant has ended");
@@ -157,9 +160,7 @@ fn check_reports_why_a_token_is_not_current() {
     assert_eq!(check("one", two.token).code, Code::NotYours);
     let unknown = check("nosuch", 0);
     assert_eq!(unknown.code, Code::Lost);
-    let said = "token 0 is not the living grant's of lease \"nosuch\" in namespace \"default\", and nothing is known of how it \
-        ended: refuse it";
-    assert_eq!(unknown.message, said);
+    assert!(unknown.end.is_none() && unknown.message.ends_with("reject it"), "{unknown}");
     let never = check("one", 99);
     assert!(never.code == Code::Lost && never.message.ends_with("reject it"), "{never}");
 }
@@ -180,12 +181,7 @@ fn release_of_a_foreign_grant_is_refused() {
     for call in [Call::Release(release), Call::Revoke(revoke)] {
         bench.fake.answer_next(not_yours(Whose::AnotherLeases));
         let problem = bench.problem(call);
-        let said = format!(
-            "token 7 belongs to another lease, and not to lease \"a\" in namespace \"default\", which \"h1\" holds under token \
-             {}: give the token's own lease",
-            grant.token
-        );
-        assert_eq!(problem.message, said);
+        assert!(problem.code == Code::NotYours && problem.message.contains("another lease"), "{problem}");
         assert_eq!((problem.holder.as_deref(), problem.token), (Some("h1"), Some(grant.token)));
     }
 }
@@ -354,8 +350,7 @@ fn wait_ends_on_release_or_timeout() {
     let wait =
         Wait { namespace: "default".into(), name: "a".into(), timeout_ms: Some(50), ..Wait::default() };
     let (told, heard) = mpsc::channel();
-    let (waiting, timeout) =
-        bench.service.wait(&Caller::anyone(), &wait, move |done| told.send(done).unwrap()).unwrap();
+    let (waiting, timeout) = bench.service.wait(&Caller::anyone(), &wait, told).unwrap();
     assert_eq!(timeout, Some(Duration::from_millis(50)));
     assert!(heard.try_recv().is_err());
     bench.call(Call::Release(release(&grant, 1)));
@@ -376,7 +371,7 @@ fn wait_for_a_future_revision_fails_at_once() {
     let bench = Bench::new();
     let wait = Wait { namespace: "default".into(), name: "a".into(), after: Some(99_999), ..Wait::default() };
     let (told, heard) = mpsc::channel();
-    bench.service.wait(&Caller::anyone(), &wait, move |done| told.send(done).unwrap()).unwrap();
+    bench.service.wait(&Caller::anyone(), &wait, told).unwrap();
     let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.field.as_deref()), (Code::IndexAhead, Some("after")));
     assert_eq!(problem.revision, Some(0));

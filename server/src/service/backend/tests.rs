@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::clock::MachineClock;
 use crate::identity::Caller;
-use crate::service::{Done, Service};
+use crate::service::Service;
 
 struct World;
 
@@ -22,7 +22,7 @@ impl replica::World for World {
 
 async fn asked(service: &Service, call: Call) -> Reply {
     let (told, heard) = oneshot::channel();
-    service.submit(&Caller::anyone(), call, move |done: Done| drop(told.send(done)));
+    service.submit(&Caller::anyone(), call, told);
     heard.await.unwrap().reply(&mut || 0)
 }
 

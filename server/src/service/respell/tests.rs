@@ -8,7 +8,7 @@ use replica::{Answer, Proposal, TransferPolicy};
 
 use crate::identity::Caller;
 use crate::service::fake::Fake;
-use crate::service::{Backend, Done, Service};
+use crate::service::{Backend, Service};
 use crate::spelling::is_same;
 
 const COMPOSED: &str = "b\u{fc}ro";
@@ -32,7 +32,7 @@ impl Bench {
 
     fn call(&self, call: Call) -> Reply {
         let (told, heard) = mpsc::channel();
-        self.service.submit(&Caller::anyone(), call, move |done| told.send(done).unwrap());
+        self.service.submit(&Caller::anyone(), call, told);
         heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
@@ -216,17 +216,14 @@ fn wait_and_acquire_begin_once_the_stored_spelling_is_free() {
         let bench = Bench::new();
         let token = bench.stored_claim(DECOMPOSED, "h1");
         let (told, heard) = mpsc::channel();
-        let sink = |told: &mpsc::Sender<Done>| {
-            let told = told.clone();
-            move |done| told.send(done).unwrap()
-        };
+
         let wait = Wait { namespace: text("n"), name: text(spelling), ..Wait::default() };
         let caller = Caller::anyone();
-        let waiting = bench.service.wait(&caller, &wait, sink(&told)).unwrap();
+        let waiting = bench.service.wait(&caller, &wait, told).unwrap();
         let (namespace, name, holder) = (text("n"), text(spelling), text("h2"));
         let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
         let (turn, granted) = mpsc::channel();
-        let acquiring = bench.service.acquire(&caller, acquire.clone(), sink(&turn)).unwrap();
+        let acquiring = bench.service.acquire(&caller, acquire.clone(), turn).unwrap();
         assert!(heard.try_recv().is_err() && granted.try_recv().is_err(), "h1 holds it");
         assert!(matches!(bench.call(release(spelling, token)), Reply::Released(_)));
         assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
@@ -267,8 +264,8 @@ fn acquire_moves_legacy_pins() {
     let (namespace, name, holder) = (text("n"), text(COMPOSED), text("h1"));
     let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
     let (told, heard) = mpsc::channel();
-    let sink = move |done: Done| told.send(done).unwrap();
-    let acquiring = bench.service.acquire(&Caller::anyone(), acquire, sink).unwrap();
+
+    let acquiring = bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
     assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Granted(_)));
     let (mut pins, mut is_held) = (0, false);
     bench.fake.look(&mut |table, _| {
@@ -286,8 +283,8 @@ fn cancelled_deferred_acquire_gets_a_response() {
     let (namespace, name, holder) = (text("n"), text(COMPOSED), text("h2"));
     let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
     let (told, heard) = mpsc::channel();
-    let sink = move |done: Done| told.send(done).unwrap();
-    let (waiting, _) = bench.service.acquire(&Caller::anyone(), acquire, sink).unwrap();
+
+    let (waiting, _) = bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
     waiting.cancel();
     let reply = heard.try_recv().unwrap().reply(&mut || 0);
     assert!(matches!(reply, Reply::Error(Problem { code: Code::StillHeld, .. })), "{reply:?}");
