@@ -13,7 +13,7 @@ use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot}
 use super::quota::Quotas;
 use super::refusals::{LeftOut, Refusals};
 use super::strangers::{Strangers, TooMany};
-use super::{Caller, Denied, Directory, Principal, Scope, Source, Unknown, Verb, authorize};
+use super::{Caller, CredentialCache, Denied, Principal, Scope, Source, Unknown, Verb, authorize};
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(crate) struct AccessControl {
     /// Authentication is disabled.
     open: bool,
     /// The credentials that tokens are checked against.
-    pub(crate) directory: Directory,
+    pub(crate) directory: CredentialCache,
     audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
@@ -49,7 +49,7 @@ impl AccessControl {
     pub(crate) fn open(cluster: u128) -> AccessControl {
         AccessControl {
             open: true,
-            directory: Directory::new(cluster),
+            directory: CredentialCache::new(cluster),
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),

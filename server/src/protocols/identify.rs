@@ -95,7 +95,7 @@ pub(super) async fn identify(
             request.extensions_mut().insert(Arc::new(caller));
         }
         Err(Stranger::Unknown(why)) => {
-            let has_expired = matches!(why, Unknown::Over);
+            let has_expired = matches!(why, Unknown::CertificateExpired);
             protocols.service.access_control.turned_away(peer, why);
             return if has_expired { expired() } else { refused() };
         }
@@ -191,7 +191,7 @@ pub(super) async fn by_token(
 fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Principal>, Unknown> {
     let until = presented.until;
     if u64::try_from(wall_seconds()).is_ok_and(|now| now > until) {
-        return Err(Unknown::Over);
+        return Err(Unknown::CertificateExpired);
     }
     let name = presented.name.as_ref().ok_or(Unknown::Nameless)?;
     match &name.role {

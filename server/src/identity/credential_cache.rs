@@ -5,9 +5,9 @@
 //! ```
 //!
 //! A connection keeps its [`Principal`], which is revalidated on every call. This normally compares
-//! one number, the cache's *generation*; [`Directory::current`] runs only after a change. A revoked
+//! one number, the cache's *generation*; [`CredentialCache::current`] runs only after a change. A revoked
 //! or expired token, or an expired certificate, thus stops working within 250 ms of the member
-//! learning of it, even on open connections. [`Directory::changed`] wakes calls that are waiting.
+//! learning of it, even on open connections. [`CredentialCache::changed`] wakes calls that are waiting.
 //!
 //! Refreshes can finish out of order. A refresh with an older settings version is ignored, because
 //! it could briefly revive a revoked token.
@@ -27,12 +27,12 @@ use crate::spelling::composed;
 
 /// The credentials of one cluster.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct CredentialCache {
     audience: u128,
     /// Incremented whenever a valid credential may have changed or ended.
     generation: AtomicU64,
     changed: Notify,
-    known: RwLock<Known>,
+    state: RwLock<CacheState>,
     /// The earliest expiry of a certificate in use. It is lowered under the read lock and reset
     /// under the write lock, so no update is lost. After a reset, valid certificates register again
     /// in the next generation.
@@ -40,7 +40,7 @@ pub(crate) struct Directory {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct CacheState {
     credentials: Arc<BTreeMap<CredentialId, Credential>>,
     /// The version of the settings that they came from.
     version: u64,
@@ -73,38 +73,43 @@ pub(crate) enum Unknown {
     /// The certificate does not name a client of this cluster.
     Nameless,
     /// The certificate has expired.
-    Over,
+    CertificateExpired,
 }
 
-impl Directory {
+impl CredentialCache {
     /// Creates the cache for the cluster with this id. It is empty until the first
-    /// [`Directory::look`].
-    pub(crate) fn new(audience: u128) -> Directory {
-        Directory {
+    /// [`CredentialCache::refresh`].
+    pub(crate) fn new(audience: u128) -> CredentialCache {
+        CredentialCache {
             audience,
             generation: AtomicU64::new(0),
             changed: Notify::new(),
-            known: RwLock::default(),
+            state: RwLock::default(),
             next_end: AtomicU64::new(NEVER),
         }
     }
 
     /// Replaces the cached credentials with those of settings `version`. `now` is in Unix seconds.
-    pub(crate) fn look(&self, credentials: &Arc<BTreeMap<CredentialId, Credential>>, version: u64, now: u64) {
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        if version < known.version {
+    pub(crate) fn refresh(
+        &self,
+        credentials: &Arc<BTreeMap<CredentialId, Credential>>,
+        version: u64,
+        now: u64,
+    ) {
+        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        if version < state.version {
             return;
         }
-        let same = Arc::ptr_eq(&known.credentials, credentials);
+        let same = Arc::ptr_eq(&state.credentials, credentials);
         let ended =
-            |it: &Credential| it.expires.is_some_and(|at| (known.now..now).contains(&at.saturating_sub(1)));
+            |it: &Credential| it.expires.is_some_and(|at| (state.now..now).contains(&at.saturating_sub(1)));
         let is_over = now > self.next_end.load(Ordering::Acquire);
         let changed = !same || is_over || credentials.values().any(ended);
         if is_over {
             self.next_end.store(NEVER, Ordering::Release);
         }
-        *known = Known { credentials: Arc::clone(credentials), version, now };
-        drop(known);
+        *state = CacheState { credentials: Arc::clone(credentials), version, now };
+        drop(state);
         if changed {
             self.generation.fetch_add(1, Ordering::Release);
             self.changed.notify_waiters();
@@ -127,19 +132,19 @@ impl Directory {
     /// Why the token is not valid.
     pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, Unknown> {
         let secret: Secret = token.parse().map_err(Unknown::Malformed)?;
-        let known = self.known();
-        let credential = known.credentials.get(&secret.id()).ok_or(Unknown::NoSuch(secret.id()))?;
+        let state = self.state();
+        let credential = state.credentials.get(&secret.id()).ok_or(Unknown::NoSuch(secret.id()))?;
         if !secret.is_of(&credential.hash) {
             return Err(Unknown::WrongSecret(secret.id()));
         }
-        self.check(secret.id(), credential, known.now)?;
+        self.check(secret.id(), credential, state.now)?;
         Ok(Arc::new(principal(secret.id(), credential)))
     }
 
     /// Whether any credential, valid or not, belongs to this namespace.
     pub(crate) fn has_any_of(&self, namespace: &str) -> bool {
         let is_of = |it: &Credential| it.namespace.as_ref().is_some_and(|of| of.as_str() == namespace);
-        self.known().credentials.values().any(is_of)
+        self.state().credentials.values().any(is_of)
     }
 
     /// Checks that an authenticated principal is still valid.
@@ -152,9 +157,9 @@ impl Directory {
             Source::Certificate { until } => return self.certified(until),
             Source::Unasked => return Ok(()),
         };
-        let known = self.known();
-        let credential = known.credentials.get(&id).ok_or(Unknown::NoSuch(id))?;
-        self.check(id, credential, known.now)?;
+        let state = self.state();
+        let credential = state.credentials.get(&id).ok_or(Unknown::NoSuch(id))?;
+        self.check(id, credential, state.now)?;
         // A credential never changes its principal. If it did, the client would have to
         // authenticate again.
         match self::principal(id, credential) == *principal {
@@ -166,9 +171,9 @@ impl Directory {
     /// Checks a certificate's expiry against the last refresh. Registers the expiry, so that the
     /// first refresh after it starts a new generation.
     fn certified(&self, until: u64) -> Result<(), Unknown> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        if known.now > until {
-            return Err(Unknown::Over);
+        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+        if state.now > until {
+            return Err(Unknown::CertificateExpired);
         }
         self.next_end.fetch_min(until, Ordering::AcqRel);
         Ok(())
@@ -183,8 +188,8 @@ impl Directory {
         }
     }
 
-    fn known(&self) -> Known {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).clone()
+    fn state(&self) -> CacheState {
+        self.state.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -217,7 +222,7 @@ impl fmt::Display for Unknown {
             Unknown::Expired(id) => write!(f, "token {id} has expired"),
             Unknown::AnotherTag(id) => write!(f, "token {id} is not for the tag of this login"),
             Unknown::Nameless => f.write_str("the certificate does not name a client of this cluster"),
-            Unknown::Over => f.write_str("the certificate has expired"),
+            Unknown::CertificateExpired => f.write_str("the certificate has expired"),
         }
     }
 }
@@ -250,11 +255,11 @@ mod tests {
 
     #[test]
     fn token_yields_its_principal_or_the_cause_of_failure() {
-        let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
+        let (secret, cache) = (Secret::draw(), CredentialCache::new(CLUSTER));
         let (id, good) = (secret.id(), credential(secret.hash()));
         let with = |it: Credential, now| {
-            directory.look(&holding(id, it), 0, now);
-            directory.authenticate(&secret.reveal())
+            cache.refresh(&holding(id, it), 0, now);
+            cache.authenticate(&secret.reveal())
         };
         let expected = Principal::unit("mysql/0", "prod", Source::Token(id));
         assert_eq!(with(good.clone(), 10).as_deref(), Ok(&expected));
@@ -265,75 +270,75 @@ mod tests {
         let other = Credential { hash: Secret::draw().hash(), ..good };
         assert_eq!(with(other, 10), Err(Unknown::WrongSecret(id)));
         let stranger = Secret::draw();
-        assert_eq!(directory.authenticate(&stranger.reveal()), Err(Unknown::NoSuch(stranger.id())));
-        assert_eq!(directory.authenticate("x"), Err(Unknown::Malformed(InvalidBearer::Start)));
+        assert_eq!(cache.authenticate(&stranger.reveal()), Err(Unknown::NoSuch(stranger.id())));
+        assert_eq!(cache.authenticate("x"), Err(Unknown::Malformed(InvalidBearer::Start)));
     }
 
     #[test]
     fn principal_is_revalidated_after_a_change() {
-        let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
+        let (secret, cache) = (Secret::draw(), CredentialCache::new(CLUSTER));
         let (id, good) = (secret.id(), Credential { expires: Some(100), ..credential(secret.hash()) });
         let settings = holding(id, good.clone());
-        directory.look(&settings, 0, 10);
-        let principal = directory.authenticate(&secret.reveal()).unwrap();
-        let before = directory.generation();
-        directory.look(&settings, 0, 99);
-        assert_eq!((directory.generation(), directory.current(&principal)), (before, Ok(())));
-        directory.look(&settings, 0, 100);
-        assert!(directory.generation() > before, "expiry starts a new generation");
-        assert_eq!(directory.current(&principal), Err(Unknown::Expired(id)));
+        cache.refresh(&settings, 0, 10);
+        let principal = cache.authenticate(&secret.reveal()).unwrap();
+        let before = cache.generation();
+        cache.refresh(&settings, 0, 99);
+        assert_eq!((cache.generation(), cache.current(&principal)), (before, Ok(())));
+        cache.refresh(&settings, 0, 100);
+        assert!(cache.generation() > before, "expiry starts a new generation");
+        assert_eq!(cache.current(&principal), Err(Unknown::Expired(id)));
         let revoked = holding(id, Credential { revoked: true, expires: None, ..good });
-        directory.look(&revoked, 0, 101);
-        assert_eq!(directory.current(&principal), Err(Unknown::Revoked(id)));
-        directory.look(&Arc::default(), 0, 102);
-        assert_eq!(directory.current(&principal), Err(Unknown::NoSuch(id)));
-        assert_eq!(directory.current(&Principal::anyone()), Ok(()));
+        cache.refresh(&revoked, 0, 101);
+        assert_eq!(cache.current(&principal), Err(Unknown::Revoked(id)));
+        cache.refresh(&Arc::default(), 0, 102);
+        assert_eq!(cache.current(&principal), Err(Unknown::NoSuch(id)));
+        assert_eq!(cache.current(&Principal::anyone()), Ok(()));
     }
 
     #[test]
     fn stale_refresh_does_not_revive_a_revoked_token() {
-        let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
+        let (secret, cache) = (Secret::draw(), CredentialCache::new(CLUSTER));
         let (id, good) = (secret.id(), credential(secret.hash()));
         let before = holding(id, good.clone());
-        directory.look(&holding(id, Credential { revoked: true, ..good }), 8, 10);
-        directory.look(&before, 7, 11);
-        assert_eq!(directory.authenticate(&secret.reveal()), Err(Unknown::Revoked(id)));
+        cache.refresh(&holding(id, Credential { revoked: true, ..good }), 8, 10);
+        cache.refresh(&before, 7, 11);
+        assert_eq!(cache.authenticate(&secret.reveal()), Err(Unknown::Revoked(id)));
     }
 
     #[test]
     fn credentials_work_again_after_a_clock_jump_is_corrected() {
-        let (secret, directory) = (Secret::draw(), Directory::new(CLUSTER));
+        let (secret, cache) = (Secret::draw(), CredentialCache::new(CLUSTER));
         let good = Credential { expires: Some(100), ..credential(secret.hash()) };
         let settings = holding(secret.id(), good);
         let certified = Principal::unit("mysql/0", "prod", Source::Certificate { until: 99 });
         for (now, is_good) in [(10, true), (1_000, false), (11, true)] {
-            directory.look(&settings, 0, now);
-            assert_eq!(directory.authenticate(&secret.reveal()).is_ok(), is_good, "at {now}");
-            assert_eq!(directory.current(&certified).is_ok(), is_good, "at {now}");
+            cache.refresh(&settings, 0, now);
+            assert_eq!(cache.authenticate(&secret.reveal()).is_ok(), is_good, "at {now}");
+            assert_eq!(cache.current(&certified).is_ok(), is_good, "at {now}");
         }
     }
 
     #[test]
     fn certificate_is_revalidated_exactly_at_its_expiry() {
-        let directory = Directory::new(CLUSTER);
+        let cache = CredentialCache::new(CLUSTER);
         let certified = |until| Principal::unit("mysql/0", "prod", Source::Certificate { until });
         let (short, long) = (certified(20), certified(30));
-        directory.look(&Arc::default(), 0, 10);
-        assert_eq!([&short, &long].map(|who| directory.current(who)), [Ok(()), Ok(())]);
+        cache.refresh(&Arc::default(), 0, 10);
+        assert_eq!([&short, &long].map(|who| cache.current(who)), [Ok(()), Ok(())]);
         // Reuse one credential map, because a new map would start a new generation by itself.
         let none = Arc::default();
-        directory.look(&none, 0, 10);
-        let mut generation = directory.generation();
-        let mut told = |now| {
-            directory.look(&none, 0, now);
-            std::mem::replace(&mut generation, directory.generation()) != directory.generation()
+        cache.refresh(&none, 0, 10);
+        let mut generation = cache.generation();
+        let mut changed_at = |now| {
+            cache.refresh(&none, 0, now);
+            std::mem::replace(&mut generation, cache.generation()) != cache.generation()
         };
-        assert!(!told(20), "it is valid in its last second");
-        assert!(told(21));
-        assert_eq!((directory.current(&short), directory.current(&long)), (Err(Unknown::Over), Ok(())));
-        assert!(!told(22) && !told(30));
-        assert!(told(31), "the later expiry is still registered");
-        assert_eq!(directory.current(&long), Err(Unknown::Over));
-        assert!(!told(32), "no certificate is left");
+        assert!(!changed_at(20), "it is valid in its last second");
+        assert!(changed_at(21));
+        assert_eq!((cache.current(&short), cache.current(&long)), (Err(Unknown::CertificateExpired), Ok(())));
+        assert!(!changed_at(22) && !changed_at(30));
+        assert!(changed_at(31), "the later expiry is still registered");
+        assert_eq!(cache.current(&long), Err(Unknown::CertificateExpired));
+        assert!(!changed_at(32), "no certificate is left");
     }
 }
