@@ -12,7 +12,7 @@ use super::audit::{Audit, Entry};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
 use super::refusals::{LeftOut, Refusals};
-use super::strangers::{Strangers, TooMany};
+use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
 use super::{Caller, CredentialCache, Denied, Principal, Scope, Source, Unknown, Verb, authorize};
 
 /// The access control of one member.
@@ -25,7 +25,7 @@ pub(crate) struct AccessControl {
     audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
-    strangers: Strangers,
+    unknown_tokens: UnknownTokenLimiter,
     refusals: Refusals,
     /// Authentication failures omitted from the audit log since the last summary entry.
     left_out: AtomicU64,
@@ -53,7 +53,7 @@ impl AccessControl {
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
-            strangers: Strangers::new(Instant::now()),
+            unknown_tokens: UnknownTokenLimiter::new(Instant::now()),
             refusals: Refusals::new(Instant::now()),
             left_out: AtomicU64::new(0),
         }
@@ -96,15 +96,15 @@ impl AccessControl {
     ///
     /// # Errors
     /// The limit is exceeded. The audit log only counts these rejections.
-    pub(crate) fn may_look_for(&self, peer: Option<SocketAddr>) -> Result<(), TooMany> {
-        self.strangers.may_read(peer, Instant::now()).inspect_err(|_| self.leave_out())
+    pub(crate) fn check_lookup_rate(&self, peer: Option<SocketAddr>) -> Result<(), LookupRateExceeded> {
+        self.unknown_tokens.may_read(peer, Instant::now()).inspect_err(|_| self.leave_out())
     }
 
     /// Audits a failed authentication and its cause. Beyond a rate limit, failures are only
     /// counted.
     pub(crate) fn turned_away(&self, peer: Option<SocketAddr>, why: Unknown) {
         let Some(audit) = &self.audit else { return };
-        match self.strangers.may_write(peer, Instant::now()) {
+        match self.unknown_tokens.may_write(peer, Instant::now()) {
             true => audit.write(Entry::of_unknown(peer, why)),
             false => self.leave_out(),
         }

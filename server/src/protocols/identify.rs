@@ -25,8 +25,8 @@ use tokio::sync::oneshot;
 
 use super::RouterState;
 use super::reply::problem;
-use crate::identity::{Caller, Principal, TooMany, Unknown};
-use crate::service::{Service, not_looked_for, unauthenticated};
+use crate::identity::{Caller, LookupRateExceeded, Principal, Unknown};
+use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
@@ -99,7 +99,7 @@ pub(super) async fn identify(
             protocols.service.access_control.turned_away(peer, why);
             return if has_expired { expired() } else { refused() };
         }
-        Err(Stranger::TooMany(why)) => return problem(not_looked_for(&why)),
+        Err(Stranger::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
         Err(Stranger::NotYet) => {
             let message = "this member cannot authenticate requests yet: it has no leader, or the first token is \
                  being installed; try again";
@@ -131,7 +131,7 @@ pub(super) enum Stranger {
     /// The credential is missing or invalid.
     Unknown(Unknown),
     /// The rate limit for looking up unknown tokens is exceeded.
-    TooMany(TooMany),
+    TooMany(LookupRateExceeded),
     /// The member cannot verify the token yet.
     NotYet,
 }
@@ -166,7 +166,7 @@ pub(super) async fn by_token(
         Err(Unknown::NoSuch(_)) => {}
         known => return known.map_err(Stranger::Unknown),
     }
-    service.access_control.may_look_for(peer).map_err(Stranger::TooMany)?;
+    service.access_control.check_lookup_rate(peer).map_err(Stranger::TooMany)?;
     let until = Instant::now() + FIRST_TOKEN_WITHIN;
     loop {
         match service.authenticate(token) {

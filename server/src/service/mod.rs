@@ -67,7 +67,7 @@ pub(crate) use parse::bounds;
 use prepare::Draft;
 use responder::AuditedResponder;
 pub(crate) use responder::Responder;
-pub(crate) use rights::{not_looked_for, unauthenticated};
+pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
 use stored::Stored;
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::Wanted;

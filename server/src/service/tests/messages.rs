@@ -5,7 +5,7 @@ use replica::{Unwatchable, Waited};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::identity::{Principal, Source, TooMany};
+use crate::identity::{LookupRateExceeded, Principal, Source};
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/service/tests/messages.txt");
 
@@ -133,7 +133,8 @@ fn access_errors() -> Vec<Problem> {
         Bench::new().service.submit(&unit, parsed(json!({"check": {"name": name, "token": "7"}})), sender);
         problem_of(results.try_recv().unwrap())
     });
-    let limited = not_looked_for(&TooMany { again: Duration::from_secs(1), of_source: true });
+    let limited =
+        lookup_rate_exceeded(&LookupRateExceeded { again: Duration::from_secs(1), of_source: true });
     [checks, [unauthenticated(), limited]].concat()
 }
 

@@ -20,79 +20,83 @@ use std::time::{Duration, Instant};
 use super::bucket::{Bucket, Rate};
 
 /// The limit of one source, for lookups and for audit entries.
-const OF_SOURCE: Rate = Rate { a_second: 10, burst: 100 };
+const SOURCE_RATE: Rate = Rate { a_second: 10, burst: 100 };
 /// The limit of all sources together. It is far below a member's read capacity.
-const OF_MEMBER: Rate = Rate { a_second: 100, burst: 400 };
+const MEMBER_RATE: Rate = Rate { a_second: 100, burst: 400 };
 /// Maximum number of tracked sources. Further sources share one bucket.
 const SOURCES_MAX: usize = 4_096;
-const FULL_AFTER: Duration = Duration::from_secs((OF_SOURCE.burst / OF_SOURCE.a_second) as u64);
+const FULL_AFTER: Duration = Duration::from_secs((SOURCE_RATE.burst / SOURCE_RATE.a_second) as u64);
 
 const _: () =
-    assert!(OF_SOURCE.burst * 4 <= OF_MEMBER.burst, "one source must not exhaust the member's limit");
+    assert!(SOURCE_RATE.burst * 4 <= MEMBER_RATE.burst, "one source must not exhaust the member's limit");
 
 /// The rate limits for unauthenticated clients.
 #[derive(Debug)]
-pub(crate) struct Strangers(Mutex<Buckets>);
+pub(crate) struct UnknownTokenLimiter(Mutex<Buckets>);
 
 #[derive(Debug)]
 struct Buckets {
-    sources: BTreeMap<IpAddr, Pair>,
-    others: Pair,
-    all: Pair,
+    sources: BTreeMap<IpAddr, BucketPair>,
+    others: BucketPair,
+    all: BucketPair,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Pair {
+struct BucketPair {
     reads: Bucket,
     lines: Bucket,
 }
 
 /// The rate limit for looking up unknown tokens is exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TooMany {
+pub(crate) struct LookupRateExceeded {
     /// The time until the next lookup is allowed.
     pub(crate) again: Duration,
     /// True for the source's limit, false for the member's.
     pub(crate) of_source: bool,
 }
 
-impl fmt::Display for TooMany {
+impl fmt::Display for LookupRateExceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (rate, whose) = match self.of_source {
-            true => (OF_SOURCE, "per address"),
-            false => (OF_MEMBER, "per member"),
+        let (rate, scope) = match self.of_source {
+            true => (SOURCE_RATE, "per address"),
+            false => (MEMBER_RATE, "per member"),
         };
         write!(
             f,
-            "too many unknown tokens: the limit is {} lookups a second {whose}. Retry later; known \
+            "too many unknown tokens: the limit is {} lookups a second {scope}. Retry later; known \
              tokens are not limited",
             rate.a_second
         )
     }
 }
 
-impl Strangers {
-    pub(crate) fn new(now: Instant) -> Strangers {
-        let [others, all] = [OF_SOURCE, OF_MEMBER].map(|rate| Pair::full(rate, now));
-        Strangers(Mutex::new(Buckets { sources: BTreeMap::new(), others, all }))
+impl UnknownTokenLimiter {
+    pub(crate) fn new(now: Instant) -> UnknownTokenLimiter {
+        let [others, all] = [SOURCE_RATE, MEMBER_RATE].map(|rate| BucketPair::full(rate, now));
+        UnknownTokenLimiter(Mutex::new(Buckets { sources: BTreeMap::new(), others, all }))
     }
 
     /// Counts the lookup of an unknown token.
     ///
     /// # Errors
     /// A limit is exceeded.
-    pub(crate) fn may_read(&self, peer: Option<SocketAddr>, now: Instant) -> Result<(), TooMany> {
+    pub(crate) fn may_read(&self, peer: Option<SocketAddr>, now: Instant) -> Result<(), LookupRateExceeded> {
         let mut buckets = self.buckets();
-        let of_source = buckets.of(peer, now).reads.take(OF_SOURCE, now);
-        of_source.map_err(|again| TooMany { again, of_source: true })?;
-        buckets.all.reads.take(OF_MEMBER, now).map_err(|again| TooMany { again, of_source: false })
+        let of_source = buckets.of(peer, now).reads.take(SOURCE_RATE, now);
+        of_source.map_err(|again| LookupRateExceeded { again, of_source: true })?;
+        buckets
+            .all
+            .reads
+            .take(MEMBER_RATE, now)
+            .map_err(|again| LookupRateExceeded { again, of_source: false })
     }
 
     /// Whether a failed authentication may get its own audit entry.
     pub(crate) fn may_write(&self, peer: Option<SocketAddr>, now: Instant) -> bool {
         let mut buckets = self.buckets();
-        buckets.of(peer, now).lines.take(OF_SOURCE, now).is_ok()
-            && buckets.all.lines.take(OF_MEMBER, now).is_ok()
+        buckets.of(peer, now).lines.take(SOURCE_RATE, now).is_ok()
+            && buckets.all.lines.take(MEMBER_RATE, now).is_ok()
     }
 
     fn buckets(&self) -> MutexGuard<'_, Buckets> {
@@ -101,7 +105,7 @@ impl Strangers {
 }
 
 impl Buckets {
-    fn of(&mut self, peer: Option<SocketAddr>, now: Instant) -> &mut Pair {
+    fn of(&mut self, peer: Option<SocketAddr>, now: Instant) -> &mut BucketPair {
         let Some(source) = peer.map(source_of) else { return &mut self.others };
         if !self.sources.contains_key(&source) && self.sources.len() >= SOURCES_MAX {
             self.sources.retain(|_, pair| now.saturating_duration_since(pair.at()) < FULL_AFTER);
@@ -109,13 +113,13 @@ impl Buckets {
                 return &mut self.others;
             }
         }
-        self.sources.entry(source).or_insert_with(|| Pair::full(OF_SOURCE, now))
+        self.sources.entry(source).or_insert_with(|| BucketPair::full(SOURCE_RATE, now))
     }
 }
 
-impl Pair {
-    fn full(rate: Rate, now: Instant) -> Pair {
-        Pair { reads: Bucket::full(rate, now), lines: Bucket::full(rate, now) }
+impl BucketPair {
+    fn full(rate: Rate, now: Instant) -> BucketPair {
+        BucketPair { reads: Bucket::full(rate, now), lines: Bucket::full(rate, now) }
     }
 
     fn at(&self) -> Instant {
@@ -139,51 +143,51 @@ mod tests {
         Some(SocketAddr::new(text.parse().unwrap(), 9))
     }
 
-    fn reads(strangers: &Strangers, from: &str, now: Instant) -> usize {
-        (0..10_000).take_while(|_| strangers.may_read(peer(from), now).is_ok()).count()
+    fn reads(limiter: &UnknownTokenLimiter, from: &str, now: Instant) -> usize {
+        (0..10_000).take_while(|_| limiter.may_read(peer(from), now).is_ok()).count()
     }
 
     #[test]
     fn each_source_gets_its_burst_and_then_its_rate() {
         let now = Instant::now();
-        let strangers = Strangers::new(now);
-        assert_eq!(reads(&strangers, "10.0.0.1", now), 100);
-        let refused = strangers.may_read(peer("::ffff:10.0.0.1"), now).unwrap_err();
-        assert_eq!(refused, TooMany { again: Duration::from_millis(100), of_source: true });
-        assert_eq!(reads(&strangers, "10.0.0.2", now), 100);
-        assert!(strangers.may_write(peer("10.0.0.1"), now), "audit entries have their own bucket");
-        assert_eq!(reads(&strangers, "10.0.0.1", now + Duration::from_secs(2)), 20);
+        let limiter = UnknownTokenLimiter::new(now);
+        assert_eq!(reads(&limiter, "10.0.0.1", now), 100);
+        let refused = limiter.may_read(peer("::ffff:10.0.0.1"), now).unwrap_err();
+        assert_eq!(refused, LookupRateExceeded { again: Duration::from_millis(100), of_source: true });
+        assert_eq!(reads(&limiter, "10.0.0.2", now), 100);
+        assert!(limiter.may_write(peer("10.0.0.1"), now), "audit entries have their own bucket");
+        assert_eq!(reads(&limiter, "10.0.0.1", now + Duration::from_secs(2)), 20);
     }
 
     #[test]
     fn member_limit_applies_across_sources() {
         let now = Instant::now();
-        let strangers = Strangers::new(now);
-        let all: usize = (1..=10).map(|last| reads(&strangers, &format!("10.0.0.{last}"), now)).sum();
+        let limiter = UnknownTokenLimiter::new(now);
+        let all: usize = (1..=10).map(|last| reads(&limiter, &format!("10.0.0.{last}"), now)).sum();
         assert_eq!(all, 400);
-        assert!(!strangers.may_read(peer("10.0.1.1"), now).unwrap_err().of_source);
-        let written = (0..10_000).filter(|at| strangers.may_write(peer(&format!("10.1.0.{}", at % 9)), now));
+        assert!(!limiter.may_read(peer("10.0.1.1"), now).unwrap_err().of_source);
+        let written = (0..10_000).filter(|at| limiter.may_write(peer(&format!("10.1.0.{}", at % 9)), now));
         assert_eq!(written.count(), 400);
     }
 
     #[test]
     fn a_network_of_64_bits_is_one_source() {
         let now = Instant::now();
-        let strangers = Strangers::new(now);
-        let each = (0..200).filter(|at| strangers.may_read(peer(&format!("2001:db8::{at:x}")), now).is_ok());
+        let limiter = UnknownTokenLimiter::new(now);
+        let each = (0..200).filter(|at| limiter.may_read(peer(&format!("2001:db8::{at:x}")), now).is_ok());
         assert_eq!(each.count(), 100);
-        assert!(strangers.may_read(peer("2001:db8:0:1::1"), now).is_ok());
+        assert!(limiter.may_read(peer("2001:db8:0:1::1"), now).is_ok());
     }
 
     #[test]
     fn source_table_is_bounded_and_evicts_idle_sources() {
         let now = Instant::now();
-        let strangers = Strangers::new(now);
+        let limiter = UnknownTokenLimiter::new(now);
         let address = |at: usize| peer(&format!("10.{}.{}.1", at / 256, at % 256));
-        (0..2 * SOURCES_MAX).for_each(|at| _ = strangers.may_write(address(at), now));
-        assert_eq!(strangers.buckets().sources.len(), SOURCES_MAX);
-        assert!(!strangers.may_write(address(3 * SOURCES_MAX), now), "further sources share one bucket");
-        assert!(strangers.may_write(address(3 * SOURCES_MAX), now + FULL_AFTER));
-        assert_eq!(strangers.buckets().sources.len(), 1);
+        (0..2 * SOURCES_MAX).for_each(|at| _ = limiter.may_write(address(at), now));
+        assert_eq!(limiter.buckets().sources.len(), SOURCES_MAX);
+        assert!(!limiter.may_write(address(3 * SOURCES_MAX), now), "further sources share one bucket");
+        assert!(limiter.may_write(address(3 * SOURCES_MAX), now + FULL_AFTER));
+        assert_eq!(limiter.buckets().sources.len(), 1);
     }
 }
