@@ -9,9 +9,9 @@ use api::{Code, Problem};
 use lease::Token;
 
 use super::audit::{Audit, Entry};
+use super::audit_sampler::{AuditSampler, RefusalSummary};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
-use super::refusals::{LeftOut, Refusals};
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
 use super::{Caller, CredentialCache, Denied, Principal, Scope, Source, Unknown, Verb, authorize};
 
@@ -26,7 +26,7 @@ pub(crate) struct AccessControl {
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
     unknown_tokens: UnknownTokenLimiter,
-    refusals: Refusals,
+    sampler: AuditSampler,
     /// Authentication failures omitted from the audit log since the last summary entry.
     left_out: AtomicU64,
 }
@@ -54,7 +54,7 @@ impl AccessControl {
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
             unknown_tokens: UnknownTokenLimiter::new(Instant::now()),
-            refusals: Refusals::new(Instant::now()),
+            sampler: AuditSampler::new(Instant::now()),
             left_out: AtomicU64::new(0),
         }
     }
@@ -116,16 +116,16 @@ impl AccessControl {
 
     /// Writes the summary entries for omitted failures and refusals, if any are due.
     pub(crate) fn tell_left_out(&self) {
-        self.tell(&self.refusals.take_when_due(Instant::now()));
+        self.tell(&self.sampler.take_when_due(Instant::now()));
     }
 
-    fn tell(&self, refused: &[LeftOut]) {
+    fn tell(&self, refused: &[RefusalSummary]) {
         let Some(audit) = &self.audit else { return };
         let left_out = self.left_out.swap(0, Ordering::Relaxed);
         if left_out > 0 {
             audit.write(Entry::of_left_out(left_out));
         }
-        for LeftOut { of, count } in refused {
+        for RefusalSummary { of, count } in refused {
             let who = of.as_ref().map(|(name, role, _)| (&**name, *role));
             let outcome = of.as_ref().map_or("refused", |(_, _, outcome)| outcome);
             audit.write(Entry::of_refused(who, outcome, *count));
@@ -234,7 +234,7 @@ impl AccessControl {
         let Some(audit) = &self.audit else { return };
         let outcome = match came {
             Came::Done(outcome) => outcome,
-            Came::Refused(outcome) if self.refusals.may_write(principal, outcome, Instant::now()) => outcome,
+            Came::Refused(outcome) if self.sampler.may_write(principal, outcome, Instant::now()) => outcome,
             Came::Refused(_) => return,
         };
         audit.write(entry().with(outcome, token));
@@ -243,7 +243,7 @@ impl AccessControl {
 
 impl Drop for AccessControl {
     fn drop(&mut self) {
-        self.tell(&self.refusals.take(Instant::now()));
+        self.tell(&self.sampler.take(Instant::now()));
     }
 }
 

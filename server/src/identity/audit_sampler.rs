@@ -20,26 +20,28 @@ use super::Principal;
 use super::bucket::{Bucket, Rate};
 
 /// The limit on entries for one principal and outcome.
-const OF_PRINCIPAL: Rate = Rate { a_second: 1, burst: 100 };
+const PRINCIPAL_RATE: Rate = Rate { a_second: 1, burst: 100 };
 /// The limit for all principals together.
-const OF_MEMBER: Rate = Rate { a_second: 100, burst: 2_000 };
+const MEMBER_RATE: Rate = Rate { a_second: 100, burst: 2_000 };
 /// Maximum number of tracked pairs of principal and outcome. Further pairs share one anonymous
 /// bucket.
 const KNOWN_MAX: usize = 4_096;
-const FULL_AFTER: Duration = Duration::from_secs((OF_PRINCIPAL.burst / OF_PRINCIPAL.a_second) as u64);
+const FULL_AFTER: Duration = Duration::from_secs((PRINCIPAL_RATE.burst / PRINCIPAL_RATE.a_second) as u64);
 /// Minimum interval between scans for idle entries.
-const FORGET_EVERY: Duration = Duration::from_secs(1);
+const EVICT_EVERY: Duration = Duration::from_secs(1);
 /// Interval between summaries.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+const SUMMARY_EVERY: Duration = Duration::from_secs(10);
 /// Maximum number of named entries in a summary. The rest share one entry.
-const TOLD_AT_ONCE: usize = 64;
+const SUMMARIES_MAX: usize = 64;
 
-const _: () =
-    assert!(OF_PRINCIPAL.burst * 4 <= OF_MEMBER.burst, "one principal must not exhaust the member's limit");
+const _: () = assert!(
+    PRINCIPAL_RATE.burst * 4 <= MEMBER_RATE.burst,
+    "one principal must not exhaust the member's limit"
+);
 
 /// The sampling state of all principals.
 #[derive(Debug)]
-pub(super) struct Refusals(Mutex<Counts>);
+pub(super) struct AuditSampler(Mutex<Counts>);
 
 #[derive(Debug)]
 struct Counts {
@@ -47,9 +49,9 @@ struct Counts {
     /// Shared by the principals that do not fit into `known`.
     others: Count,
     all: Bucket,
-    told: Instant,
+    summarized_at: Instant,
     /// The time of the last scan for idle entries.
-    forgot: Option<Instant>,
+    evicted_at: Option<Instant>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,21 +70,21 @@ struct Count {
 
 /// A summary of refusals that were omitted from the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct LeftOut {
+pub(super) struct RefusalSummary {
     /// The principal and outcome; `None` for several combined.
     pub(super) of: Option<(Arc<str>, Role, &'static str)>,
     /// The number of omitted refusals.
     pub(super) count: u64,
 }
 
-impl Refusals {
-    pub(super) fn new(now: Instant) -> Refusals {
-        Refusals(Mutex::new(Counts {
+impl AuditSampler {
+    pub(super) fn new(now: Instant) -> AuditSampler {
+        AuditSampler(Mutex::new(Counts {
             known: BTreeMap::new(),
             others: Count::new(now),
-            all: Bucket::full(OF_MEMBER, now),
-            told: now,
-            forgot: None,
+            all: Bucket::full(MEMBER_RATE, now),
+            summarized_at: now,
+            evicted_at: None,
         }))
     }
 
@@ -95,39 +97,38 @@ impl Refusals {
             role: principal.role,
             outcome,
         };
-        counts.make_room(&key, now);
+        counts.evict_idle(&key, now);
         let count = match counts.known.len() < KNOWN_MAX || counts.known.contains_key(&key) {
             true => counts.known.entry(key).or_insert_with(|| Count::new(now)),
             false => &mut counts.others,
         };
-        let may = count.lines.take(OF_PRINCIPAL, now).is_ok() && counts.all.take(OF_MEMBER, now).is_ok();
+        let may = count.lines.take(PRINCIPAL_RATE, now).is_ok() && counts.all.take(MEMBER_RATE, now).is_ok();
         count.left_out += u64::from(!may);
         may
     }
 
     /// Takes the summaries, if they are due.
-    pub(super) fn take_when_due(&self, now: Instant) -> Vec<LeftOut> {
-        let is_due = now.saturating_duration_since(self.counts().told) >= TELL_EVERY;
+    pub(super) fn take_when_due(&self, now: Instant) -> Vec<RefusalSummary> {
+        let is_due = now.saturating_duration_since(self.counts().summarized_at) >= SUMMARY_EVERY;
         if is_due { self.take(now) } else { Vec::new() }
     }
 
     /// Takes the summaries and resets the counts.
-    pub(super) fn take(&self, now: Instant) -> Vec<LeftOut> {
+    pub(super) fn take(&self, now: Instant) -> Vec<RefusalSummary> {
         let counts = &mut *self.counts();
-        counts.told = now;
+        counts.summarized_at = now;
         let mut rest = std::mem::take(&mut counts.others.left_out);
-        let mut told = Vec::new();
+        let mut summaries = Vec::new();
         for (key, count) in counts.known.iter_mut().filter(|(_, count)| count.left_out > 0) {
             let count = std::mem::take(&mut count.left_out);
-            match told.len() < TOLD_AT_ONCE {
-                true => {
-                    told.push(LeftOut { of: Some((Arc::clone(&key.name), key.role, key.outcome)), count })
-                }
+            match summaries.len() < SUMMARIES_MAX {
+                true => summaries
+                    .push(RefusalSummary { of: Some((Arc::clone(&key.name), key.role, key.outcome)), count }),
                 false => rest += count,
             }
         }
-        told.extend((rest > 0).then_some(LeftOut { of: None, count: rest }));
-        told
+        summaries.extend((rest > 0).then_some(RefusalSummary { of: None, count: rest }));
+        summaries
     }
 
     fn counts(&self) -> MutexGuard<'_, Counts> {
@@ -137,10 +138,10 @@ impl Refusals {
 
 impl Counts {
     /// If the table is full, removes entries that have a full bucket and nothing to report.
-    fn make_room(&mut self, key: &Key, now: Instant) {
-        let is_time = self.forgot.is_none_or(|at| now.saturating_duration_since(at) >= FORGET_EVERY);
+    fn evict_idle(&mut self, key: &Key, now: Instant) {
+        let is_time = self.evicted_at.is_none_or(|at| now.saturating_duration_since(at) >= EVICT_EVERY);
         if is_time && self.known.len() >= KNOWN_MAX && !self.known.contains_key(key) {
-            self.forgot = Some(now);
+            self.evicted_at = Some(now);
             let is_recent = |at| now.saturating_duration_since(at) < FULL_AFTER;
             self.known.retain(|_, count| count.left_out > 0 || is_recent(count.lines.at()));
         }
@@ -149,7 +150,7 @@ impl Counts {
 
 impl Count {
     fn new(now: Instant) -> Count {
-        Count { lines: Bucket::full(OF_PRINCIPAL, now), left_out: 0 }
+        Count { lines: Bucket::full(PRINCIPAL_RATE, now), left_out: 0 }
     }
 }
 
@@ -164,40 +165,40 @@ mod tests {
         Principal::unit(name, "prod", Source::Certificate { until: 9 })
     }
 
-    fn written(refusals: &Refusals, who: &Principal, times: usize, now: Instant) -> usize {
-        (0..times).filter(|_| refusals.may_write(who, DENIED, now)).count()
+    fn written(sampler: &AuditSampler, who: &Principal, times: usize, now: Instant) -> usize {
+        (0..times).filter(|_| sampler.may_write(who, DENIED, now)).count()
     }
 
     #[test]
     fn refusals_over_the_rate_are_counted_once() {
         let now = Instant::now();
-        let refusals = Refusals::new(now);
-        assert_eq!(written(&refusals, &unit("a/0"), 1_000, now), 100);
-        assert_eq!(written(&refusals, &unit("a/1"), 3, now), 3, "another principal has its own bucket");
-        assert!(refusals.may_write(&unit("a/0"), "overloaded", now), "so has another outcome");
-        let later = now + TELL_EVERY;
-        assert_eq!(refusals.take_when_due(later - Duration::from_millis(1)), []);
-        let left_out = LeftOut { of: Some(("a/0".into(), Role::Unit, DENIED)), count: 900 };
-        assert_eq!(refusals.take_when_due(later), [left_out]);
-        assert_eq!(written(&refusals, &unit("a/0"), 1_000, later), 10);
-        assert_eq!(refusals.take_when_due(later), [], "the next summary is not due yet");
-        assert_eq!(refusals.take(later)[0].count, 990);
-        assert_eq!(refusals.take(later), []);
+        let sampler = AuditSampler::new(now);
+        assert_eq!(written(&sampler, &unit("a/0"), 1_000, now), 100);
+        assert_eq!(written(&sampler, &unit("a/1"), 3, now), 3, "another principal has its own bucket");
+        assert!(sampler.may_write(&unit("a/0"), "overloaded", now), "so has another outcome");
+        let later = now + SUMMARY_EVERY;
+        assert_eq!(sampler.take_when_due(later - Duration::from_millis(1)), []);
+        let left_out = RefusalSummary { of: Some(("a/0".into(), Role::Unit, DENIED)), count: 900 };
+        assert_eq!(sampler.take_when_due(later), [left_out]);
+        assert_eq!(written(&sampler, &unit("a/0"), 1_000, later), 10);
+        assert_eq!(sampler.take_when_due(later), [], "the next summary is not due yet");
+        assert_eq!(sampler.take(later)[0].count, 990);
+        assert_eq!(sampler.take(later), []);
     }
 
     #[test]
     fn member_limit_and_summary_size_are_bounded() {
         let now = Instant::now();
-        let refusals = Refusals::new(now);
+        let sampler = AuditSampler::new(now);
         let many = KNOWN_MAX + 100;
-        let lines: usize = (0..many).map(|at| written(&refusals, &unit(&format!("a/{at}")), 1, now)).sum();
+        let lines: usize = (0..many).map(|at| written(&sampler, &unit(&format!("a/{at}")), 1, now)).sum();
         assert_eq!(lines, 2_000);
-        assert_eq!(refusals.counts().known.len(), KNOWN_MAX);
-        let told = refusals.take(now);
-        assert_eq!(told.len(), TOLD_AT_ONCE + 1);
-        assert_eq!(told.iter().map(|it| it.count).sum::<u64>() as usize, many - lines);
+        assert_eq!(sampler.counts().known.len(), KNOWN_MAX);
+        let summaries = sampler.take(now);
+        assert_eq!(summaries.len(), SUMMARIES_MAX + 1);
+        assert_eq!(summaries.iter().map(|it| it.count).sum::<u64>() as usize, many - lines);
         let newcomer = unit("b/0");
-        assert_eq!(written(&refusals, &newcomer, 1, now + FULL_AFTER), 1);
-        assert_eq!(refusals.counts().known.len(), 1, "idle principals are removed");
+        assert_eq!(written(&sampler, &newcomer, 1, now + FULL_AFTER), 1);
+        assert_eq!(sampler.counts().known.len(), 1, "idle principals are removed");
     }
 }
