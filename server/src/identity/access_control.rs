@@ -13,7 +13,7 @@ use super::audit_sampler::{AuditSampler, RefusalSummary};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
-use super::{Caller, CredentialCache, Denied, Principal, Scope, Source, Unknown, Verb, authorize};
+use super::{Caller, CredentialCache, Denial, Principal, Scope, Source, Unknown, Verb, authorize};
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -37,9 +37,9 @@ pub(crate) enum AccessDenied {
     /// The caller's credential is no longer valid.
     Unknown,
     /// The caller's role does not allow the operation.
-    Denied(Denied),
+    Denied(Denial),
     /// The caller's claim rate is exceeded. Holds the time until the next claim is allowed.
-    TooOften(Duration),
+    RateExceeded(Duration),
     /// The principal has as many requests of this kind in flight as its quota allows.
     InflightQuotaExceeded(InflightQuotaExceeded),
 }
@@ -62,9 +62,9 @@ impl AccessControl {
     /// Access control for the cluster with this id. `open` disables authentication, but not
     /// auditing.
     pub(crate) fn new(cluster: u128, open: bool, audit: Option<Audit>) -> AccessControl {
-        let mut keeper = AccessControl::open(cluster);
-        (keeper.open, keeper.audit) = (open, audit);
-        keeper
+        let mut access_control = AccessControl::open(cluster);
+        (access_control.open, access_control.audit) = (open, audit);
+        access_control
     }
 
     /// Derives the in-flight quotas from the number of commands of one kind that this member queues
@@ -97,7 +97,7 @@ impl AccessControl {
     /// # Errors
     /// The limit is exceeded. The audit log only counts these rejections.
     pub(crate) fn check_lookup_rate(&self, peer: Option<SocketAddr>) -> Result<(), LookupRateExceeded> {
-        self.unknown_tokens.may_read(peer, Instant::now()).inspect_err(|_| self.leave_out())
+        self.unknown_tokens.may_read(peer, Instant::now()).inspect_err(|_| self.count_omitted())
     }
 
     /// Audits a failed authentication and its cause. Beyond a rate limit, failures are only
@@ -106,20 +106,20 @@ impl AccessControl {
         let Some(audit) = &self.audit else { return };
         match self.unknown_tokens.may_write(peer, Instant::now()) {
             true => audit.write(Entry::of_unknown(peer, why)),
-            false => self.leave_out(),
+            false => self.count_omitted(),
         }
     }
 
-    fn leave_out(&self) {
+    fn count_omitted(&self) {
         self.left_out.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Writes the summary entries for omitted failures and refusals, if any are due.
     pub(crate) fn tell_left_out(&self) {
-        self.tell(&self.sampler.take_when_due(Instant::now()));
+        self.write_summaries(&self.sampler.take_when_due(Instant::now()));
     }
 
-    fn tell(&self, refused: &[RefusalSummary]) {
+    fn write_summaries(&self, refused: &[RefusalSummary]) {
         let Some(audit) = &self.audit else { return };
         let left_out = self.left_out.swap(0, Ordering::Relaxed);
         if left_out > 0 {
@@ -179,7 +179,7 @@ impl AccessControl {
             && let Err(again) = self.quotas.take(*id, *rate, Instant::now())
         {
             self.refuse(caller, verb, scope, "over quota");
-            return Err(AccessDenied::TooOften(again));
+            return Err(AccessDenied::RateExceeded(again));
         }
         Ok(())
     }
@@ -204,38 +204,47 @@ impl AccessControl {
     /// Records that a request was rejected as `overloaded`, if the audit log records requests of
     /// this kind.
     pub(crate) fn crowded_out(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) {
-        if is_noted(verb) {
+        if is_audited(verb) {
             self.refuse(caller, verb, scope, "overloaded");
         }
     }
 
     /// Starts the audit entry of a permitted operation. Returns `None` if the operation is not
     /// audited.
-    pub(crate) fn note(self: &Arc<Self>, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Option<Note> {
-        let noted = self.audit.is_some() && is_noted(verb);
-        noted.then(|| Note {
-            keeper: Arc::clone(self),
+    pub(crate) fn audit_entry(
+        self: &Arc<Self>,
+        caller: &Caller,
+        verb: Verb,
+        scope: Scope<'_>,
+    ) -> Option<PendingAuditEntry> {
+        let audited = self.audit.is_some() && is_audited(verb);
+        audited.then(|| PendingAuditEntry {
+            access_control: Arc::clone(self),
             principal: Arc::clone(&caller.principal),
             entry: Some(Entry::of(caller, verb, scope)),
         })
     }
 
     fn refuse(&self, caller: &Caller, verb: Verb, scope: Scope<'_>, outcome: &'static str) {
-        self.write(&caller.principal, (Came::Refused(outcome), None), || Entry::of(caller, verb, scope));
+        self.write(&caller.principal, (AuditOutcome::Refused(outcome), None), || {
+            Entry::of(caller, verb, scope)
+        });
     }
 
     /// Writes an entry with its outcome. Refusals are sampled.
     fn write(
         &self,
         principal: &Principal,
-        (came, token): (Came, Option<Token>),
+        (outcome, token): (AuditOutcome, Option<Token>),
         entry: impl FnOnce() -> Entry,
     ) {
         let Some(audit) = &self.audit else { return };
-        let outcome = match came {
-            Came::Done(outcome) => outcome,
-            Came::Refused(outcome) if self.sampler.may_write(principal, outcome, Instant::now()) => outcome,
-            Came::Refused(_) => return,
+        let outcome = match outcome {
+            AuditOutcome::Effective(outcome) => outcome,
+            AuditOutcome::Refused(outcome) if self.sampler.may_write(principal, outcome, Instant::now()) => {
+                outcome
+            }
+            AuditOutcome::Refused(_) => return,
         };
         audit.write(entry().with(outcome, token));
     }
@@ -243,38 +252,38 @@ impl AccessControl {
 
 impl Drop for AccessControl {
     fn drop(&mut self) {
-        self.tell(&self.sampler.take(Instant::now()));
+        self.write_summaries(&self.sampler.take(Instant::now()));
     }
 }
 
 /// Whether the operation is audited even when it is permitted.
-fn is_noted(verb: Verb) -> bool {
+fn is_audited(verb: Verb) -> bool {
     verb.changes() && verb != Verb::Extend
 }
 
 /// The outcome field of an audit entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Came {
+pub(crate) enum AuditOutcome {
     /// The operation took effect, or may have. Such entries are never sampled.
-    Done(&'static str),
+    Effective(&'static str),
     /// The operation had no effect.
     Refused(&'static str),
 }
 
-impl Came {
+impl AuditOutcome {
     /// The outcome of a call that failed with `problem`.
-    pub(crate) fn of(problem: &Problem) -> Came {
+    pub(crate) fn of(problem: &Problem) -> AuditOutcome {
         match problem.code {
-            Code::Unknown => Came::Done(problem.code.as_str()),
-            code => Came::Refused(code.as_str()),
+            Code::Unknown => AuditOutcome::Effective(problem.code.as_str()),
+            code => AuditOutcome::Refused(code.as_str()),
         }
     }
 }
 
 /// An audit entry that awaits its outcome. If dropped first, it is written as `unanswered`: the
 /// connection or the replica is gone, and the operation may have taken effect.
-pub(crate) struct Note {
-    keeper: Arc<AccessControl>,
+pub(crate) struct PendingAuditEntry {
+    access_control: Arc<AccessControl>,
     principal: Arc<Principal>,
     /// `None` once written.
     entry: Option<Entry>,
@@ -283,45 +292,45 @@ pub(crate) struct Note {
 /// The outcome of an operation that got no response.
 const UNANSWERED: &str = "unanswered";
 
-impl Note {
+impl PendingAuditEntry {
     /// Adds a description of the change.
-    pub(crate) fn about(mut self, what: impl ToString) -> Note {
+    pub(crate) fn about(mut self, what: impl ToString) -> PendingAuditEntry {
         self.entry = self.entry.take().map(|entry| entry.about(what));
         self
     }
 
     /// Writes the entry.
-    pub(crate) fn outcome(mut self, came: Came, token: Option<Token>) {
-        self.write(came, token);
+    pub(crate) fn outcome(mut self, outcome: AuditOutcome, token: Option<Token>) {
+        self.write(outcome, token);
     }
 
-    fn write(&mut self, came: Came, token: Option<Token>) {
+    fn write(&mut self, outcome: AuditOutcome, token: Option<Token>) {
         if let Some(entry) = self.entry.take() {
-            self.keeper.write(&self.principal, (came, token), || entry);
+            self.access_control.write(&self.principal, (outcome, token), || entry);
         }
     }
 }
 
-impl Drop for Note {
+impl Drop for PendingAuditEntry {
     fn drop(&mut self) {
-        self.write(Came::Done(UNANSWERED), None);
+        self.write(AuditOutcome::Effective(UNANSWERED), None);
     }
 }
 
 /// The resources that a permitted call holds until its response.
 #[derive(Default)]
-pub(crate) struct Leave {
+pub(crate) struct CallPermit {
     /// The pending audit entry; `None` if the call is not audited.
-    pub(crate) note: Option<Note>,
+    pub(crate) audit_entry: Option<PendingAuditEntry>,
     /// The slot of the caller's in-flight quota; `None` if the call is not counted.
     pub(crate) slot: Option<InflightSlot>,
 }
 
-impl Leave {
+impl CallPermit {
     /// Writes the audit entry, if there is one, and releases the quota slot.
-    pub(crate) fn finish(self, outcome: Came, token: Option<Token>) {
-        if let Some(note) = self.note {
-            note.outcome(outcome, token);
+    pub(crate) fn finish(self, outcome: AuditOutcome, token: Option<Token>) {
+        if let Some(audit_entry) = self.audit_entry {
+            audit_entry.outcome(outcome, token);
         }
     }
 }

@@ -43,20 +43,20 @@ const WAITING_MAX: usize = 16_384;
 pub(crate) struct Audit {
     path: PathBuf,
     lines: Option<SyncSender<Message>>,
-    said: Arc<Said>,
+    state: Arc<WriterState>,
     writer: Option<JoinHandle<()>>,
 }
 
 enum Message {
     /// A line and the number of entries it represents: 1, or the count in a `dropped` line.
     Line(String, u64),
-    /// Wakes the writer to check [`Said`].
-    Look,
+    /// Wakes the writer to check [`WriterState`].
+    Wake,
 }
 
 /// State shared with the writer outside the queue, which may be full.
 #[derive(Debug, Default)]
-struct Said {
+struct WriterState {
     /// Entries lost since the last `dropped` line.
     dropped: AtomicU64,
     /// Entries that are queued or being written. A `dropped` line counts as the number it reports.
@@ -107,14 +107,14 @@ impl Entry {
             Scope::Lease { namespace, name, holder } => (Some(namespace), Some(name), holder),
         };
         Entry {
-            who: Some(shown(&caller.principal.name)),
+            who: Some(truncated(&caller.principal.name)),
             role: Some(caller.principal.role.as_str()),
             by: Some(caller.principal.source.to_string()),
             from: caller.peer,
             verb: Some(verb.as_str()),
-            namespace: namespace.map(shown),
-            name: name.map(shown),
-            holder: holder.map(shown),
+            namespace: namespace.map(truncated),
+            name: name.map(truncated),
+            holder: holder.map(truncated),
             ..Entry::default()
         }
     }
@@ -133,7 +133,7 @@ impl Entry {
     /// `None`.
     pub(crate) fn of_refused(who: Option<(&str, Role)>, outcome: &'static str, left_out: u64) -> Entry {
         Entry {
-            who: who.map(|(name, _)| shown(name)),
+            who: who.map(|(name, _)| truncated(name)),
             role: who.map(|(_, role)| role.as_str()),
             outcome,
             left_out: Some(left_out),
@@ -143,7 +143,7 @@ impl Entry {
 
     /// Adds a description of the change.
     pub(crate) fn about(self, what: impl ToString) -> Entry {
-        Entry { what: Some(shown(&what.to_string())), ..self }
+        Entry { what: Some(truncated(&what.to_string())), ..self }
     }
 
     /// Adds the outcome.
@@ -153,7 +153,7 @@ impl Entry {
 }
 
 /// Escapes unvalidated client text and truncates it to the length of the longest valid name.
-fn shown(text: &str) -> String {
+fn truncated(text: &str) -> String {
     match text.char_indices().nth(TEXT_CHARS_MAX) {
         Some((end, _)) => format!("{}… ({} bytes)", Shown(&text[..end]), text.len()),
         None => Shown(text).to_string(),
@@ -168,17 +168,17 @@ impl Audit {
     pub(crate) fn open(path: &Path, bytes_max: u64) -> io::Result<Audit> {
         let file = Lines::open(path, Bounds { bytes_max, kept: 1 })?;
         let (lines, waiting) = sync_channel(WAITING_MAX);
-        let said = Arc::new(Said::default());
-        let heard = Arc::clone(&said);
-        let write = move || write(&waiting, file, &heard);
+        let state = Arc::new(WriterState::default());
+        let shared = Arc::clone(&state);
+        let write = move || write(&waiting, file, &shared);
         let writer = std::thread::Builder::new().name("audit".to_owned()).spawn(write)?;
-        Ok(Audit { path: path.to_owned(), lines: Some(lines), said, writer: Some(writer) })
+        Ok(Audit { path: path.to_owned(), lines: Some(lines), state, writer: Some(writer) })
     }
 
     /// Queues an entry without blocking.
     pub(crate) fn write(&self, entry: Entry) {
         let entry = Entry { at: tls::instant_now(), ..entry };
-        let dropped = self.said.dropped.swap(0, Ordering::Relaxed);
+        let dropped = self.state.dropped.swap(0, Ordering::Relaxed);
         if dropped > 0 {
             self.send(Message::Line(dropped_line(&entry.at, dropped), dropped));
         }
@@ -191,17 +191,17 @@ impl Audit {
     /// Makes the writer reopen the file before the next line. Never blocks. The request is a flag,
     /// so a full queue cannot lose it.
     pub(crate) fn reopen(&self) {
-        self.said.reopen.store(true, Ordering::Release);
-        self.send(Message::Look);
+        self.state.reopen.store(true, Ordering::Release);
+        self.send(Message::Wake);
     }
 
     fn send(&self, message: Message) {
         let Some(to) = &self.lines else { return };
         let lines = if let Message::Line(_, lines) = message { lines } else { 0 };
         // Increment before sending, because the writer may decrement at once.
-        self.said.waiting.fetch_add(lines, Ordering::Relaxed);
+        self.state.waiting.fetch_add(lines, Ordering::Relaxed);
         if to.try_send(message).is_err() {
-            self.said.lose(lines);
+            self.state.lose(lines);
         }
     }
 
@@ -216,12 +216,12 @@ impl Audit {
                 let _ = writer.join();
                 0
             }
-            false => self.said.waiting.load(Ordering::Relaxed) + self.said.dropped.load(Ordering::Relaxed),
+            false => self.state.waiting.load(Ordering::Relaxed) + self.state.dropped.load(Ordering::Relaxed),
         }
     }
 }
 
-impl Said {
+impl WriterState {
     /// Counts queued lines as dropped. Adding first ensures that they are always in at least one
     /// counter.
     fn lose(&self, lines: u64) {
@@ -240,23 +240,23 @@ impl Drop for Audit {
     }
 }
 
-fn write(waiting: &Receiver<Message>, mut file: Lines, said: &Said) {
+fn write(waiting: &Receiver<Message>, mut file: Lines, state: &WriterState) {
     while let Ok(message) = waiting.recv() {
-        if said.reopen.swap(false, Ordering::AcqRel) {
+        if state.reopen.swap(false, Ordering::AcqRel) {
             file.reopen();
         }
         if let Message::Line(line, lines) = message {
             match file.write(line) {
-                true => drop(said.waiting.fetch_sub(lines, Ordering::Relaxed)),
-                false => said.lose(lines),
+                true => drop(state.waiting.fetch_sub(lines, Ordering::Relaxed)),
+                false => state.lose(lines),
             }
         }
     }
-    let dropped = said.dropped.load(Ordering::Relaxed);
+    let dropped = state.dropped.load(Ordering::Relaxed);
     // A failed write is already reported in the server log. While a write hangs, these lines still
     // count as unwritten.
     if dropped > 0 && file.write(dropped_line(&tls::instant_now(), dropped)) {
-        said.dropped.fetch_sub(dropped, Ordering::Relaxed);
+        state.dropped.fetch_sub(dropped, Ordering::Relaxed);
     }
 }
 
@@ -333,7 +333,7 @@ mod tests {
         let mut reader = std::fs::OpenOptions::new();
         let mut reader = reader.read(true).custom_flags(nonblocking).open(&path).unwrap();
         let audit = Audit::open(&path, u64::MAX).unwrap();
-        while audit.said.dropped.load(Ordering::Relaxed) == 0 {
+        while audit.state.dropped.load(Ordering::Relaxed) == 0 {
             audit.write(Entry::of_left_out(1));
         }
         std::fs::rename(&path, &old).unwrap();
@@ -356,7 +356,7 @@ mod tests {
         // Every write to /dev/full fails like a write to a full disk.
         std::os::unix::fs::symlink("/dev/full", &path).unwrap();
         let audit = Audit::open(&path, u64::MAX).unwrap();
-        let lost = |audit: &Audit| audit.said.dropped.load(Ordering::Relaxed);
+        let lost = |audit: &Audit| audit.state.dropped.load(Ordering::Relaxed);
         for count in 1..=5 {
             audit.write(Entry::of_left_out(1));
             until(|| lost(&audit) == count);
@@ -379,7 +379,7 @@ mod tests {
         let reader = std::fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
         let mut audit = Audit::open(&path, u64::MAX).unwrap();
         let mut given = 0;
-        while audit.said.dropped.load(Ordering::Relaxed) == 0 {
+        while audit.state.dropped.load(Ordering::Relaxed) == 0 {
             audit.write(Entry::of_left_out(1));
             given += 1;
         }

@@ -119,7 +119,7 @@ pub(crate) enum Scope<'a> {
 
 /// A denied operation. It describes only the request and reveals nothing about stored state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Denied {
+pub(crate) struct Denial {
     verb: Verb,
     principal: String,
 }
@@ -128,7 +128,7 @@ pub(crate) struct Denied {
 ///
 /// # Errors
 /// The operation is denied.
-pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> Result<(), Denied> {
+pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> Result<(), Denial> {
     // Normalize to NFC, because a principal's names are normalized too.
     let spelt = |text: &'_ str| composed(text).into_owned();
     let (namespace, name, holder);
@@ -171,7 +171,7 @@ pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> 
     };
     match may && fits(verb, scope) {
         true => Ok(()),
-        false => Err(Denied { verb, principal: principal.to_string() }),
+        false => Err(Denial { verb, principal: principal.to_string() }),
     }
 }
 
@@ -231,7 +231,7 @@ impl fmt::Display for Verb {
     }
 }
 
-impl fmt::Display for Denied {
+impl fmt::Display for Denial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -330,7 +330,7 @@ mod tests {
     }
 
     /// An independent implementation of the table.
-    fn told(role: Role, scoped: bool, verb: Verb, scope: Scope<'_>) -> bool {
+    fn expected(role: Role, scoped: bool, verb: Verb, scope: Scope<'_>) -> bool {
         use Column::*;
         let (of_cluster, mine, mysqls, held_by) = match scope {
             Scope::Cluster => (true, false, false, None),
@@ -373,7 +373,7 @@ mod tests {
                 for &verb in Verb::ALL {
                     for scope in scopes() {
                         let may = authorize(&principal, verb, scope).is_ok();
-                        let should = told(role, namespace.is_some(), verb, scope);
+                        let should = expected(role, namespace.is_some(), verb, scope);
                         assert_eq!(may, should, "{principal}: {verb} {scope:?}");
                         if may { allowed += 1 } else { denied += 1 }
                     }

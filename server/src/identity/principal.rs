@@ -78,7 +78,7 @@ impl Principal {
     }
 
     /// Whether some leases are hidden from this principal, and must not appear in its errors.
-    pub(crate) fn is_narrow(&self) -> bool {
+    pub(crate) fn is_restricted(&self) -> bool {
         self.namespace.is_some()
     }
 

@@ -28,7 +28,7 @@ use super::identify::Asking;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::admission::Permit;
-use crate::identity::{Caller, Came, Scope, Verb};
+use crate::identity::{AuditOutcome, Caller, Scope, Verb};
 use crate::service::{Service, unanswered};
 
 /// Timeout for the read barrier, slightly longer than the barrier's own deadline.
@@ -54,13 +54,13 @@ enum Sent {
     )
 )]
 pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking) -> Response {
-    let leave = match protocols.service.permit(&asking.caller, Verb::Backup, Scope::Cluster) {
-        Ok(leave) => leave,
+    let permit = match protocols.service.permit(&asking.caller, Verb::Backup, Scope::Cluster) {
+        Ok(permit) => permit,
         Err(error) => return problem(error),
     };
     let begun = begin(&protocols).await;
-    let came = begun.as_ref().map_or_else(Came::of, |_| Came::Done("begun"));
-    leave.finish(came, None);
+    let outcome = begun.as_ref().map_or_else(AuditOutcome::of, |_| AuditOutcome::Effective("begun"));
+    permit.finish(outcome, None);
     let place = match begun {
         Ok(place) => place,
         Err(error) => return problem(error),

@@ -7,7 +7,7 @@ use lease::FRAME_OPERATIONS_MAX;
 
 use super::responder::AuditedResponder;
 use super::{Done, Responder, Service, prepare, rights, word};
-use crate::identity::{self, Caller, Came, Scope};
+use crate::identity::{self, AuditOutcome, Caller, Scope};
 
 /// Starts all steps of a bulk call. An invalid step fails alone.
 pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, responder: impl Responder) {
@@ -27,10 +27,11 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
         // One audit entry covers all steps.
-        if let Some(note) = service.access_control.note(caller, identity::Verb::Claim, Scope::Namespace(None))
+        if let Some(audit_entry) =
+            service.access_control.audit_entry(caller, identity::Verb::Claim, Scope::Namespace(None))
         {
-            let note = note.about(format_args!("a bulk call of {} claims", steps.len()));
-            note.outcome(Came::Refused(Code::Overloaded.as_str()), None);
+            let audit_entry = audit_entry.about(format_args!("a bulk call of {} claims", steps.len()));
+            audit_entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
         }
         return responder.reject(word::overloaded(after, rand::random()));
     }
@@ -43,7 +44,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         let responder = StepResponder { collector: Arc::clone(&collector), index };
         let (verb, scope) = rights::asked_by(&step);
         let responder = match service.permit(caller, verb, scope) {
-            Ok(leave) => AuditedResponder::new(leave, responder),
+            Ok(permit) => AuditedResponder::new(permit, responder),
             Err(problem) => {
                 responder.reject(problem);
                 continue;

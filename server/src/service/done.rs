@@ -108,18 +108,18 @@ pub(crate) struct Asked {
     /// The requested action.
     pub(crate) verb: Verb,
     /// Whether some leases are hidden from the caller. If so, the reply mentions no other lease.
-    pub(crate) is_narrow: bool,
+    pub(crate) is_restricted: bool,
 }
 
 impl Asked {
     /// A request of a caller who may see all leases.
     pub(super) fn of(namespace: String, name: String, verb: Verb) -> Asked {
-        Asked { namespace, name, verb, is_narrow: false }
+        Asked { namespace, name, verb, is_restricted: false }
     }
 
     /// Restricts the reply to what `caller` may see.
     pub(super) fn seen_by(self, caller: &Caller) -> Asked {
-        Asked { is_narrow: caller.principal.is_narrow(), ..self }
+        Asked { is_restricted: caller.principal.is_restricted(), ..self }
     }
 }
 

@@ -75,7 +75,7 @@ pub(crate) use waits::Waiting;
 pub(crate) use watching::Watching;
 
 use crate::admission::Gate;
-use crate::identity::{AccessControl, Caller, Leave};
+use crate::identity::{AccessControl, CallPermit, Caller};
 use crate::metrics::LeadershipTracker;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
@@ -151,10 +151,10 @@ impl Service {
         let call = rights::narrowed(caller, call);
         let permitted = match rights::asked(&call) {
             Some((verb, scope)) => self.permit(caller, verb, scope),
-            None => self.still(caller).map(|()| Leave::default()),
+            None => self.still(caller).map(|()| CallPermit::default()),
         };
         let responder = match permitted {
-            Ok(leave) => AuditedResponder::new(tokens::about(leave, &call), responder),
+            Ok(permit) => AuditedResponder::new(tokens::about(permit, &call), responder),
             Err(problem) => return responder.reject(problem),
         };
         match call {

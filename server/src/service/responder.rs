@@ -16,7 +16,7 @@ use replica::{Answer, Unavailable};
 use tokio::sync::oneshot;
 
 use super::Done;
-use crate::identity::{Came, Leave};
+use crate::identity::{AuditOutcome, CallPermit};
 
 /// The receiver of one call's result.
 pub(crate) trait Responder: Sized + Send + 'static {
@@ -53,41 +53,47 @@ impl Responder for NoResponder {
 /// Audits the result and releases the call's quota slot, then passes the result on. Dropping it
 /// unused also releases the slot, and audits the call as unanswered.
 pub(super) struct AuditedResponder<R> {
-    leave: Leave,
+    permit: CallPermit,
     is_acquire: bool,
     inner: R,
 }
 
 impl<R> AuditedResponder<R> {
-    pub(super) fn new(leave: Leave, inner: R) -> Self {
-        AuditedResponder { leave, is_acquire: false, inner }
+    pub(super) fn new(permit: CallPermit, inner: R) -> Self {
+        AuditedResponder { permit, is_acquire: false, inner }
     }
 
-    pub(super) fn for_acquire(leave: Leave, inner: R) -> Self {
-        AuditedResponder { leave, is_acquire: true, inner }
+    pub(super) fn for_acquire(permit: CallPermit, inner: R) -> Self {
+        AuditedResponder { permit, is_acquire: true, inner }
     }
 }
 
 impl<R: Responder> Responder for AuditedResponder<R> {
     fn respond(self, result: Done) {
         let (outcome, token) = audit_outcome(&result, self.is_acquire);
-        self.leave.finish(outcome, token);
+        self.permit.finish(outcome, token);
         self.inner.respond(result);
     }
 }
 
 /// The audit outcome of a change, and the token of the affected grant.
-fn audit_outcome(done: &Done, is_acquire: bool) -> (Came, Option<Token>) {
+fn audit_outcome(done: &Done, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
     let answer = match done {
         Done::Answered { answer, .. } => answer,
-        Done::Members(Ok(_), _) | Done::Tokens(_) | Done::Namespaces(_) => return (Came::Done("done"), None),
-        Done::Reply(api::Reply::Error(problem)) => return (Came::of(problem), None),
-        Done::Members(Err(replica::Unchanged::Unknown), _) => return (Came::Done("unknown"), None),
+        Done::Members(Ok(_), _) | Done::Tokens(_) | Done::Namespaces(_) => {
+            return (AuditOutcome::Effective("done"), None);
+        }
+        Done::Reply(api::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
+        Done::Members(Err(replica::Unchanged::Unknown), _) => {
+            return (AuditOutcome::Effective("unknown"), None);
+        }
         // A refusal can leave a partial effect: a draining member that still leads, or a leadership
         // transfer that did not complete.
-        Done::Members(Err(replica::Unchanged::Refused(_)), _) => return (Came::Done("refused"), None),
-        Done::Unavailable(_) => return (Came::Refused("unavailable"), None),
-        _ => return (Came::Refused("refused"), None),
+        Done::Members(Err(replica::Unchanged::Refused(_)), _) => {
+            return (AuditOutcome::Effective("refused"), None);
+        }
+        Done::Unavailable(_) => return (AuditOutcome::Refused("unavailable"), None),
+        _ => return (AuditOutcome::Refused("refused"), None),
     };
     let (outcome, token) = match answer {
         Answer::Decided { outcome: Outcome::Granted(it), .. } => ("granted", Some(it.token)),
@@ -100,8 +106,8 @@ fn audit_outcome(done: &Done, is_acquire: bool) -> (Came, Option<Token>) {
         Answer::Unavailable(why) if is_acquire && !matches!(why, Unavailable::Overloaded { .. }) => {
             ("unavailable", None)
         }
-        Answer::Unavailable(_) | Answer::NotBegun(_) => return (Came::Refused("unavailable"), None),
-        _ => return (Came::Refused("refused"), None),
+        Answer::Unavailable(_) | Answer::NotBegun(_) => return (AuditOutcome::Refused("unavailable"), None),
+        _ => return (AuditOutcome::Refused("refused"), None),
     };
-    (Came::Done(outcome), token)
+    (AuditOutcome::Effective(outcome), token)
 }

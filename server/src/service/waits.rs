@@ -68,17 +68,17 @@ impl Service {
         }
         let api::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-        let leave = self.permit(caller, identity::Verb::Claim, scope)?;
+        let permit = self.permit(caller, identity::Verb::Claim, scope)?;
         let prepared = parse::timeout(acquire.timeout_ms)
             .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
         let (timeout, (asked, claim)) = match prepared {
             Ok(prepared) => prepared,
             Err(problem) => {
-                leave.finish(identity::Came::of(&problem), None);
+                permit.finish(identity::AuditOutcome::of(&problem), None);
                 return Err(problem);
             }
         };
-        let responder = AuditedResponder::for_acquire(leave, responder);
+        let responder = AuditedResponder::for_acquire(permit, responder);
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {

@@ -96,7 +96,7 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
             debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
-        Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if asked.is_narrow => {
+        Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if asked.is_restricted => {
             at_revision(unseen(&asked), at)
         }
         Answer::NotYours { whose, held, at } => at_revision(not_yours(&asked, whose, held), at),
@@ -131,7 +131,7 @@ fn grant(asked: Asked, granted: Granted, chance: u32) -> Grant {
 fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut() -> u32) -> Problem {
     let lease = lease_label(asked);
     match refusal {
-        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_narrow => unseen(asked),
+        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_restricted => unseen(asked),
         Refusal::Held { holder, token, remaining, by_you } => {
             let whom = match by_you {
                 true => "another incarnation of your holder name",

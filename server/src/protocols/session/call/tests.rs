@@ -11,10 +11,10 @@ use crate::service::fake::Fake;
 fn changes_over_the_session_quota_are_audited_except_extends() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("audit.jsonl");
-    let keeper = AccessControl::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
+    let access_control = AccessControl::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
     let fake = Arc::new(Fake::new());
     fake.fall_silent();
-    let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(keeper));
+    let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(access_control));
     let unit = Principal::unit("mysql/0", "mine", Source::Certificate { until: 100 });
     let caller = Arc::new(service.access_control.admit(Arc::new(unit), None));
     let outbox = Outbox::new();
