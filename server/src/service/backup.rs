@@ -6,7 +6,7 @@ use api::Problem;
 use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::{FrozenState, Read, Unavailable};
 
-use super::{Service, stopping, word};
+use super::{Service, responses, stopping};
 use crate::admission::Permit;
 
 /// Maximum concurrent backups. Each keeps a whole table in memory, in addition to later changes.
@@ -23,7 +23,7 @@ impl Service {
         }
         self.backups.enter().ok_or_else(|| {
             let why = Unavailable::Overloaded { retry_after: Ttl::from_millis(5_000) };
-            word::unavailable(why, rand::random())
+            responses::unavailable(why, rand::random())
         })
     }
 
@@ -44,6 +44,6 @@ impl Service {
 
     /// The error for a backup that failed at its read barrier.
     pub(crate) fn unfrozen(why: Unavailable) -> Problem {
-        word::unavailable(why, rand::random())
+        responses::unavailable(why, rand::random())
     }
 }

@@ -6,7 +6,7 @@ use api::{Code, Problem, Step};
 use lease::FRAME_OPERATIONS_MAX;
 
 use super::responder::AuditedResponder;
-use super::{Done, Responder, Service, prepare, rights, word};
+use super::{Done, Responder, Service, prepare, responses, rights};
 use crate::identity::{self, AuditOutcome, Caller, Scope};
 
 /// Starts all steps of a bulk call. An invalid step fails alone.
@@ -33,7 +33,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
             let audit_entry = audit_entry.about(format_args!("a bulk call of {} claims", steps.len()));
             audit_entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
         }
-        return responder.reject(word::overloaded(after, rand::random()));
+        return responder.reject(responses::overloaded(after, rand::random()));
     }
     let results = steps.iter().map(|_| None).collect();
     let collector =

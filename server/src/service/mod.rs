@@ -36,6 +36,7 @@ mod prepare;
 mod reads;
 mod respell;
 mod responder;
+mod responses;
 mod rights;
 mod settings;
 mod shown;
@@ -46,7 +47,6 @@ mod time;
 mod tokens;
 mod waits;
 mod watching;
-mod word;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -220,12 +220,12 @@ pub(crate) fn patience(call: &Call) -> Duration {
 /// had no effect.
 pub(crate) fn unanswered(is_command: bool) -> Problem {
     match is_command {
-        true => word::unknown(),
-        false => word::overloaded(Ttl::from_millis(200), rand::random()),
+        true => responses::unknown(),
+        false => responses::overloaded(Ttl::from_millis(200), rand::random()),
     }
 }
 
 /// The error for a call that arrives during shutdown.
 pub(crate) fn stopping() -> Problem {
-    word::stopping(rand::random())
+    responses::stopping(rand::random())
 }

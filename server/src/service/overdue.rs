@@ -14,7 +14,7 @@ use api::{Code, Problem};
 use lease::{Key, LeaseView, Quoted, Revision, Ttl};
 use replica::{Read, Reading, Unavailable};
 
-use super::word::{lease_named, unavailable};
+use super::responses::{lease_named, unavailable};
 use super::{Done, Responder, Service, retry_after_ms};
 
 /// The deadline for reading the lease after an acquire has timed out.

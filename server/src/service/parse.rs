@@ -160,12 +160,12 @@ fn millis(field: &str, value: Option<u64>, max: Ttl) -> Result<Option<u64>, Prob
     Err(Problem::new(Code::BadRequest, message).in_field(field))
 }
 
-/// The incarnation of the claiming holder and the claim's sequence number. `chance` generates an
+/// The incarnation of the claiming holder and the claim's sequence number. `random` generates an
 /// instance if the claim has none.
 pub(super) fn instance(
     instance: Option<u64>,
     seq: Option<u64>,
-    chance: impl FnOnce() -> u64,
+    random: impl FnOnce() -> u64,
 ) -> Result<(Instance, Seq), Problem> {
     match (instance, seq) {
         (Some(0), _) => {
@@ -182,7 +182,7 @@ pub(super) fn instance(
             let message = "seq is given without instance: it numbers the claims of one instance, so give both or neither";
             Err(Problem::new(Code::BadRequest, message).in_field("instance"))
         }
-        (None, None) => Ok((Instance(chance().max(1)), Seq(1))),
+        (None, None) => Ok((Instance(random().max(1)), Seq(1))),
     }
 }
 

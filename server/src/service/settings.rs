@@ -13,7 +13,7 @@ use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
 
-use super::{Backend, Done, Responder, word};
+use super::{Backend, Done, Responder, responses};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
@@ -88,7 +88,7 @@ impl<R: Responder> Changing<R> {
                 // failure.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
                     Ok((table, _)) => responder.respond(shown(table.settings())),
-                    Err(_) => responder.reject(word::unknown()),
+                    Err(_) => responder.reject(responses::unknown()),
                 });
                 self.backend.read(Read { stale: false, deadline: self.deadline, reply });
             }
@@ -105,7 +105,7 @@ impl<R: Responder> Changing<R> {
                 Code::Version,
                 "the change kept conflicting with other changes of the settings: try again",
             )),
-            _ => self.responder.reject(word::unknown()),
+            _ => self.responder.reject(responses::unknown()),
         });
         let command = Command::Set { version, changes };
         backend.propose(Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply });

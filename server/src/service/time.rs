@@ -13,20 +13,20 @@ pub(crate) fn hold_ms(ttl: Ttl) -> u64 {
 }
 
 /// When to extend, in milliseconds from the reply: a third of `ttl`, with up to 10% jitter.
-/// `chance` ranges from 0 (earliest) to `u32::MAX` (latest).
-pub(crate) fn extend_after_ms(ttl: Ttl, chance: u32) -> u64 {
-    spread(ttl.as_millis() / 3, SPREAD_PERCENT, chance)
+/// `random` ranges from 0 (earliest) to `u32::MAX` (latest).
+pub(crate) fn extend_after_ms(ttl: Ttl, random: u32) -> u64 {
+    spread(ttl.as_millis() / 3, SPREAD_PERCENT, random)
 }
 
 /// When to retry, in milliseconds: `base` with up to 50% jitter, and at least 1. The jitter keeps
 /// rejected clients from retrying together.
-pub(crate) fn retry_after_ms(base: Ttl, chance: u32) -> u64 {
-    spread(base.as_millis(), 50, chance).max(1)
+pub(crate) fn retry_after_ms(base: Ttl, random: u32) -> u64 {
+    spread(base.as_millis(), 50, random).max(1)
 }
 
-fn spread(base: u64, percent: u64, chance: u32) -> u64 {
+fn spread(base: u64, percent: u64, random: u32) -> u64 {
     let reach = base.saturating_mul(percent) / 100;
-    let moved = u128::from(reach) * 2 * u128::from(chance) / u128::from(u32::MAX);
+    let moved = u128::from(reach) * 2 * u128::from(random) / u128::from(u32::MAX);
     (base - reach) + moved as u64
 }
 

@@ -6,7 +6,7 @@ use api::Problem;
 use lease::{Event, Filter, Key, Name, Revision};
 use replica::Watched;
 
-use super::{Done, Responder, Service, Ticket, prepare, rights, shown, stopping, word};
+use super::{Done, Responder, Service, Ticket, prepare, responses, rights, shown, stopping};
 use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
@@ -98,7 +98,7 @@ impl Watching {
     pub(crate) fn pull(&self, limit: usize) -> Result<(Vec<api::Event>, bool), Problem> {
         self.service.still(&self.caller)?;
         let pulled = self.service.backend.pull(self.ticket, limit);
-        let pulled = pulled.map_err(|why| word::unwatchable(why, rand::random()))?;
+        let pulled = pulled.map_err(|why| responses::unwatchable(why, rand::random()))?;
         let is_wanted = |event: &&Event| {
             self.only.as_ref().is_none_or(|only| event.what.key().is_none_or(|key| is_of(only, key)))
         };

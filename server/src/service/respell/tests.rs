@@ -295,16 +295,16 @@ fn cancelled_deferred_acquire_gets_a_response() {
 #[test]
 fn two_spellings_are_never_held_at_once() {
     let mut state = 7_u64;
-    let mut chance = move |of: u64| {
+    let mut random = move |of: u64| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % of
     };
     for _ in 0..200 {
         let bench = Bench::new();
-        bench.stored_claim(SPELLINGS[chance(2) as usize], "h0");
+        bench.stored_claim(SPELLINGS[random(2) as usize], "h0");
         for _ in 0..30 {
-            let (spelling, holder) = (SPELLINGS[chance(2) as usize], format!("h{}", chance(3)));
-            match chance(4) {
+            let (spelling, holder) = (SPELLINGS[random(2) as usize], format!("h{}", random(3)));
+            match random(4) {
                 0 | 1 => drop(bench.claim(spelling, &holder)),
                 2 => {
                     let mut token = Token::from_u64(0);

@@ -12,11 +12,11 @@ use super::time::{extend_after_ms, hold_ms, retry_after_ms};
 use super::{Asked, Done, Unfit, Verb};
 
 impl Done {
-    /// Converts the result to a reply. `chance` supplies the jitter for extend and retry times.
-    pub(crate) fn reply(self, chance: &mut dyn FnMut() -> u32) -> Reply {
+    /// Converts the result to a reply. `random` supplies the jitter for extend and retry times.
+    pub(crate) fn reply(self, random: &mut dyn FnMut() -> u32) -> Reply {
         match self {
             Done::Reply(reply) => reply,
-            Done::Answered { asked, answer } => step(asked, answer, chance),
+            Done::Answered { asked, answer } => command_reply(asked, answer, random),
             Done::Lease { key, view, at } => Reply::Lease(Box::new(match view {
                 Some(view) => lease_of(*view, at),
                 None => free_lease(&key, at),
@@ -25,39 +25,39 @@ impl Done {
             Done::Counted { held, at } => {
                 Reply::Counted(Counted { held, revision: at.revision.0, stale: None })
             }
-            Done::Stale(stale, done) => marked(stale, done.reply(chance)),
+            Done::Stale(stale, done) => mark_stale(stale, done.reply(random)),
             Done::Ends { ends, at } => Reply::Ends(ends_of(ends, at)),
             Done::Checked { asked, found: Ok(grant), at } => Reply::Checked(checked(&asked, &grant, at)),
             Done::Checked { asked, found: Err(unfit), at } => {
                 let mut problem = match unfit {
-                    Unfit::AnotherLeases(token) => another_leases(&asked, token),
-                    Unfit::Refused(refusal) => refused(&asked, refusal, at, chance),
+                    Unfit::AnotherLeases(token) => foreign_token(&asked, token),
+                    Unfit::Refused(refusal) => refused(&asked, refusal, at, random),
                 };
                 problem.revision = Some(at.revision.0);
                 Reply::Error(problem)
             }
-            Done::Members(changed, around) => members(changed, around, chance()),
+            Done::Members(changed, around) => members(changed, around, random()),
             Done::Tokens(credentials) => {
                 let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
             }
             Done::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
             Done::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
-            Done::Watching(Err(why)) => Reply::Error(unwatchable(why, chance())),
+            Done::Watching(Err(why)) => Reply::Error(unwatchable(why, random())),
             Done::Waited(Waited::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
             Done::Waited(Waited::Ahead { after, newest }) => Reply::Error(index_ahead(after, newest)),
             Done::Waited(Waited::Unavailable(why)) | Done::Unavailable(why) => {
-                Reply::Error(unavailable(why, chance()))
+                Reply::Error(unavailable(why, random()))
             }
             Done::Bulk(outcomes) => {
-                Reply::Bulk(outcomes.into_iter().map(|done| done.reply(chance)).collect())
+                Reply::Bulk(outcomes.into_iter().map(|done| done.reply(random)).collect())
             }
         }
     }
 }
 
 /// Marks a reply as stale.
-fn marked(stale: Stale, mut reply: Reply) -> Reply {
+fn mark_stale(stale: Stale, mut reply: Reply) -> Reply {
     let mark = match &mut reply {
         Reply::Lease(lease) => &mut lease.stale,
         Reply::Page(page) => &mut page.stale,
@@ -69,7 +69,7 @@ fn marked(stale: Stale, mut reply: Reply) -> Reply {
     reply
 }
 
-fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply {
+fn command_reply(asked: Asked, answer: Answer, random: &mut dyn FnMut() -> u32) -> Reply {
     let at_revision =
         |problem: Problem, at: Reading| Reply::Error(Problem { revision: Some(at.revision.0), ..problem });
     match answer {
@@ -79,7 +79,7 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
             Reply::Released(Released { token: token.as_u64() })
         }
         Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), .. } => {
-            Reply::Granted(grant(asked, granted, chance()))
+            Reply::Granted(grant(asked, granted, random()))
         }
         Answer::Decided { outcome: Outcome::Released { token }, .. } => {
             Reply::Released(Released { token: token.as_u64() })
@@ -90,31 +90,31 @@ fn step(asked: Asked, answer: Answer, chance: &mut dyn FnMut() -> u32) -> Reply 
         }
         Answer::Decided { outcome: Outcome::Done, .. } => Reply::Done,
         Answer::Decided { outcome: Outcome::Refused(refusal), at } => {
-            at_revision(refused(&asked, refusal, at, chance), at)
+            at_revision(refused(&asked, refusal, at, random), at)
         }
         Answer::Decided { outcome, .. } => {
             debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
         Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if asked.is_restricted => {
-            at_revision(unseen(&asked), at)
+            at_revision(hidden_token(&asked), at)
         }
         Answer::NotYours { whose, held, at } => at_revision(not_yours(&asked, whose, held), at),
-        Answer::Queued { at } => at_revision(queued(&asked, chance()), at),
+        Answer::Queued { at } => at_revision(queued(&asked, random()), at),
         Answer::NotWaiting { at } => at_revision(not_waiting(&asked), at),
         // `overdue` normally handles this. It arrives here only if the service was dropped.
-        Answer::NotItsTurn { .. } => Reply::Error(stopping(chance())),
+        Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
         Answer::Replaced { at } => at_revision(replaced(&asked), at),
-        Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, chance())),
+        Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),
         Answer::Unknown => Reply::Error(unknown()),
     }
 }
 
-fn grant(asked: Asked, granted: Granted, chance: u32) -> Grant {
+fn grant(asked: Asked, granted: Granted, random: u32) -> Grant {
     // The holder must not rely on an unconfirmed grant before its first extend, which is due at
     // once.
     let (hold_ms, extend_after_ms) = match granted.confirmed {
-        true => (hold_ms(granted.ttl), extend_after_ms(granted.ttl, chance)),
+        true => (hold_ms(granted.ttl), extend_after_ms(granted.ttl, random)),
         false => (0, 0),
     };
     Grant {
@@ -128,10 +128,12 @@ fn grant(asked: Asked, granted: Granted, chance: u32) -> Grant {
     }
 }
 
-fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut() -> u32) -> Problem {
+fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut() -> u32) -> Problem {
     let lease = lease_label(asked);
     match refusal {
-        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_restricted => unseen(asked),
+        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_restricted => {
+            hidden_token(asked)
+        }
         Refusal::Held { holder, token, remaining, by_you } => {
             let whom = match by_you {
                 true => "another incarnation of your holder name",
@@ -195,7 +197,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, chance: &mut dyn FnMut(
             Problem { remaining_ms: Some(remaining_ms), ..Problem::new(Code::Ending, message) }
         }
         Refusal::Late => late(),
-        Refusal::Retry => overloaded(Ttl::from_millis(50), chance()),
+        Refusal::Retry => overloaded(Ttl::from_millis(50), random()),
         Refusal::Ttl { ttl, min, max } => {
             let message = format!(
                 "ttl_ms {} is out of bounds: namespace {} allows {} to {} milliseconds ({} to {})",
@@ -246,7 +248,7 @@ fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
 }
 
 /// The error for checking a token of another lease.
-fn another_leases(asked: &Asked, token: Token) -> Problem {
+fn foreign_token(asked: &Asked, token: Token) -> Problem {
     let lease = lease_label(asked);
     let message = format!("token {token} belongs to another lease, not to {lease}: reject it");
     Problem::new(Code::NotYours, message)
@@ -254,7 +256,7 @@ fn another_leases(asked: &Asked, token: Token) -> Problem {
 
 /// The error for a restricted caller when the token matches no known grant of this lease. It does
 /// not reveal whether the token was forgotten, never issued, or issued for another lease.
-fn unseen(asked: &Asked) -> Problem {
+fn hidden_token(asked: &Asked) -> Problem {
     let token = asked.verb.token().map_or("the token".to_owned(), |token| format!("token {token}"));
     let remedy = match asked.verb {
         Verb::Check(_) => "reject it",
@@ -302,12 +304,12 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
     }
 }
 
-fn queued(asked: &Asked, chance: u32) -> Problem {
+fn queued(asked: &Asked, random: u32) -> Problem {
     let message = format!(
         "{} is free, but other clients are queued for it: use acquire to join the queue",
         lease_label(asked)
     );
-    Problem::new(Code::Queued, message).retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), chance))
+    Problem::new(Code::Queued, message).retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), random))
 }
 
 fn not_waiting(asked: &Asked) -> Problem {
@@ -328,7 +330,7 @@ fn replaced(asked: &Asked) -> Problem {
 }
 
 /// The error for a watch that cannot start or continue.
-pub(super) fn unwatchable(why: Unwatchable, chance: u32) -> Problem {
+pub(super) fn unwatchable(why: Unwatchable, random: u32) -> Problem {
     match why {
         Unwatchable::Compacted { first } => {
             let message = format!(
@@ -344,14 +346,14 @@ pub(super) fn unwatchable(why: Unwatchable, chance: u32) -> Problem {
             );
             Problem { revision: Some(newest.0), ..Problem::new(Code::IndexAhead, message) }
         }
-        Unwatchable::Unavailable(why) => unavailable(why, chance),
+        Unwatchable::Unavailable(why) => unavailable(why, random),
     }
 }
 
 /// The error for a request that this member cannot serve now.
-pub(super) fn unavailable(why: Unavailable, chance: u32) -> Problem {
+pub(super) fn unavailable(why: Unavailable, random: u32) -> Problem {
     let (code, message, base) = match why {
-        Unavailable::Overloaded { retry_after } => return overloaded(retry_after, chance),
+        Unavailable::Overloaded { retry_after } => return overloaded(retry_after, random),
         Unavailable::NoLeader => {
             (Code::NoLeader, "no leader with a quorum. Nothing was done; try again", 300)
         }
@@ -366,7 +368,7 @@ pub(super) fn unavailable(why: Unavailable, chance: u32) -> Problem {
              was done; try another member",
             300,
         ),
-        Unavailable::Stopping => return stopping(chance),
+        Unavailable::Stopping => return stopping(random),
         Unavailable::DiskFull => (
             Code::DiskFull,
             "the member's disk is full. Nothing was done; free space on it, then try again",
@@ -378,11 +380,11 @@ pub(super) fn unavailable(why: Unavailable, chance: u32) -> Problem {
             2_000,
         ),
     };
-    Problem::new(code, message).retry_after_ms(retry_after_ms(Ttl::from_millis(base), chance))
+    Problem::new(code, message).retry_after_ms(retry_after_ms(Ttl::from_millis(base), random))
 }
 
-pub(super) fn overloaded(retry_after: Ttl, chance: u32) -> Problem {
-    let millis = retry_after_ms(retry_after, chance);
+pub(super) fn overloaded(retry_after: Ttl, random: u32) -> Problem {
+    let millis = retry_after_ms(retry_after, random);
     Problem::new(
         Code::Overloaded,
         format!(
@@ -394,12 +396,12 @@ pub(super) fn overloaded(retry_after: Ttl, chance: u32) -> Problem {
     .retry_after_ms(millis)
 }
 
-pub(super) fn stopping(chance: u32) -> Problem {
+pub(super) fn stopping(random: u32) -> Problem {
     Problem::new(
         Code::Stopping,
         "this member is stopping. Nothing was done; try another member, or this one again later",
     )
-    .retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), chance))
+    .retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), random))
 }
 
 fn late() -> Problem {
@@ -437,7 +439,7 @@ fn grant_label(asked: &Asked) -> String {
 }
 
 /// The reply to a membership call.
-fn members(changed: Result<Vec<MemberView>, Unchanged>, around: Around, chance: u32) -> Reply {
+fn members(changed: Result<Vec<MemberView>, Unchanged>, around: Around, random: u32) -> Reply {
     let Around { cluster, removed, peer_ca } = around;
     match changed {
         Ok(members) => {
@@ -446,6 +448,6 @@ fn members(changed: Result<Vec<MemberView>, Unchanged>, around: Around, chance: 
         }
         Err(Unchanged::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
         Err(Unchanged::Unknown) => Reply::Error(unknown()),
-        Err(Unchanged::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, chance)),
+        Err(Unchanged::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, random)),
     }
 }
