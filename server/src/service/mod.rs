@@ -20,6 +20,7 @@ mod backup;
 mod bulk;
 mod by_name;
 mod check;
+mod convert;
 mod done;
 mod echo;
 #[cfg(test)]
@@ -39,7 +40,6 @@ mod responder;
 mod responses;
 mod rights;
 mod settings;
-mod shown;
 mod stored;
 #[cfg(test)]
 mod tests;

@@ -4,10 +4,10 @@ use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply,
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
 use replica::{Answer, MemberView, Reading, Unavailable, Unchanged, Unwatchable, Waited, Whose};
 
-use super::done::Around;
-use super::shown::{
+use super::convert::{
     checked, end_of, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of,
 };
+use super::done::Around;
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
 use super::{Asked, Done, Unfit, Verb};
 

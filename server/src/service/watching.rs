@@ -6,7 +6,7 @@ use api::Problem;
 use lease::{Event, Filter, Key, Name, Revision};
 use replica::Watched;
 
-use super::{Done, Responder, Service, Ticket, prepare, responses, rights, shown, stopping};
+use super::{Done, Responder, Service, Ticket, convert, prepare, responses, rights, stopping};
 use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
@@ -102,7 +102,7 @@ impl Watching {
         let is_wanted = |event: &&Event| {
             self.only.as_ref().is_none_or(|only| event.what.key().is_none_or(|key| is_of(only, key)))
         };
-        let events = pulled.events.iter().filter(is_wanted).filter_map(shown::event_of).collect();
+        let events = pulled.events.iter().filter(is_wanted).filter_map(convert::event_of).collect();
         Ok((events, pulled.more))
     }
 }
