@@ -39,7 +39,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// As [`Handle::cancel`].
     fn cancel(&self, ticket: Ticket) -> bool;
     /// As [`Handle::change_members`].
-    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<Changed>);
+    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<MembershipResult>);
     /// As [`Handle::age`].
     fn age(&self) -> Age;
     /// As [`Handle::members`].
@@ -57,7 +57,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
 }
 
 /// The result of a membership change.
-pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;
+pub(crate) type MembershipResult = Result<Vec<MemberView>, Unchanged>;
 
 /// The id of a registered wait, acquire or watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +163,7 @@ impl Backend for Handle {
         }
     }
 
-    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<Changed>) {
+    fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<MembershipResult>) {
         Handle::change_members(self, change, deadline, reply);
     }
 

@@ -42,7 +42,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     let mut proposals = Vec::with_capacity(steps.len());
     for (index, step) in steps.into_iter().enumerate() {
         let responder = StepResponder { collector: Arc::clone(&collector), index };
-        let (verb, scope) = rights::asked_by(&step);
+        let (verb, scope) = rights::operation_of_step(&step);
         let responder = match service.permit(caller, verb, scope) {
             Ok(permit) => AuditedResponder::new(permit, responder),
             Err(problem) => {
@@ -51,7 +51,9 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
             }
         };
         match prepare::step(step) {
-            Ok((asked, draft)) => proposals.push(draft.into_proposal(caller, only.clone(), asked, responder)),
+            Ok((request, draft)) => {
+                proposals.push(draft.into_proposal(caller, only.clone(), request, responder))
+            }
             Err(problem) => responder.reject(problem),
         }
     }

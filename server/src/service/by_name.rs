@@ -117,17 +117,17 @@ mod tests {
     use crate::identity::{Principal, Source};
     use crate::service::fake::Fake;
 
-    struct Asked {
+    struct Bench {
         fake: Arc<Fake>,
         service: Service,
         caller: Arc<Caller>,
     }
 
-    impl Asked {
-        fn new() -> Asked {
+    impl Bench {
+        fn new() -> Bench {
             let fake = Arc::new(Fake::new());
             let service = Service::new(Arc::clone(&fake) as _, 7, 1);
-            Asked { fake, service, caller: Caller::anyone() }
+            Bench { fake, service, caller: Caller::anyone() }
         }
 
         fn call(&self, holder: &str) -> Call {
@@ -153,29 +153,29 @@ mod tests {
 
     #[test]
     fn held_lease_is_extended_and_ended_lease_is_claimed() {
-        let asked = Asked::new();
-        let call = asked.call("mysql/0");
+        let bench = Bench::new();
+        let call = bench.call("mysql/0");
         assert_eq!(seq(&call), Some(1));
-        let Reply::Granted(grant) = asked.ask(call) else { panic!("the lease is free") };
-        let again = asked.call("mysql/0");
+        let Reply::Granted(grant) = bench.ask(call) else { panic!("the lease is free") };
+        let again = bench.call("mysql/0");
         let Call::Extend(extend) = &again else { panic!("{again:?} is not an extend") };
         assert_eq!((extend.token, extend.instance, extend.ttl_ms), (grant.token, Some(BY_NAME), Some(5_000)));
-        assert!(matches!(asked.ask(again), Reply::Granted(same) if same.token == grant.token));
-        assert_eq!(seq(&asked.call("mysql/1")), Some(1), "another's");
+        assert!(matches!(bench.ask(again), Reply::Granted(same) if same.token == grant.token));
+        assert_eq!(seq(&bench.call("mysql/1")), Some(1), "another's");
         // After each expiry, the next claim uses a higher seq.
         let mut newest = grant.token;
         for expected in 2..5 {
-            asked.fake.pass(Ttl::from_millis(5_001));
+            bench.fake.pass(Ttl::from_millis(5_001));
             let ends = Call::Release(api::Release {
                 namespace: "n".into(),
                 name: "mysql".into(),
                 token: newest,
                 ..api::Release::default()
             });
-            assert!(matches!(asked.ask(ends), Reply::Error(_)), "it has expired");
-            let call = asked.call("mysql/0");
+            assert!(matches!(bench.ask(ends), Reply::Error(_)), "it has expired");
+            let call = bench.call("mysql/0");
             assert_eq!(seq(&call), Some(expected));
-            let Reply::Granted(grant) = asked.ask(call) else { panic!("the lease is free") };
+            let Reply::Granted(grant) = bench.ask(call) else { panic!("the lease is free") };
             assert!(grant.token > newest);
             newest = grant.token;
         }
@@ -183,23 +183,23 @@ mod tests {
 
     #[test]
     fn grant_of_another_instance_is_not_extended() {
-        let asked = Asked::new();
+        let bench = Bench::new();
         let theirs = Claim { instance: Some(9), seq: Some(1), ..claim("mysql/0").with_seq(1) };
-        assert!(matches!(asked.ask(Call::Claim(theirs)), Reply::Granted(_)));
-        let call = asked.call("mysql/0");
+        assert!(matches!(bench.ask(Call::Claim(theirs)), Reply::Granted(_)));
+        let call = bench.call("mysql/0");
         assert_eq!(seq(&call), Some(1));
-        assert!(matches!(asked.ask(call), Reply::Error(problem) if problem.by_you == Some(true)));
+        assert!(matches!(bench.ask(call), Reply::Error(problem) if problem.by_you == Some(true)));
     }
 
     #[test]
     fn unauthorized_caller_learns_nothing_about_the_lease() {
-        let asked = Asked::new();
-        assert!(matches!(asked.ask(asked.call("mysql/0")), Reply::Granted(_)));
+        let bench = Bench::new();
+        assert!(matches!(bench.ask(bench.call("mysql/0")), Reply::Granted(_)));
         let other = Caller::new(
             Arc::new(Principal::unit("mysql/1", "n", Source::Certificate { until: u64::MAX })),
             None,
         );
-        let call = asked.service.by_name(&other, &claim("mysql/0"));
+        let call = bench.service.by_name(&other, &claim("mysql/0"));
         assert_eq!(seq(&call), Some(1), "as if it were free");
     }
 }

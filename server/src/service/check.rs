@@ -9,7 +9,7 @@ use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::NEWEST;
-use super::{Asked, Done, Responder, Service, Unfit, Verb, parse, stored};
+use super::{Done, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, parse, stored};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {
@@ -25,8 +25,9 @@ impl Service {
                 .or_else(|| known.get(table, &key).map(|lease| lease.key))
                 .unwrap_or(key);
             let found = checked(table, &key, token, |other| may_see(&caller, other)).map(Box::new);
-            let asked = Asked::of(check.namespace, check.name, Verb::Check(token)).seen_by(&caller);
-            Done::Checked { asked, found, at }
+            let request =
+                LeaseRequest::of(check.namespace, check.name, LeaseAction::Check(token)).seen_by(&caller);
+            Done::Checked { request, found, at }
         });
     }
 }
@@ -42,14 +43,16 @@ fn checked(
     key: &Key,
     token: Token,
     may_see: impl Fn(GrantOf<'_>) -> bool,
-) -> Result<GrantView, Unfit> {
+) -> Result<GrantView, TokenMismatch> {
     let is_hidden = match table.whose(token) {
-        Some(grant) if !grant.is_of(key) && may_see(grant) => return Err(Unfit::AnotherLeases(token)),
+        Some(grant) if !grant.is_of(key) && may_see(grant) => {
+            return Err(TokenMismatch::AnotherLeases(token));
+        }
         Some(grant) => !grant.is_of(key),
         None => false,
     };
     let grant = table.get(key).and_then(|lease| lease.grant);
-    Err(Unfit::Refused(match grant {
+    Err(TokenMismatch::Refused(match grant {
         Some(grant) if grant.token == token => return Ok(grant),
         Some(grant) if grant.token > token => Refusal::StaleToken { current: grant.token },
         _ if is_hidden => Refusal::Lost { end: None },

@@ -9,7 +9,7 @@ use api::{
 use lease::{Credential, CredentialId, Key, LeaseView, Namespace, NamespaceSettings, PAGE_BYTES_MAX, Why};
 use replica::{MemberView, Reading};
 
-use super::{Asked, Verb, page};
+use super::{LeaseAction, LeaseRequest, page};
 use crate::spelling::composed;
 
 /// A page of at most `limit` leases. It has fewer if more might not fit into a frame.
@@ -103,9 +103,9 @@ pub(super) fn ends_of(ends: Vec<(Key, lease::End)>, at: Reading) -> Ends {
     Ends { ends: ends.into_iter().map(of).collect(), revision: at.revision.0 }
 }
 
-pub(super) fn checked(asked: &Asked, grant: &lease::GrantView, at: Reading) -> Checked {
+pub(super) fn checked(request: &LeaseRequest, grant: &lease::GrantView, at: Reading) -> Checked {
     debug_assert!(
-        matches!(asked.verb, Verb::Check(token) if token == grant.token),
+        matches!(request.action, LeaseAction::Check(token) if token == grant.token),
         "another token was found"
     );
     Checked {

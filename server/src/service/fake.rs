@@ -9,7 +9,7 @@ use replica::{
     Unchanged, Unwatchable, Waited, Wake, Watched, Whose,
 };
 
-use super::backend::Changed;
+use super::backend::MembershipResult;
 use super::{Backend, Done, Responder, Ticket};
 
 impl Responder for std::sync::mpsc::Sender<Done> {
@@ -248,7 +248,7 @@ impl Backend for Fake {
         was_waiting
     }
 
-    fn change_members(&self, _: MemberChange, _: Ttl, reply: ReplyFn<Changed>) {
+    fn change_members(&self, _: MemberChange, _: Ttl, reply: ReplyFn<MembershipResult>) {
         reply(Err(Unchanged::NoLeader));
     }
 

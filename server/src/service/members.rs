@@ -6,31 +6,31 @@ use std::sync::Arc;
 use api::{ChangeMembers, Code, Problem};
 use replica::{MemberChange, MemberView, ReplyFn, Unchanged};
 
-use super::done::Around;
+use super::call_result::ClusterInfo;
 use super::{Done, Responder, Service, parse};
 use crate::tls;
 
 impl Service {
-    pub(super) fn members(&self, asked: ChangeMembers, responder: impl Responder) {
-        let deadline = match parse::deadline(asked.deadline_ms) {
+    pub(super) fn members(&self, request: ChangeMembers, responder: impl Responder) {
+        let deadline = match parse::deadline(request.deadline_ms) {
             Ok(deadline) => deadline,
             Err(problem) => return responder.reject(problem),
         };
-        if asked.stale && asked.change.is_some() {
+        if request.stale && request.change.is_some() {
             let message = "stale cannot be combined with a change, which only the leader can make: omit one of \
                  them";
             return responder.reject(Problem::new(Code::BadRequest, message).in_field("stale"));
         }
-        let from = asked.stale.then(|| self.stale());
-        let change = asked.change.map_or(MemberChange::List, changed);
+        let from = request.stale.then(|| self.stale());
+        let change = request.change.map_or(MemberChange::List, changed);
         let peer_ca = match self.peer_ca.as_deref().map_or(Ok(Vec::new()), tls::fingerprints) {
             Ok(peer_ca) => peer_ca.iter().map(|print| print.to_string()).collect(),
             Err(error) => return responder.reject(Problem::new(Code::Members, error.to_string())),
         };
         let (cluster, backend) = (format!("{:032x}", self.cluster), Arc::clone(&self.backend));
         let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, Unchanged>| {
-            let around = Around { cluster, removed: backend.removed(), peer_ca };
-            let done = Done::Members(changed, around);
+            let info = ClusterInfo { cluster, removed: backend.removed(), peer_ca };
+            let done = Done::Members(changed, info);
             responder.respond(match from {
                 Some(from) => Done::Stale(from, Box::new(done)),
                 None => done,

@@ -19,9 +19,9 @@ mod backend;
 mod backup;
 mod bulk;
 mod by_name;
+mod call_result;
 mod check;
 mod convert;
-mod done;
 mod echo;
 #[cfg(test)]
 pub(crate) mod fake;
@@ -61,7 +61,7 @@ use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::ByName;
-pub(crate) use done::{Asked, Done, Unfit, Verb};
+pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
 pub(crate) use echo::{Echo, clean};
 pub(crate) use parse::bounds;
 use prepare::Draft;
@@ -149,7 +149,7 @@ impl Service {
             return responder.reject(stopping());
         }
         let call = rights::narrowed(caller, call);
-        let permitted = match rights::asked(&call) {
+        let permitted = match rights::operation_of(&call) {
             Some((verb, scope)) => self.permit(caller, verb, scope),
             None => self.still(caller).map(|()| CallPermit::default()),
         };
@@ -183,9 +183,16 @@ impl Service {
         }
     }
 
-    fn propose(&self, caller: &Caller, prepared: Result<(Asked, Draft), Problem>, responder: impl Responder) {
+    fn propose(
+        &self,
+        caller: &Caller,
+        prepared: Result<(LeaseRequest, Draft), Problem>,
+        responder: impl Responder,
+    ) {
         match prepared {
-            Ok((asked, draft)) => self.ask_one(draft.into_proposal(caller, caller.only(), asked, responder)),
+            Ok((request, draft)) => {
+                self.ask_one(draft.into_proposal(caller, caller.only(), request, responder))
+            }
             Err(problem) => responder.reject(problem),
         }
     }

@@ -19,10 +19,10 @@ use crate::spelling::is_same;
 const SINCE: u32 = 0;
 
 impl Service {
-    pub(super) fn namespaces(&self, asked: ChangeNamespaces, responder: impl Responder) {
+    pub(super) fn namespaces(&self, request: ChangeNamespaces, responder: impl Responder) {
         let understood = || -> Result<_, Problem> {
-            let change = asked.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
-            Ok((parse::deadline(asked.deadline_ms)?, change.transpose()?))
+            let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
+            Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
         };
         let shown = |settings: &Settings| Done::Namespaces(settings.namespaces.clone());
         match understood() {

@@ -94,10 +94,10 @@ mod tests {
         assert_eq!(limit(None), Ok(100));
         assert_eq!(limit(Some(1_000)), Ok(1_000));
         for wrong in [0, 1_001, u64::MAX] {
-            let [listed, told] = [limit, newest].map(|of| of(Some(wrong)).unwrap_err());
-            assert_eq!((listed.field.as_deref(), told.field.as_deref()), (Some("limit"), Some("limit")));
+            let [listed, history] = [limit, newest].map(|of| of(Some(wrong)).unwrap_err());
+            assert_eq!((listed.field.as_deref(), history.field.as_deref()), (Some("limit"), Some("limit")));
             assert!(listed.message.ends_with("give 1 to 1000, and follow `next`"), "{listed}");
-            assert!(told.message.ends_with("give 1 to 1000"), "history has no pages: {told}");
+            assert!(history.message.ends_with("give 1 to 1000"), "history has no pages: {history}");
         }
     }
 }

@@ -4,7 +4,7 @@ use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
 use replica::{Named, Proposal, TransferPolicy, Watched};
 
-use super::{Asked, Done, Responder, Verb, parse};
+use super::{Done, LeaseAction, LeaseRequest, Responder, parse};
 use crate::identity::Caller;
 
 /// A proposal without a responder.
@@ -15,7 +15,7 @@ pub(super) struct Draft {
     deadline: Ttl,
 }
 
-type Prepared<T> = Result<(Asked, T), Problem>;
+type Prepared<T> = Result<(LeaseRequest, T), Problem>;
 
 impl Draft {
     fn new(command: Command, deadline_ms: Option<u64>) -> Result<Draft, Problem> {
@@ -29,12 +29,12 @@ impl Draft {
 
     /// A draft for a command that identifies its grant by token.
     fn of(
-        asked: &Asked,
+        request: &LeaseRequest,
         instance: Option<u64>,
         command: Command,
         deadline_ms: Option<u64>,
     ) -> Result<Draft, Problem> {
-        let key = parse::key(&asked.namespace, &asked.name)?;
+        let key = parse::key(&request.namespace, &request.name)?;
         let named = Named { key, instance: instance.map(Instance), holder: None };
         Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
     }
@@ -45,13 +45,13 @@ impl Draft {
         self,
         caller: &Caller,
         only_holder: Option<Holder>,
-        asked: Asked,
+        request: LeaseRequest,
         responder: impl Responder,
     ) -> Proposal {
         let Draft { command, named, heir, deadline } = self;
         let named = named.map(|named| Named { holder: only_holder, ..named });
-        let asked = asked.seen_by(caller);
-        let reply = Box::new(move |answer| responder.respond(Done::Answered { asked, answer }));
+        let request = request.seen_by(caller);
+        let reply = Box::new(move |answer| responder.respond(Done::Answered { request, answer }));
         Proposal { command, named, heir, deadline, reply }
     }
 }
@@ -69,38 +69,38 @@ pub(super) fn extend(extend: api::Extend) -> Prepared<Draft> {
     // Zero makes the leader use the grant's current ttl.
     let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
     let token = parse::token(extend.token)?;
-    let asked = Asked::of(extend.namespace, extend.name, Verb::Extend(token));
+    let request = LeaseRequest::of(extend.namespace, extend.name, LeaseAction::Extend(token));
     let command = Command::Extend { token, ttl };
-    let draft = Draft::of(&asked, extend.instance, command, extend.deadline_ms)?;
-    Ok((asked, draft))
+    let draft = Draft::of(&request, extend.instance, command, extend.deadline_ms)?;
+    Ok((request, draft))
 }
 
 pub(super) fn release(release: api::Release) -> Prepared<Draft> {
     let token = parse::token(release.token)?;
-    let asked = Asked::of(release.namespace, release.name, Verb::Release(token));
+    let request = LeaseRequest::of(release.namespace, release.name, LeaseAction::Release(token));
     let command = Command::Release { token };
-    let draft = Draft::of(&asked, release.instance, command, release.deadline_ms)?;
-    Ok((asked, draft))
+    let draft = Draft::of(&request, release.instance, command, release.deadline_ms)?;
+    Ok((request, draft))
 }
 
 pub(super) fn claim(claim: api::Claim) -> Prepared<Draft> {
     let api::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
-    let asked = Asked::of(namespace, name, Verb::Claim);
-    let claim = claimed(&asked, &holder, instance, seq, ttl_ms, value.as_deref())?;
+    let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
+    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
     let draft = Draft::new(Command::Claim(claim), deadline_ms)?;
-    Ok((asked, draft))
+    Ok((request, draft))
 }
 
 /// The claim that an acquire begins with.
 pub(super) fn acquire(acquire: api::Acquire) -> Prepared<Claim> {
     let api::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, timeout_ms: _ } = acquire;
-    let asked = Asked::of(namespace, name, Verb::Claim);
-    let claim = claimed(&asked, &holder, instance, seq, ttl_ms, value.as_deref())?;
-    Ok((asked, claim))
+    let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
+    let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
+    Ok((request, claim))
 }
 
 fn claimed(
-    asked: &Asked,
+    request: &LeaseRequest,
     holder: &str,
     instance: Option<u64>,
     seq: Option<u64>,
@@ -109,7 +109,7 @@ fn claimed(
 ) -> Result<Claim, Problem> {
     let (instance, seq) = parse::instance(instance, seq, rand::random)?;
     Ok(Claim {
-        key: parse::key(&asked.namespace, &asked.name)?,
+        key: parse::key(&request.namespace, &request.name)?,
         holder: parse::holder(holder)?,
         instance,
         seq,
@@ -120,43 +120,43 @@ fn claimed(
 
 pub(super) fn transfer(transfer: api::Transfer) -> Prepared<Draft> {
     let token = parse::token(transfer.token)?;
-    let asked = Asked::of(transfer.namespace, transfer.name, Verb::Transfer(token));
+    let request = LeaseRequest::of(transfer.namespace, transfer.name, LeaseAction::Transfer(token));
     let to = heir("to", &transfer.to, transfer.ttl_ms)?;
     let command = Command::Transfer { token, to };
-    let mut draft = Draft::of(&asked, Some(transfer.instance), command, transfer.deadline_ms)?;
+    let mut draft = Draft::of(&request, Some(transfer.instance), command, transfer.deadline_ms)?;
     if transfer.force {
         draft.heir = TransferPolicy::Claim;
     }
-    Ok((asked, draft))
+    Ok((request, draft))
 }
 
 pub(super) fn revoke(revoke: api::Revoke) -> Prepared<Draft> {
     let token = parse::token(revoke.token)?;
-    let asked = Asked::of(revoke.namespace, revoke.name, Verb::Revoke(token));
+    let request = LeaseRequest::of(revoke.namespace, revoke.name, LeaseAction::Revoke(token));
     let when = match revoke.now {
         true => RevokeWhen::Now,
         false => RevokeWhen::AtDeadline,
     };
     let heir = revoke.heir.as_deref().map(|holder| heir("heir", holder, revoke.heir_ttl_ms)).transpose()?;
     let command = Command::Revoke { token, why: parse::reason(&revoke.why)?, when, heir };
-    let draft = Draft::of(&asked, None, command, revoke.deadline_ms)?;
-    Ok((asked, draft))
+    let draft = Draft::of(&request, None, command, revoke.deadline_ms)?;
+    Ok((request, draft))
 }
 
 pub(super) fn pin(pin: api::Pin) -> Prepared<Draft> {
-    let asked = Asked::of(pin.namespace, pin.name, Verb::Pin);
-    let key = parse::key(&asked.namespace, &asked.name)?;
+    let request = LeaseRequest::of(pin.namespace, pin.name, LeaseAction::Pin);
+    let key = parse::key(&request.namespace, &request.name)?;
     let (entity, why) = (parse::entity(&pin.entity)?, parse::reason(&pin.why)?);
     let draft = Draft::new(Command::Pin { key, entity, why }, pin.deadline_ms)?;
-    Ok((asked, draft))
+    Ok((request, draft))
 }
 
 pub(super) fn unpin(unpin: api::Unpin) -> Prepared<Draft> {
-    let asked = Asked::of(unpin.namespace, unpin.name, Verb::Unpin);
-    let key = parse::key(&asked.namespace, &asked.name)?;
+    let request = LeaseRequest::of(unpin.namespace, unpin.name, LeaseAction::Unpin);
+    let key = parse::key(&request.namespace, &request.name)?;
     let entity = parse::entity(&unpin.entity)?;
     let draft = Draft::new(Command::Unpin { key, entity }, unpin.deadline_ms)?;
-    Ok((asked, draft))
+    Ok((request, draft))
 }
 
 /// The lease or prefix of a watch.

@@ -24,14 +24,14 @@ impl Service {
     }
 
     pub(super) fn list(&self, list: &api::List, responder: impl Responder) {
-        let asked = || {
+        let request = || {
             let filter =
                 parse::filter(list.namespace.as_deref(), list.prefix.as_deref(), list.holder.as_deref())?;
             let after = list.after.as_deref().map(page::parse).transpose()?;
             Ok((filter, after, page::limit(list.limit)?))
         };
         let stored = Arc::clone(&self.stored);
-        match asked() {
+        match request() {
             Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
                 // One extra lease shows whether there is a next page.
                 Done::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
@@ -52,12 +52,12 @@ impl Service {
     }
 
     pub(super) fn history(&self, history: &api::History, responder: impl Responder) {
-        let asked = || {
+        let request = || {
             let namespace = parse::namespace(&history.namespace)?;
             let name = history.name.as_deref().map(parse::name).transpose()?;
             Ok((namespace, name, page::newest(history.limit)?))
         };
-        match asked() {
+        match request() {
             Ok((namespace, name, limit)) => self.read(NEWEST, responder, move |table, at| Done::Ends {
                 ends: stored::history(table, &namespace, name.as_ref(), limit),
                 at,

@@ -65,11 +65,11 @@ impl Service {
         if self.stored.is_level() {
             let mut clear = Vec::new();
             self.backend.look(&mut |table, _| {
-                let asked = std::mem::take(&mut unclear).into_iter().map(|mut proposal| {
+                let proposals = std::mem::take(&mut unclear).into_iter().map(|mut proposal| {
                     let is_clear = respell(&self.stored, table, &mut proposal);
                     (proposal, is_clear)
                 });
-                let (known, others): (Vec<_>, Vec<_>) = asked.partition(|(_, is_clear)| *is_clear);
+                let (known, others): (Vec<_>, Vec<_>) = proposals.partition(|(_, is_clear)| *is_clear);
                 clear = known.into_iter().map(|(proposal, _)| proposal).collect();
                 unclear = others.into_iter().map(|(proposal, _)| proposal).collect();
             });
@@ -172,9 +172,9 @@ fn judge(
     match &mut proposal.command {
         Command::Claim(claim) => match judge_claim(known, table, claim) {
             Ok(None) => {
-                let mut asked = taking_over(backend, &claim.key, &known.in_force(table, &claim.key));
-                asked.push(proposal);
-                Verdict::Ask(asked)
+                let mut proposals = taking_over(backend, &claim.key, &known.in_force(table, &claim.key));
+                proposals.push(proposal);
+                Verdict::Ask(proposals)
             }
             Ok(Some(extend)) => Verdict::Ask(vec![Proposal {
                 command: extend,
@@ -185,14 +185,14 @@ fn judge(
         },
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
             let stored = known.in_force(table, key);
-            let mut asked = taking_over(backend, key, &stored);
+            let mut proposals = taking_over(backend, key, &stored);
             // A pin must be under the same key as the grant that it protects.
             if let Some(held) = stored.iter().find(|lease| lease.grant.is_some()) {
                 *key = held.key.clone();
                 *entity = stored::entity(Some(held), entity);
             }
-            asked.push(proposal);
-            Verdict::Ask(asked)
+            proposals.push(proposal);
+            Verdict::Ask(proposals)
         }
         _ => Verdict::Answer(proposal.reply, refused(Refusal::Settings(HEIR.to_owned()))),
     }

@@ -4,19 +4,19 @@ use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply,
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
 use replica::{Answer, MemberView, Reading, Unavailable, Unchanged, Unwatchable, Waited, Whose};
 
+use super::call_result::ClusterInfo;
 use super::convert::{
     checked, end_of, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of,
 };
-use super::done::Around;
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
-use super::{Asked, Done, Unfit, Verb};
+use super::{Done, LeaseAction, LeaseRequest, TokenMismatch};
 
 impl Done {
     /// Converts the result to a reply. `random` supplies the jitter for extend and retry times.
     pub(crate) fn reply(self, random: &mut dyn FnMut() -> u32) -> Reply {
         match self {
             Done::Reply(reply) => reply,
-            Done::Answered { asked, answer } => command_reply(asked, answer, random),
+            Done::Answered { request, answer } => command_reply(request, answer, random),
             Done::Lease { key, view, at } => Reply::Lease(Box::new(match view {
                 Some(view) => lease_of(*view, at),
                 None => free_lease(&key, at),
@@ -27,16 +27,16 @@ impl Done {
             }
             Done::Stale(stale, done) => mark_stale(stale, done.reply(random)),
             Done::Ends { ends, at } => Reply::Ends(ends_of(ends, at)),
-            Done::Checked { asked, found: Ok(grant), at } => Reply::Checked(checked(&asked, &grant, at)),
-            Done::Checked { asked, found: Err(unfit), at } => {
+            Done::Checked { request, found: Ok(grant), at } => Reply::Checked(checked(&request, &grant, at)),
+            Done::Checked { request, found: Err(unfit), at } => {
                 let mut problem = match unfit {
-                    Unfit::AnotherLeases(token) => foreign_token(&asked, token),
-                    Unfit::Refused(refusal) => refused(&asked, refusal, at, random),
+                    TokenMismatch::AnotherLeases(token) => foreign_token(&request, token),
+                    TokenMismatch::Refused(refusal) => refused(&request, refusal, at, random),
                 };
                 problem.revision = Some(at.revision.0);
                 Reply::Error(problem)
             }
-            Done::Members(changed, around) => members(changed, around, random()),
+            Done::Members(changed, info) => members(changed, info, random()),
             Done::Tokens(credentials) => {
                 let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
@@ -69,17 +69,19 @@ fn mark_stale(stale: Stale, mut reply: Reply) -> Reply {
     reply
 }
 
-fn command_reply(asked: Asked, answer: Answer, random: &mut dyn FnMut() -> u32) -> Reply {
+fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut() -> u32) -> Reply {
     let at_revision =
         |problem: Problem, at: Reading| Reply::Error(Problem { revision: Some(at.revision.0), ..problem });
     match answer {
         // For the caller, a transfer ends its grant. The new grant goes to the successor.
-        Answer::Decided { outcome: Outcome::Granted(_), .. } if matches!(asked.verb, Verb::Transfer(_)) => {
-            let Verb::Transfer(token) = asked.verb else { return Reply::Error(unknown()) };
+        Answer::Decided { outcome: Outcome::Granted(_), .. }
+            if matches!(request.action, LeaseAction::Transfer(_)) =>
+        {
+            let LeaseAction::Transfer(token) = request.action else { return Reply::Error(unknown()) };
             Reply::Released(Released { token: token.as_u64() })
         }
         Answer::Decided { outcome: Outcome::Granted(granted) | Outcome::Extended(granted), .. } => {
-            Reply::Granted(grant(asked, granted, random()))
+            Reply::Granted(grant(request, granted, random()))
         }
         Answer::Decided { outcome: Outcome::Released { token }, .. } => {
             Reply::Released(Released { token: token.as_u64() })
@@ -90,27 +92,27 @@ fn command_reply(asked: Asked, answer: Answer, random: &mut dyn FnMut() -> u32) 
         }
         Answer::Decided { outcome: Outcome::Done, .. } => Reply::Done,
         Answer::Decided { outcome: Outcome::Refused(refusal), at } => {
-            at_revision(refused(&asked, refusal, at, random), at)
+            at_revision(refused(&request, refusal, at, random), at)
         }
         Answer::Decided { outcome, .. } => {
             debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
-        Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if asked.is_restricted => {
-            at_revision(hidden_token(&asked), at)
+        Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if request.is_restricted => {
+            at_revision(hidden_token(&request), at)
         }
-        Answer::NotYours { whose, held, at } => at_revision(not_yours(&asked, whose, held), at),
-        Answer::Queued { at } => at_revision(queued(&asked, random()), at),
-        Answer::NotWaiting { at } => at_revision(not_waiting(&asked), at),
+        Answer::NotYours { whose, held, at } => at_revision(not_yours(&request, whose, held), at),
+        Answer::Queued { at } => at_revision(queued(&request, random()), at),
+        Answer::NotWaiting { at } => at_revision(not_waiting(&request), at),
         // `overdue` normally handles this. It arrives here only if the service was dropped.
         Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
-        Answer::Replaced { at } => at_revision(replaced(&asked), at),
+        Answer::Replaced { at } => at_revision(replaced(&request), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),
         Answer::Unknown => Reply::Error(unknown()),
     }
 }
 
-fn grant(asked: Asked, granted: Granted, random: u32) -> Grant {
+fn grant(request: LeaseRequest, granted: Granted, random: u32) -> Grant {
     // The holder must not rely on an unconfirmed grant before its first extend, which is due at
     // once.
     let (hold_ms, extend_after_ms) = match granted.confirmed {
@@ -118,8 +120,8 @@ fn grant(asked: Asked, granted: Granted, random: u32) -> Grant {
         false => (0, 0),
     };
     Grant {
-        namespace: asked.namespace,
-        name: asked.name,
+        namespace: request.namespace,
+        name: request.name,
         token: granted.token.as_u64(),
         ttl_ms: granted.ttl.as_millis(),
         hold_ms,
@@ -128,11 +130,16 @@ fn grant(asked: Asked, granted: Granted, random: u32) -> Grant {
     }
 }
 
-fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut() -> u32) -> Problem {
-    let lease = lease_label(asked);
+fn refused(
+    request: &LeaseRequest,
+    refusal: Refusal,
+    at: Reading,
+    random: &mut dyn FnMut() -> u32,
+) -> Problem {
+    let lease = lease_label(request);
     match refusal {
-        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if asked.is_restricted => {
-            hidden_token(asked)
+        Refusal::Lost { end: None } | Refusal::NeverGiven { .. } if request.is_restricted => {
+            hidden_token(request)
         }
         Refusal::Held { holder, token, remaining, by_you } => {
             let whom = match by_you {
@@ -169,10 +176,10 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut(
             }
         }
         Refusal::StaleToken { current } => {
-            let message = match asked.verb {
+            let message = match request.action {
                 // If the token has left the history, it is not known whether it belonged to this
                 // lease.
-                Verb::Check(token) => {
+                LeaseAction::Check(token) => {
                     format!(
                         "token {token} is older than the current grant of {lease}, token {current}: \
                          reject it"
@@ -180,18 +187,18 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut(
                 }
                 _ => format!(
                     "{} of {lease} has ended, and you have a newer grant: use its token, {current}",
-                    grant_label(asked)
+                    grant_label(request)
                 ),
             };
             Problem { token: Some(current.as_u64()), ..Problem::new(Code::StaleToken, message) }
         }
-        Refusal::Lost { end } => lost(asked, end, at),
-        Refusal::NeverGiven { newest } => never_given(asked, newest),
+        Refusal::Lost { end } => lost(request, end, at),
+        Refusal::NeverGiven { newest } => never_given(request, newest),
         Refusal::Ending { deadline } => {
             let remaining_ms = at.now.until(deadline).as_millis();
             let message = format!(
                 "{} of {lease} was revoked and ends in {}: finish, and release it before that",
-                grant_label(asked),
+                grant_label(request),
                 Span(remaining_ms)
             );
             Problem { remaining_ms: Some(remaining_ms), ..Problem::new(Code::Ending, message) }
@@ -202,7 +209,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut(
             let message = format!(
                 "ttl_ms {} is out of bounds: namespace {} allows {} to {} milliseconds ({} to {})",
                 ttl.as_millis(),
-                Quoted(&asked.namespace),
+                Quoted(&request.namespace),
                 min.as_millis(),
                 max.as_millis(),
                 Span(min.as_millis()),
@@ -212,7 +219,7 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut(
         }
         Refusal::Full { what, limit } => {
             let what = match what {
-                Full::Leases => format!("leases in namespace {}", Quoted(&asked.namespace)),
+                Full::Leases => format!("leases in namespace {}", Quoted(&request.namespace)),
                 Full::Pins => format!("pins on {lease}"),
                 Full::Namespaces => "namespaces".to_owned(),
             };
@@ -227,18 +234,18 @@ fn refused(asked: &Asked, refusal: Refusal, at: Reading, random: &mut dyn FnMut(
     }
 }
 
-fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
-    let (grant, lease) = (grant_label(asked), lease_label(asked));
+fn lost(request: &LeaseRequest, end: Option<lease::End>, at: Reading) -> Problem {
+    let (grant, lease) = (grant_label(request), lease_label(request));
     let end = end.map(|end| end_of(end, at));
-    let message = match (&end, asked.verb) {
-        (Some(end), verb) => format!(
+    let message = match (&end, request.action) {
+        (Some(end), action) => format!(
             "{grant} of {lease} has ended: {} ({} remained at its last extend); {}",
             end.why,
             Span(end.remained_ms),
             // A check comes from a fencing resource, not from a holder.
-            if matches!(verb, Verb::Check(_)) { "reject it" } else { "claim it again" }
+            if matches!(action, LeaseAction::Check(_)) { "reject it" } else { "claim it again" }
         ),
-        (None, Verb::Check(token)) => format!(
+        (None, LeaseAction::Check(token)) => format!(
             "token {token} does not match a current grant of {lease}, and is not in the history: \
              reject it"
         ),
@@ -248,39 +255,39 @@ fn lost(asked: &Asked, end: Option<lease::End>, at: Reading) -> Problem {
 }
 
 /// The error for checking a token of another lease.
-fn foreign_token(asked: &Asked, token: Token) -> Problem {
-    let lease = lease_label(asked);
+fn foreign_token(request: &LeaseRequest, token: Token) -> Problem {
+    let lease = lease_label(request);
     let message = format!("token {token} belongs to another lease, not to {lease}: reject it");
     Problem::new(Code::NotYours, message)
 }
 
 /// The error for a restricted caller when the token matches no known grant of this lease. It does
 /// not reveal whether the token was forgotten, never issued, or issued for another lease.
-fn hidden_token(asked: &Asked) -> Problem {
-    let token = asked.verb.token().map_or("the token".to_owned(), |token| format!("token {token}"));
-    let remedy = match asked.verb {
-        Verb::Check(_) => "reject it",
-        Verb::Revoke(_) => "use the token of the current grant",
+fn hidden_token(request: &LeaseRequest) -> Problem {
+    let token = request.action.token().map_or("the token".to_owned(), |token| format!("token {token}"));
+    let remedy = match request.action {
+        LeaseAction::Check(_) => "reject it",
+        LeaseAction::Revoke(_) => "use the token of the current grant",
         _ => "use the token that the claim returned, or claim the lease again",
     };
-    let lease = lease_label(asked);
+    let lease = lease_label(request);
     Problem::new(Code::Lost, format!("{token} does not match a current grant of {lease}: {remedy}"))
 }
 
-fn never_given(asked: &Asked, newest: Option<Token>) -> Problem {
-    let token = asked.verb.token().map_or("the token".to_owned(), |token| format!("token {token}"));
+fn never_given(request: &LeaseRequest, newest: Option<Token>) -> Problem {
+    let token = request.action.token().map_or("the token".to_owned(), |token| format!("token {token}"));
     let newest =
         newest.map_or("no token has been issued yet".to_owned(), |newest| format!("the newest is {newest}"));
-    let remedy = match asked.verb {
-        Verb::Check(_) => "reject it",
+    let remedy = match request.action {
+        LeaseAction::Check(_) => "reject it",
         _ => "use the token that the claim returned",
     };
     Problem::new(Code::Lost, format!("{token} was never issued; {newest}: {remedy}"))
 }
 
-fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Problem {
-    let lease = lease_label(asked);
-    let message = match (whose, asked.verb.token()) {
+fn not_yours(request: &LeaseRequest, whose: Whose, held: Option<(Holder, Token)>) -> Problem {
+    let lease = lease_label(request);
+    let message = match (whose, request.action.token()) {
         (Whose::AnotherLeases, Some(wrong)) => {
             let by = held.as_ref().map_or(String::new(), |(holder, token)| {
                 format!(", which {} holds under token {token}", Quoted(holder.as_str()))
@@ -293,7 +300,7 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
         _ => format!(
             "{} of {lease} belongs to another instance: use the token and the instance of your own \
              claim",
-            grant_label(asked)
+            grant_label(request)
         ),
     };
     let (holder, token) = held.unzip();
@@ -304,27 +311,27 @@ fn not_yours(asked: &Asked, whose: Whose, held: Option<(Holder, Token)>) -> Prob
     }
 }
 
-fn queued(asked: &Asked, random: u32) -> Problem {
+fn queued(request: &LeaseRequest, random: u32) -> Problem {
     let message = format!(
         "{} is free, but other clients are queued for it: use acquire to join the queue",
-        lease_label(asked)
+        lease_label(request)
     );
     Problem::new(Code::Queued, message).retry_after_ms(retry_after_ms(Ttl::from_millis(1_000), random))
 }
 
-fn not_waiting(asked: &Asked) -> Problem {
+fn not_waiting(request: &LeaseRequest) -> Problem {
     let message = format!(
         "{} was not transferred: the successor is not in its queue; let the successor call acquire \
          first, or force the transfer",
-        lease_label(asked)
+        lease_label(request)
     );
     Problem::new(Code::NotWaiting, message)
 }
 
-fn replaced(asked: &Asked) -> Problem {
+fn replaced(request: &LeaseRequest) -> Problem {
     let message = format!(
         "a newer call of this holder and instance replaced this call in the queue for {}",
-        lease_label(asked)
+        lease_label(request)
     );
     Problem::new(Code::Queued, message)
 }
@@ -426,21 +433,21 @@ fn index_ahead(after: Revision, newest: Revision) -> Problem {
     Problem { revision: Some(newest.0), ..problem }
 }
 
-fn lease_label(asked: &Asked) -> String {
-    lease_named(&asked.name, &asked.namespace)
+fn lease_label(request: &LeaseRequest) -> String {
+    lease_named(&request.name, &request.namespace)
 }
 
 pub(super) fn lease_named(name: &str, namespace: &str) -> String {
     format!("lease {} in namespace {}", Quoted(name), Quoted(namespace))
 }
 
-fn grant_label(asked: &Asked) -> String {
-    asked.verb.token().map_or("the grant".to_owned(), |token| format!("the grant of token {token}"))
+fn grant_label(request: &LeaseRequest) -> String {
+    request.action.token().map_or("the grant".to_owned(), |token| format!("the grant of token {token}"))
 }
 
 /// The reply to a membership call.
-fn members(changed: Result<Vec<MemberView>, Unchanged>, around: Around, random: u32) -> Reply {
-    let Around { cluster, removed, peer_ca } = around;
+fn members(changed: Result<Vec<MemberView>, Unchanged>, info: ClusterInfo, random: u32) -> Reply {
+    let ClusterInfo { cluster, removed, peer_ca } = info;
     match changed {
         Ok(members) => {
             let members = members.into_iter().map(member_of).collect();

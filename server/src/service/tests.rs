@@ -22,9 +22,9 @@ impl Bench {
     }
 
     fn call(&self, call: Call) -> Reply {
-        let (told, heard) = mpsc::channel();
-        self.service.submit(&Caller::anyone(), call, told);
-        heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
+        let (sender, receiver) = mpsc::channel();
+        self.service.submit(&Caller::anyone(), call, sender);
+        receiver.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
     pub(super) fn granted(&self, call: Call) -> Grant {
@@ -349,12 +349,12 @@ fn wait_ends_on_release_or_timeout() {
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     let wait =
         Wait { namespace: "default".into(), name: "a".into(), timeout_ms: Some(50), ..Wait::default() };
-    let (told, heard) = mpsc::channel();
-    let (waiting, timeout) = bench.service.wait(&Caller::anyone(), &wait, told).unwrap();
+    let (sender, receiver) = mpsc::channel();
+    let (waiting, timeout) = bench.service.wait(&Caller::anyone(), &wait, sender).unwrap();
     assert_eq!(timeout, Some(Duration::from_millis(50)));
-    assert!(heard.try_recv().is_err());
+    assert!(receiver.try_recv().is_err());
     bench.call(Call::Release(release(&grant, 1)));
-    assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
+    assert!(matches!(receiver.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
     waiting.cancel();
     assert!(bench.fake.cancelled().is_empty(), "the wait had already completed");
 
@@ -370,9 +370,9 @@ fn wait_ends_on_release_or_timeout() {
 fn wait_for_a_future_revision_fails_at_once() {
     let bench = Bench::new();
     let wait = Wait { namespace: "default".into(), name: "a".into(), after: Some(99_999), ..Wait::default() };
-    let (told, heard) = mpsc::channel();
-    bench.service.wait(&Caller::anyone(), &wait, told).unwrap();
-    let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
+    let (sender, receiver) = mpsc::channel();
+    bench.service.wait(&Caller::anyone(), &wait, sender).unwrap();
+    let Reply::Error(problem) = receiver.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.field.as_deref()), (Code::IndexAhead, Some("after")));
     assert_eq!(problem.revision, Some(0));
     assert!(problem.message.starts_with("after 99999"), "{problem}");

@@ -71,7 +71,7 @@ impl Service {
         let permit = self.permit(caller, identity::Verb::Claim, scope)?;
         let prepared = parse::timeout(acquire.timeout_ms)
             .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
-        let (timeout, (asked, claim)) = match prepared {
+        let (timeout, (request, claim)) = match prepared {
             Ok(prepared) => prepared,
             Err(problem) => {
                 permit.finish(identity::AuditOutcome::of(&problem), None);
@@ -83,7 +83,7 @@ impl Service {
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
             (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
-            (answer, _) => responder.respond(Done::Answered { asked, answer }),
+            (answer, _) => responder.respond(Done::Answered { request, answer }),
         };
         let place = self.acquire_for(claim, Box::new(reply));
         Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Turn }, timeout))

@@ -20,10 +20,10 @@ impl replica::World for World {
     type Network = Alone;
 }
 
-async fn asked(service: &Service, call: Call) -> Reply {
-    let (told, heard) = oneshot::channel();
-    service.submit(&Caller::anyone(), call, told);
-    heard.await.unwrap().reply(&mut || 0)
+async fn execute(service: &Service, call: Call) -> Reply {
+    let (sender, receiver) = oneshot::channel();
+    service.submit(&Caller::anyone(), call, sender);
+    receiver.await.unwrap().reply(&mut || 0)
 }
 
 #[tokio::test]
@@ -59,14 +59,14 @@ async fn blocked_reads_report_the_full_disk() {
         }
         let (namespace, name, holder) = names(name);
         let deadline_ms = Some(200);
-        asked(&service, Call::Claim(Claim { namespace, name, holder, deadline_ms, ..Claim::default() }))
+        execute(&service, Call::Claim(Claim { namespace, name, holder, deadline_ms, ..Claim::default() }))
             .await;
     }
     // Reads succeed until a tick ahead of them blocks on the disk.
     loop {
         let (namespace, name, _) = names(0);
         let began = Instant::now();
-        let read = asked(&service, Call::Get(Get { namespace, name, stale: false })).await;
+        let read = execute(&service, Call::Get(Get { namespace, name, stale: false })).await;
         assert!(began.elapsed() < Duration::from_secs(4), "the client would have timed out");
         match read {
             Reply::Error(Problem { code: Code::DiskFull, .. }) => break,
@@ -74,8 +74,8 @@ async fn blocked_reads_report_the_full_disk() {
             other => panic!("{other:?}"),
         }
     }
-    let (told, passed) = oneshot::channel();
-    service.barrier(move |passed| _ = told.send(passed));
+    let (sender, passed) = oneshot::channel();
+    service.barrier(move |passed| _ = sender.send(passed));
     assert_eq!(passed.await.unwrap(), Err(Unavailable::DiskFull), "a backup fails too");
     log.set_room(None);
     member.stop().await;

@@ -40,9 +40,9 @@ fn timeout_errors_name_the_lease() {
         ..Default::default()
     };
     bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
-    let (told, heard) = mpsc::channel();
-    bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
-    let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
+    let (sender, receiver) = mpsc::channel();
+    bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
+    let Reply::Error(problem) = receiver.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.holder.as_deref()), (Code::StillHeld, Some("h1")));
     assert!(problem.message.contains(named), "{problem}");
 }
@@ -52,15 +52,15 @@ fn timeout_errors_name_the_lease() {
 fn timeout_on_a_free_lease_is_unavailable_not_held() {
     let bench = Bench::new();
     bench.fake.answer_next(Answer::NotItsTurn { at: Reading::default() });
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     let acquire = api::Acquire {
         namespace: "default".into(),
         name: "a".into(),
         holder: "h1".into(),
         ..Default::default()
     };
-    bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
-    let Reply::Error(problem) = heard.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
+    bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
+    let Reply::Error(problem) = receiver.try_recv().unwrap().reply(&mut || 0) else { panic!("no problem") };
     assert_eq!((problem.code, problem.holder), (Code::NoLeader, None));
     // The same holds for a wait that the replica never answers.
     bench.fake.fall_silent();

@@ -31,9 +31,9 @@ impl Bench {
     }
 
     fn call(&self, call: Call) -> Reply {
-        let (told, heard) = mpsc::channel();
-        self.service.submit(&Caller::anyone(), call, told);
-        heard.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
+        let (sender, receiver) = mpsc::channel();
+        self.service.submit(&Caller::anyone(), call, sender);
+        receiver.try_recv().expect("the fake responds at once").reply(&mut || u32::MAX / 2)
     }
 
     fn claim(&self, name: &str, holder: &str) -> Reply {
@@ -49,15 +49,15 @@ impl Bench {
 
     /// Applies a command without normalization, as an earlier version did.
     fn stored(&self, command: Command) -> Answer {
-        let (told, heard) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         self.fake.propose(Proposal {
             command,
             named: None,
             heir: TransferPolicy::Wait,
             deadline: Ttl::from_millis(1_000),
-            reply: Box::new(move |answer| told.send(answer).unwrap()),
+            reply: Box::new(move |answer| sender.send(answer).unwrap()),
         });
-        heard.try_recv().unwrap()
+        receiver.try_recv().unwrap()
     }
 
     fn stored_claim(&self, name: &str, holder: &str) -> u64 {
@@ -215,18 +215,18 @@ fn wait_and_acquire_begin_once_the_stored_spelling_is_free() {
     for spelling in SPELLINGS {
         let bench = Bench::new();
         let token = bench.stored_claim(DECOMPOSED, "h1");
-        let (told, heard) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
 
         let wait = Wait { namespace: text("n"), name: text(spelling), ..Wait::default() };
         let caller = Caller::anyone();
-        let waiting = bench.service.wait(&caller, &wait, told).unwrap();
+        let waiting = bench.service.wait(&caller, &wait, sender).unwrap();
         let (namespace, name, holder) = (text("n"), text(spelling), text("h2"));
         let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
         let (turn, granted) = mpsc::channel();
         let acquiring = bench.service.acquire(&caller, acquire.clone(), turn).unwrap();
-        assert!(heard.try_recv().is_err() && granted.try_recv().is_err(), "h1 holds it");
+        assert!(receiver.try_recv().is_err() && granted.try_recv().is_err(), "h1 holds it");
         assert!(matches!(bench.call(release(spelling, token)), Reply::Released(_)));
-        assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
+        assert!(matches!(receiver.try_recv().unwrap().reply(&mut || 0), Reply::Free(_)));
         assert!(matches!(granted.try_recv().unwrap().reply(&mut || 0), Reply::Granted(_)));
         assert_eq!(bench.held(), [COMPOSED]);
         drop((waiting, acquiring));
@@ -263,10 +263,10 @@ fn acquire_moves_legacy_pins() {
     bench.stored(Command::Pin { key: key(DECOMPOSED), entity, why });
     let (namespace, name, holder) = (text("n"), text(COMPOSED), text("h1"));
     let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
 
-    let acquiring = bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
-    assert!(matches!(heard.try_recv().unwrap().reply(&mut || 0), Reply::Granted(_)));
+    let acquiring = bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
+    assert!(matches!(receiver.try_recv().unwrap().reply(&mut || 0), Reply::Granted(_)));
     let (mut pins, mut is_held) = (0, false);
     bench.fake.look(&mut |table, _| {
         let lease = table.get(&key(COMPOSED)).unwrap();
@@ -282,11 +282,11 @@ fn cancelled_deferred_acquire_gets_a_response() {
     bench.stored_claim(DECOMPOSED, "h1");
     let (namespace, name, holder) = (text("n"), text(COMPOSED), text("h2"));
     let acquire = Acquire { namespace, name, holder, ..Acquire::default() };
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
 
-    let (waiting, _) = bench.service.acquire(&Caller::anyone(), acquire, told).unwrap();
+    let (waiting, _) = bench.service.acquire(&Caller::anyone(), acquire, sender).unwrap();
     waiting.cancel();
-    let reply = heard.try_recv().unwrap().reply(&mut || 0);
+    let reply = receiver.try_recv().unwrap().reply(&mut || 0);
     assert!(matches!(reply, Reply::Error(Problem { code: Code::StillHeld, .. })), "{reply:?}");
     assert_eq!(bench.fake.cancelled().len(), 1);
 }

@@ -90,8 +90,8 @@ fn replica_responses() -> Vec<Problem> {
     ];
     let refusals = refusals.map(|refusal| Answer::Decided { outcome: Outcome::Refused(refusal), at });
     let commands = refusals.into_iter().chain(failures.map(Answer::Unavailable)).chain(others);
-    let asked = || Asked::of("default".into(), "a".into(), Verb::Extend(Token::from_u64(7)));
-    let commands = commands.map(|answer| Done::Answered { asked: asked(), answer });
+    let request = || LeaseRequest::of("default".into(), "a".into(), LeaseAction::Extend(Token::from_u64(7)));
+    let commands = commands.map(|answer| Done::Answered { request: request(), answer });
     let revisions = [
         Done::Watching(Err(Unwatchable::Compacted { first: Revision(5) })),
         Done::Watching(Err(Unwatchable::Ahead { newest: Revision(5) })),

@@ -10,7 +10,7 @@ use lease::{
 };
 use replica::{Answer, Reading, Unavailable, Unwatchable, Waited};
 
-use super::backend::Changed;
+use super::backend::MembershipResult;
 use crate::identity::Caller;
 
 /// The result of a call. The replica's thread creates it, and the protocol's task converts it with
@@ -21,7 +21,7 @@ pub(crate) enum Done {
     /// The replica's response to a command or an acquire.
     Answered {
         /// The request.
-        asked: Asked,
+        request: LeaseRequest,
         /// The response.
         answer: Answer,
     },
@@ -60,16 +60,16 @@ pub(crate) enum Done {
     /// A token was looked up.
     Checked {
         /// The request.
-        asked: Asked,
+        request: LeaseRequest,
         /// The current grant, or why the token does not match it.
-        found: Result<Box<GrantView>, Unfit>,
+        found: Result<Box<GrantView>, TokenMismatch>,
         /// The state that was read.
         at: Reading,
     },
     /// The result of a stale read, with the member and age of the state.
     Stale(Stale, Box<Done>),
     /// The members were listed or changed.
-    Members(Changed, Around),
+    Members(MembershipResult, ClusterInfo),
     /// The credentials were listed or changed.
     Tokens(Arc<BTreeMap<CredentialId, Credential>>),
     /// The namespace settings were listed or changed.
@@ -92,7 +92,7 @@ impl Done {
 }
 
 /// Why a token does not match the current grant of a lease.
-pub(crate) enum Unfit {
+pub(crate) enum TokenMismatch {
     /// The token belongs or belonged to another lease.
     AnotherLeases(Token),
     /// The token's grant has ended or never existed.
@@ -100,32 +100,32 @@ pub(crate) enum Unfit {
 }
 
 /// The parts of a request that its reply needs.
-pub(crate) struct Asked {
+pub(crate) struct LeaseRequest {
     /// The lease's namespace.
     pub(crate) namespace: String,
     /// The lease's name.
     pub(crate) name: String,
     /// The requested action.
-    pub(crate) verb: Verb,
+    pub(crate) action: LeaseAction,
     /// Whether some leases are hidden from the caller. If so, the reply mentions no other lease.
     pub(crate) is_restricted: bool,
 }
 
-impl Asked {
+impl LeaseRequest {
     /// A request of a caller who may see all leases.
-    pub(super) fn of(namespace: String, name: String, verb: Verb) -> Asked {
-        Asked { namespace, name, verb, is_restricted: false }
+    pub(super) fn of(namespace: String, name: String, action: LeaseAction) -> LeaseRequest {
+        LeaseRequest { namespace, name, action, is_restricted: false }
     }
 
     /// Restricts the reply to what `caller` may see.
-    pub(super) fn seen_by(self, caller: &Caller) -> Asked {
-        Asked { is_restricted: caller.principal.is_restricted(), ..self }
+    pub(super) fn seen_by(self, caller: &Caller) -> LeaseRequest {
+        LeaseRequest { is_restricted: caller.principal.is_restricted(), ..self }
     }
 }
 
 /// An action on a lease.
 #[derive(Clone, Copy)]
-pub(crate) enum Verb {
+pub(crate) enum LeaseAction {
     /// Claim the lease.
     Claim,
     /// Extend this grant.
@@ -144,22 +144,22 @@ pub(crate) enum Verb {
     Unpin,
 }
 
-impl Verb {
+impl LeaseAction {
     /// The token that identifies the grant, if the action has one.
     pub(crate) fn token(self) -> Option<Token> {
         match self {
-            Verb::Extend(token)
-            | Verb::Release(token)
-            | Verb::Transfer(token)
-            | Verb::Revoke(token)
-            | Verb::Check(token) => Some(token),
-            Verb::Claim | Verb::Pin | Verb::Unpin => None,
+            LeaseAction::Extend(token)
+            | LeaseAction::Release(token)
+            | LeaseAction::Transfer(token)
+            | LeaseAction::Revoke(token)
+            | LeaseAction::Check(token) => Some(token),
+            LeaseAction::Claim | LeaseAction::Pin | LeaseAction::Unpin => None,
         }
     }
 }
 
 /// Facts about the cluster that accompany a member list.
-pub(crate) struct Around {
+pub(crate) struct ClusterInfo {
     pub(super) cluster: String,
     pub(super) removed: Vec<u64>,
     pub(super) peer_ca: Vec<String>,
