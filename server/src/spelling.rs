@@ -5,7 +5,7 @@
 //! form (NFC, [UAX 15]) before it is looked up, compared or stored.
 //!
 //! Versions before 0.2 did not normalize names. [`others`] lists the spellings under which a name
-//! may still be stored, and `service::stored` searches them.
+//! may still be stored, and `service::legacy_keys` searches them.
 //!
 //! [UAX 15]: https://www.unicode.org/reports/tr15/
 

@@ -57,7 +57,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
             Err(problem) => responder.reject(problem),
         }
     }
-    service.ask(proposals);
+    service.send_proposals(proposals);
 }
 
 /// The explicit deadline of a step, if any.

@@ -62,7 +62,7 @@ impl Service {
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;
         self.backend.look(&mut |table, _| {
-            seen = self.stored.get(table, &key).and_then(|lease| Seen::of(&lease, &holder))
+            seen = self.legacy_keys.get(table, &key).and_then(|lease| Seen::of(&lease, &holder))
         });
         seen
     }

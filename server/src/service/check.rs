@@ -9,7 +9,7 @@ use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::NEWEST;
-use super::{Done, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, parse, stored};
+use super::{Done, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {
@@ -18,10 +18,10 @@ impl Service {
             Ok(key) => key,
             Err(problem) => return responder.reject(problem),
         };
-        let (caller, known) = (Arc::clone(caller), Arc::clone(&self.stored));
+        let (caller, known) = (Arc::clone(caller), Arc::clone(&self.legacy_keys));
         self.read(NEWEST, responder, move |table, at| {
             let token = Token::from_u64(check.token);
-            let key = stored::key_of(table, &key, token)
+            let key = legacy_keys::key_of(table, &key, token)
                 .or_else(|| known.get(table, &key).map(|lease| lease.key))
                 .unwrap_or(key);
             let found = checked(table, &key, token, |other| may_see(&caller, other)).map(Box::new);

@@ -1,4 +1,4 @@
-//! Starts waits and acquires. If the lease may be held under legacy keys ([`super::stored`]), the
+//! Starts waits and acquires. If the lease may be held under legacy keys ([`super::legacy_keys`]), the
 //! start is deferred until those are free.
 //!
 //! ```text
@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, Outcome, RETRY_AFTER_MIN, Refusal, Revision};
 use replica::{Answer, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, Waited};
 
-use super::respell::taking_over;
-use super::stored::{self, Stored};
+use super::legacy_keys::{self, LegacyKeys};
+use super::respell::move_pins;
 use super::{Backend, Service, Ticket};
 
 /// Where a wait or an acquire is registered.
@@ -27,10 +27,10 @@ pub(super) enum Place {
 }
 
 /// Before an acquire, moves the pins of free legacy keys to the normalized key.
-fn take_over(backend: &Arc<dyn Backend>, known: &Stored, key: &Key) {
+fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key) {
     let mut stored = Vec::new();
     backend.look(&mut |table, _| stored = known.in_force(table, key));
-    let pins = taking_over(backend, key, &stored);
+    let pins = move_pins(backend, key, &stored);
     if !pins.is_empty() {
         backend.propose_all(pins);
     }
@@ -106,10 +106,10 @@ impl Service {
 
     /// Registers an acquire.
     pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Place {
-        let is_plain = |text: &str| self.stored.is_plain(text);
+        let is_plain = |text: &str| self.legacy_keys.is_plain(text);
         if !(is_plain(claim.key.namespace.as_str()) && is_plain(claim.key.name.as_str())) {
             self.look_whether_level();
-            if !self.stored.is_level() {
+            if !self.legacy_keys.is_loaded() {
                 // The legacy keys are not loaded yet, and one may be held. Nothing was done, so the
                 // client can retry.
                 reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN }));
@@ -117,12 +117,12 @@ impl Service {
             }
         }
         let old = self.held_elsewhere(&claim.key);
-        let is_spelt = !self.stored.other_keys(&claim.key).is_empty();
+        let is_spelt = !self.legacy_keys.other_keys(&claim.key).is_empty();
         if is_spelt || !claim.holder.as_str().is_ascii() {
             let mut is_own = false;
             self.backend.look(&mut |table, _| {
-                is_own = self.stored.in_force(table, &claim.key).iter().any(|lease| {
-                    let holder = stored::holder(Some(lease), &claim.holder);
+                is_own = self.legacy_keys.in_force(table, &claim.key).iter().any(|lease| {
+                    let holder = legacy_keys::holder(Some(lease), &claim.holder);
                     let is_kept_for_it =
                         || lease.cooldown.as_ref().is_some_and(|it| it.admitted.as_ref() == Some(&holder));
                     match &lease.grant {
@@ -130,12 +130,12 @@ impl Service {
                         None => is_kept_for_it(),
                     }
                 });
-                claim.holder = stored::holder(table.get(&claim.key).as_ref(), &claim.holder);
+                claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
             });
             if is_own {
                 // A plain claim extends the caller's own grant, or passes a cooldown that admits
                 // the caller.
-                self.ask(vec![Proposal {
+                self.send_proposals(vec![Proposal {
                     command: Command::Claim(claim),
                     named: None,
                     heir: TransferPolicy::Wait,
@@ -145,7 +145,7 @@ impl Service {
                 return Place::Answered;
             }
         }
-        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.stored));
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         let begin = move |claim: Claim, reply| {
             if is_spelt {
                 take_over(&backend, &known, &claim.key);
@@ -170,8 +170,8 @@ impl Service {
 
     /// The legacy keys of this lease that may be held or in cooldown.
     fn held_elsewhere(&self, key: &Key) -> Vec<Key> {
-        let mut others = self.stored.other_keys(key);
-        if !others.is_empty() && self.stored.is_level() {
+        let mut others = self.legacy_keys.other_keys(key);
+        if !others.is_empty() && self.legacy_keys.is_loaded() {
             self.backend.look(&mut |table, _| {
                 others.retain(|key| !table.is_free(key));
             });

@@ -28,6 +28,7 @@ pub(crate) mod fake;
 mod greeting;
 mod introspect;
 mod later;
+mod legacy_keys;
 mod members;
 mod namespaces;
 mod overdue;
@@ -40,7 +41,6 @@ mod responder;
 mod responses;
 mod rights;
 mod settings;
-mod stored;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -63,12 +63,12 @@ pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::ByName;
 pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
 pub(crate) use echo::{Echo, clean};
+use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
 use prepare::Draft;
 use responder::AuditedResponder;
 pub(crate) use responder::Responder;
 pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
-use stored::Stored;
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::Wanted;
 pub(crate) use waits::Waiting;
@@ -94,7 +94,7 @@ pub(crate) struct Service {
     /// The first operator token is still being installed.
     first_token: AtomicBool,
     /// Keys stored in a legacy spelling. Loaded once this member has caught up with the leader.
-    stored: Arc<Stored>,
+    legacy_keys: Arc<LegacyKeys>,
     cluster: u128,
     /// Whether this member joins, or has joined, an existing cluster.
     joins: bool,
@@ -121,7 +121,7 @@ impl Service {
             welcome,
             stopping,
             first_token,
-            stored: Arc::default(),
+            legacy_keys: Arc::default(),
             cluster,
             joins: false,
             former: BTreeSet::new(),
@@ -191,7 +191,7 @@ impl Service {
     ) {
         match prepared {
             Ok((request, draft)) => {
-                self.ask_one(draft.into_proposal(caller, caller.only(), request, responder))
+                self.send_proposal(draft.into_proposal(caller, caller.only(), request, responder))
             }
             Err(problem) => responder.reject(problem),
         }

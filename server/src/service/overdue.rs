@@ -59,12 +59,13 @@ impl Service {
     pub(super) fn tell_not_its_turn(&self, key: Key, at: Reading, responder: impl Responder) {
         let mut problem = None;
         self.backend.look(&mut |table, own| {
-            problem = (at.revision <= own.revision).then(|| acquire(&key, self.stored.get(table, &key), own));
+            problem =
+                (at.revision <= own.revision).then(|| acquire(&key, self.legacy_keys.get(table, &key), own));
         });
         if let Some(problem) = problem {
             return responder.reject(problem);
         }
-        let stored = Arc::clone(&self.stored);
+        let stored = Arc::clone(&self.legacy_keys);
         self.backend.read(Read {
             stale: false,
             deadline: READ_WITHIN,

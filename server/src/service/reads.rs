@@ -6,14 +6,14 @@ use api::Stale;
 use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::Read;
 
-use super::{Done, Responder, Service, page, parse, stored};
+use super::{Done, Responder, Service, legacy_keys, page, parse};
 
 /// The `stale` argument of a linearizable read.
 pub(super) const NEWEST: bool = false;
 
 impl Service {
     pub(super) fn get(&self, get: &api::Get, responder: impl Responder) {
-        let stored = Arc::clone(&self.stored);
+        let stored = Arc::clone(&self.legacy_keys);
         match parse::key(&get.namespace, &get.name) {
             Ok(key) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
@@ -30,7 +30,7 @@ impl Service {
             let after = list.after.as_deref().map(page::parse).transpose()?;
             Ok((filter, after, page::limit(list.limit)?))
         };
-        let stored = Arc::clone(&self.stored);
+        let stored = Arc::clone(&self.legacy_keys);
         match request() {
             Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
                 // One extra lease shows whether there is a next page.
@@ -41,7 +41,7 @@ impl Service {
     }
 
     pub(super) fn count(&self, count: &api::Count, responder: impl Responder) {
-        let stored = Arc::clone(&self.stored);
+        let stored = Arc::clone(&self.legacy_keys);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
             Ok(filter) => self.read(count.stale, responder, move |table, at| Done::Counted {
                 held: stored.count(table, &filter),
@@ -59,7 +59,7 @@ impl Service {
         };
         match request() {
             Ok((namespace, name, limit)) => self.read(NEWEST, responder, move |table, at| Done::Ends {
-                ends: stored::history(table, &namespace, name.as_ref(), limit),
+                ends: legacy_keys::history(table, &namespace, name.as_ref(), limit),
                 at,
             }),
             Err(problem) => responder.reject(problem),
@@ -80,7 +80,7 @@ impl Service {
     ) {
         // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
-        let known = Arc::clone(&self.stored);
+        let known = Arc::clone(&self.legacy_keys);
         let look = move |table: &lease::Table, at| match from {
             Some(from) => Done::Stale(from, Box::new(look(table, at))),
             None => look(table, at),
@@ -91,7 +91,7 @@ impl Service {
             reply: Box::new(move |table| match table {
                 Ok((table, at)) => {
                     if !stale {
-                        known.learn(table);
+                        known.load(table);
                     }
                     responder.respond(look(table, at));
                 }

@@ -1,4 +1,4 @@
-//! Proposes commands for leases that may be stored under a legacy key ([`super::stored`]).
+//! Proposes commands for leases that may be stored under a legacy key ([`super::legacy_keys`]).
 //!
 //! ```text
 //! proposal ─▶ only one spelling? ──yes────────────────────────────────▶ replica
@@ -26,7 +26,7 @@ use std::sync::Arc;
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, LeaseView, Outcome, Refusal, Table};
 use replica::{Answer, Proposal, Read, Reading, ReplyFn, TransferPolicy};
 
-use super::stored::{self, Stored};
+use super::legacy_keys::{self, LegacyKeys};
 use super::{Backend, Service};
 
 const VALUE: &str = "this lease is stored under an older spelling of its name, so its value cannot be changed. Nothing \
@@ -35,26 +35,26 @@ const HEIR: &str = "this lease is stored under an older spelling of its name, so
      done; release or revoke it without an heir, then let the successor claim it";
 
 /// What to do with a proposal.
-enum Verdict {
+enum Decision {
     /// Propose these commands.
-    Ask(Vec<Proposal>),
+    Propose(Vec<Proposal>),
     /// Respond without proposing.
     Answer(ReplyFn<Answer>, Answer),
 }
 
 impl Service {
     /// Proposes a command, using the spelling under which its lease is stored.
-    pub(super) fn ask_one(&self, proposal: Proposal) {
-        match is_plain(&self.stored, &proposal) {
+    pub(super) fn send_proposal(&self, proposal: Proposal) {
+        match is_plain(&self.legacy_keys, &proposal) {
             true => self.backend.propose(proposal),
-            false => self.ask(vec![proposal]),
+            false => self.send_proposals(vec![proposal]),
         }
     }
 
-    /// Like [`Service::ask_one`], for several commands.
-    pub(super) fn ask(&self, proposals: Vec<Proposal>) {
+    /// Like [`Service::send_proposal`], for several commands.
+    pub(super) fn send_proposals(&self, proposals: Vec<Proposal>) {
         let (plain, spelt): (Vec<_>, Vec<_>) =
-            proposals.into_iter().partition(|proposal| is_plain(&self.stored, proposal));
+            proposals.into_iter().partition(|proposal| is_plain(&self.legacy_keys, proposal));
         if !plain.is_empty() {
             self.backend.propose_all(plain);
         }
@@ -62,11 +62,11 @@ impl Service {
             return;
         }
         let mut unclear = spelt;
-        if self.stored.is_level() {
+        if self.legacy_keys.is_loaded() {
             let mut clear = Vec::new();
             self.backend.look(&mut |table, _| {
                 let proposals = std::mem::take(&mut unclear).into_iter().map(|mut proposal| {
-                    let is_clear = respell(&self.stored, table, &mut proposal);
+                    let is_clear = respell(&self.legacy_keys, table, &mut proposal);
                     (proposal, is_clear)
                 });
                 let (known, others): (Vec<_>, Vec<_>) = proposals.partition(|(_, is_clear)| *is_clear);
@@ -78,12 +78,12 @@ impl Service {
             }
         }
         if !unclear.is_empty() {
-            self.ask_behind_barrier(unclear);
+            self.propose_after_barrier(unclear);
         }
     }
 
-    fn ask_behind_barrier(&self, proposals: Vec<Proposal>) {
-        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.stored));
+    fn propose_after_barrier(&self, proposals: Vec<Proposal>) {
+        let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
         let deadline = proposals.iter().map(|proposal| proposal.deadline).max().unwrap_or(DEADLINE_DEFAULT);
         let reply = Box::new(move |table: Result<(&Table, Reading), _>| {
             let (table, at) = match table {
@@ -93,11 +93,11 @@ impl Service {
                     return proposals.into_iter().for_each(refuse);
                 }
             };
-            known.learn(table);
+            known.load(table);
             for proposal in proposals {
-                match judge((&backend, &*known), table, at, proposal) {
-                    Verdict::Ask(proposals) => backend.propose_all(proposals),
-                    Verdict::Answer(reply, answer) => reply(answer),
+                match decide((&backend, &*known), table, at, proposal) {
+                    Decision::Propose(proposals) => backend.propose_all(proposals),
+                    Decision::Answer(reply, answer) => reply(answer),
                 }
             }
         });
@@ -106,13 +106,13 @@ impl Service {
 
     /// Loads the legacy keys after a read barrier, unless they are already loaded.
     pub(super) fn look_whether_level(&self) {
-        if self.stored.is_level() || !self.status().serving {
+        if self.legacy_keys.is_loaded() || !self.status().serving {
             return;
         }
-        let known = Arc::clone(&self.stored);
+        let known = Arc::clone(&self.legacy_keys);
         let reply = Box::new(move |table: Result<(&Table, Reading), _>| {
             if let Ok((table, _)) = table {
-                known.learn(table);
+                known.load(table);
             }
         });
         self.backend.read(Read { stale: false, deadline: DEADLINE_DEFAULT, reply });
@@ -120,7 +120,7 @@ impl Service {
 }
 
 /// Whether each name in the proposal has only one possible spelling.
-fn is_plain(known: &Stored, proposal: &Proposal) -> bool {
+fn is_plain(known: &LegacyKeys, proposal: &Proposal) -> bool {
     let of = |key: &Key| known.is_plain(key.namespace.as_str()) && known.is_plain(key.name.as_str());
     let is_named_plainly = proposal.named.as_ref().is_none_or(|named| {
         of(&named.key) && named.holder.as_ref().is_none_or(|holder| holder.as_str().is_ascii())
@@ -137,14 +137,14 @@ fn is_plain(known: &Stored, proposal: &Proposal) -> bool {
 
 /// Substitutes the stored spellings in a proposal. Returns false if that is not enough, because the
 /// lease is in force under a legacy key.
-fn respell(known: &Stored, table: &Table, proposal: &mut Proposal) -> bool {
+fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
     let (token, has_heir) = match &mut proposal.command {
         Command::Claim(claim) => {
-            claim.holder = stored::holder(table.get(&claim.key).as_ref(), &claim.holder);
+            claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
             return known.in_force(table, &claim.key).is_empty();
         }
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
-            *entity = stored::entity(table.get(key).as_ref(), entity);
+            *entity = legacy_keys::entity(table.get(key).as_ref(), entity);
             return known.in_force(table, key).is_empty();
         }
         Command::Extend { token, .. } | Command::Release { token } => (*token, false),
@@ -153,62 +153,62 @@ fn respell(known: &Stored, table: &Table, proposal: &mut Proposal) -> bool {
         Command::GrantNext(_) | Command::Set { .. } => return true,
     };
     let Some(named) = &mut proposal.named else { return true };
-    stored::respell(table, named, token);
+    legacy_keys::respell(table, named, token);
     // A successor queues under the normalized key.
-    !has_heir || stored::is_composed(&named.key)
+    !has_heir || legacy_keys::is_composed(&named.key)
 }
 
 /// Decides what to do with a proposal. `table` must come from a linearizable read.
-fn judge(
-    (backend, known): (&Arc<dyn Backend>, &Stored),
+fn decide(
+    (backend, known): (&Arc<dyn Backend>, &LegacyKeys),
     table: &Table,
     at: Reading,
     mut proposal: Proposal,
-) -> Verdict {
+) -> Decision {
     if respell(known, table, &mut proposal) {
-        return Verdict::Ask(vec![proposal]);
+        return Decision::Propose(vec![proposal]);
     }
     let refused = |refusal| Answer::Decided { outcome: Outcome::Refused(refusal), at };
     match &mut proposal.command {
-        Command::Claim(claim) => match judge_claim(known, table, claim) {
+        Command::Claim(claim) => match decide_claim(known, table, claim) {
             Ok(None) => {
-                let mut proposals = taking_over(backend, &claim.key, &known.in_force(table, &claim.key));
+                let mut proposals = move_pins(backend, &claim.key, &known.in_force(table, &claim.key));
                 proposals.push(proposal);
-                Verdict::Ask(proposals)
+                Decision::Propose(proposals)
             }
-            Ok(Some(extend)) => Verdict::Ask(vec![Proposal {
+            Ok(Some(extend)) => Decision::Propose(vec![Proposal {
                 command: extend,
-                reply: Box::new(move |answer| (proposal.reply)(as_of_a_claim(answer))),
+                reply: Box::new(move |answer| (proposal.reply)(as_claim_result(answer))),
                 ..proposal
             }]),
-            Err(refusal) => Verdict::Answer(proposal.reply, refused(refusal)),
+            Err(refusal) => Decision::Answer(proposal.reply, refused(refusal)),
         },
         Command::Pin { key, entity, .. } | Command::Unpin { key, entity } => {
             let stored = known.in_force(table, key);
-            let mut proposals = taking_over(backend, key, &stored);
+            let mut proposals = move_pins(backend, key, &stored);
             // A pin must be under the same key as the grant that it protects.
             if let Some(held) = stored.iter().find(|lease| lease.grant.is_some()) {
                 *key = held.key.clone();
-                *entity = stored::entity(Some(held), entity);
+                *entity = legacy_keys::entity(Some(held), entity);
             }
             proposals.push(proposal);
-            Verdict::Ask(proposals)
+            Decision::Propose(proposals)
         }
-        _ => Verdict::Answer(proposal.reply, refused(Refusal::Settings(HEIR.to_owned()))),
+        _ => Decision::Answer(proposal.reply, refused(Refusal::Settings(HEIR.to_owned()))),
     }
 }
 
 /// Decides a claim of a lease that is in force under a legacy key. Returns an extend if the caller
 /// holds it, or `None` if the normalized key can be claimed.
-fn judge_claim(known: &Stored, table: &Table, claim: &Claim) -> Result<Option<Command>, Refusal> {
+fn decide_claim(known: &LegacyKeys, table: &Table, claim: &Claim) -> Result<Option<Command>, Refusal> {
     let mut stored = known.in_force(table, &claim.key);
     stored.extend(table.get(&claim.key));
     let is_own = |lease: &&LeaseView| {
-        let holder = stored::holder(Some(lease), &claim.holder);
+        let holder = legacy_keys::holder(Some(lease), &claim.holder);
         lease.grant.as_ref().is_some_and(|grant| grant.holder == holder && grant.instance == claim.instance)
     };
     let under = |lease: &LeaseView| {
-        let holder = stored::holder(Some(lease), &claim.holder);
+        let holder = legacy_keys::holder(Some(lease), &claim.holder);
         Command::Claim(Claim { key: lease.key.clone(), holder, ..claim.clone() })
     };
     // The caller keeps its grant, even if an earlier version granted another spelling to another
@@ -232,7 +232,7 @@ fn judge_claim(known: &Stored, table: &Table, claim: &Claim) -> Result<Option<Co
 
 /// Converts the result of an extend that replaced a claim. If the grant has ended, the client must
 /// retry the claim.
-fn as_of_a_claim(answer: Answer) -> Answer {
+fn as_claim_result(answer: Answer) -> Answer {
     match answer {
         Answer::Decided {
             outcome: Outcome::Refused(Refusal::Lost { .. } | Refusal::StaleToken { .. }),
@@ -243,7 +243,7 @@ fn as_of_a_claim(answer: Answer) -> Answer {
 }
 
 /// Moves the pins of free legacy keys to the normalized key, where they protect the next holder.
-pub(super) fn taking_over(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseView]) -> Vec<Proposal> {
+pub(super) fn move_pins(backend: &Arc<dyn Backend>, key: &Key, stored: &[LeaseView]) -> Vec<Proposal> {
     let free = stored.iter().filter(|lease| lease.grant.is_none());
     let pins = free.flat_map(|lease| lease.pins.iter().map(|pin| (&lease.key, pin)));
     let moved = pins.map(|(old, (entity, why))| {

@@ -95,7 +95,7 @@ impl Service {
         worded: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
     ) -> Problem {
         let mut problem = None;
-        self.backend.look(&mut |table, at| problem = Some(worded(self.stored.get(table, key), at)));
+        self.backend.look(&mut |table, at| problem = Some(worded(self.legacy_keys.get(table, key), at)));
         problem.unwrap_or_else(|| worded(None, replica::Reading::default()))
     }
 }

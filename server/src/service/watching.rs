@@ -54,7 +54,7 @@ impl Service {
             Watched::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
         };
         let mut stored = others(start);
-        if !stored.is_empty() && self.stored.is_level() {
+        if !stored.is_empty() && self.legacy_keys.is_loaded() {
             self.backend.look(&mut |table, _| {
                 stored.retain(|other| match &watched {
                     Watched::Lease(key) => Name::parse(other).is_ok_and(|name| {

@@ -20,24 +20,24 @@ use crate::spelling::{composed, is_odd_ascii, is_same, others};
 /// After that, only a member of an earlier version can add a legacy key; the common spellings are
 /// always searched for that reason.
 #[derive(Debug, Default)]
-pub(super) struct Stored(OnceLock<Known>);
+pub(super) struct LegacyKeys(OnceLock<KeyIndex>);
 
 #[derive(Debug)]
-struct Known {
+struct KeyIndex {
     /// The legacy keys of each normalized key.
     keys: BTreeMap<Key, Vec<Key>>,
     /// Whether any of the normalized keys is ASCII.
     has_ascii: bool,
 }
 
-impl Stored {
+impl LegacyKeys {
     /// Whether the index is built.
-    pub(super) fn is_level(&self) -> bool {
+    pub(super) fn is_loaded(&self) -> bool {
         self.0.get().is_some()
     }
 
     /// Builds the index, once. `table` must come from a linearizable read.
-    pub(super) fn learn(&self, table: &Table) {
+    pub(super) fn load(&self, table: &Table) {
         self.0.get_or_init(|| {
             let mut keys: BTreeMap<Key, Vec<Key>> = BTreeMap::new();
             for key in table.keys(|text| !text.is_ascii()) {
@@ -49,7 +49,7 @@ impl Stored {
             }
             let has_ascii =
                 keys.keys().any(|key| key.namespace.as_str().is_ascii() && key.name.as_str().is_ascii());
-            Known { keys, has_ascii }
+            KeyIndex { keys, has_ascii }
         });
     }
 
