@@ -22,12 +22,12 @@ mod by_name;
 mod call_result;
 mod check;
 mod convert;
+mod deferred;
 mod echo;
 #[cfg(test)]
 pub(crate) mod fake;
 mod greeting;
 mod introspect;
-mod later;
 mod legacy_keys;
 mod members;
 mod namespaces;

@@ -7,7 +7,7 @@ use api::Problem;
 use lease::{Key, Revision};
 use replica::Answer;
 
-use super::later::{End, Place};
+use super::deferred::{EndReason, Registration};
 use super::responder::AuditedResponder;
 use super::{Done, Responder, Service, overdue, parse, prepare, stopping};
 use crate::identity::{self, Caller, Scope};
@@ -15,17 +15,17 @@ use crate::identity::{self, Caller, Scope};
 /// A handle to a pending wait or acquire.
 pub(crate) struct Waiting {
     service: Arc<Service>,
-    place: Place,
+    registration: Registration,
     key: Key,
-    what: WaitsFor,
+    what: WaitKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WaitsFor {
+enum WaitKind {
     /// The lease is free, at revision `after` or later if that is set.
-    Freedom { after: Option<Revision> },
+    Wait { after: Option<Revision> },
     /// The lease is granted to the caller.
-    Turn,
+    Acquire,
 }
 
 impl Service {
@@ -49,8 +49,11 @@ impl Service {
         let timeout = parse::timeout(wait.timeout_ms)?;
         let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
         let after = wait.after.map(Revision);
-        let place = self.wait_for(key.clone(), after, reply);
-        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Freedom { after } }, timeout))
+        let registration = self.wait_for(key.clone(), after, reply);
+        Ok((
+            Waiting { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
+            timeout,
+        ))
     }
 
     /// Starts an acquire, and returns its handle and timeout. `responder` gets the result.
@@ -85,18 +88,18 @@ impl Service {
             (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
             (answer, _) => responder.respond(Done::Answered { request, answer }),
         };
-        let place = self.acquire_for(claim, Box::new(reply));
-        Ok((Waiting { service: Arc::clone(self), place, key, what: WaitsFor::Turn }, timeout))
+        let registration = self.acquire_for(claim, Box::new(reply));
+        Ok((Waiting { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))
     }
 
     fn look(
         &self,
         key: &Key,
-        worded: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
+        to_problem: impl Fn(Option<lease::LeaseView>, replica::Reading) -> Problem,
     ) -> Problem {
         let mut problem = None;
-        self.backend.look(&mut |table, at| problem = Some(worded(self.legacy_keys.get(table, key), at)));
-        problem.unwrap_or_else(|| worded(None, replica::Reading::default()))
+        self.backend.look(&mut |table, at| problem = Some(to_problem(self.legacy_keys.get(table, key), at)));
+        problem.unwrap_or_else(|| to_problem(None, replica::Reading::default()))
     }
 }
 
@@ -104,15 +107,15 @@ impl Waiting {
     /// Cancels the call. An acquire loses its queue position, and its responder still gets a
     /// result.
     pub(crate) fn cancel(&self) {
-        let how = if self.is_acquire() { End::GivenUp } else { End::Cancelled };
-        self.place.end(&*self.service.backend, how);
+        let how = if self.is_acquire() { EndReason::GivenUp } else { EndReason::Cancelled };
+        self.registration.end(&*self.service.backend, how);
     }
 
     /// Ends the call because its connection closed. An acquire keeps its queue position for a
     /// while, so that the client can resume.
     pub(crate) fn leave(&self) {
-        let how = if self.is_acquire() { End::Left } else { End::Cancelled };
-        self.place.end(&*self.service.backend, how);
+        let how = if self.is_acquire() { EndReason::Disconnected } else { EndReason::Cancelled };
+        self.registration.end(&*self.service.backend, how);
     }
 
     /// Cancels the call at its timeout. For a wait, returns the error to send.
@@ -121,13 +124,13 @@ impl Waiting {
     /// within [`TURN_SLACK`], the outcome is unknown.
     pub(crate) fn time_out(&self) -> Option<Problem> {
         self.cancel();
-        let WaitsFor::Freedom { after } = self.what else { return None };
+        let WaitKind::Wait { after } = self.what else { return None };
         let trouble = self.service.backend.status().trouble;
         Some(self.service.look(&self.key, |view, at| overdue::wait(&self.key, after, trouble, view, at)))
     }
 
     /// Whether this is an acquire rather than a wait.
     pub(crate) fn is_acquire(&self) -> bool {
-        matches!(self.what, WaitsFor::Turn)
+        matches!(self.what, WaitKind::Acquire)
     }
 }

@@ -17,11 +17,11 @@ use super::respell::move_pins;
 use super::{Backend, Service, Ticket};
 
 /// Where a wait or an acquire is registered.
-pub(super) enum Place {
+pub(super) enum Registration {
     /// At the replica.
     Begun(Ticket),
     /// Deferred until the legacy keys are free.
-    Later(Arc<Later>),
+    Deferred(Arc<DeferredWait>),
     /// Nowhere: it completes without waiting.
     Answered,
 }
@@ -38,7 +38,7 @@ fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key) {
 
 /// Converts the result of a claim that replaced an acquire. If the caller's own grant has just
 /// ended, the caller must retry.
-fn as_of_an_acquire(answer: Answer) -> Answer {
+fn as_acquire_result(answer: Answer) -> Answer {
     match answer {
         Answer::Queued { .. }
         | Answer::Decided {
@@ -51,17 +51,17 @@ fn as_of_an_acquire(answer: Answer) -> Answer {
 
 /// How a wait or an acquire ends early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum EndReason {
     /// A wait was cancelled.
     Cancelled,
     /// An acquire was cancelled. It gets a response and loses its queue position.
     GivenUp,
     /// The connection of an acquire closed. Its queue position is kept for a while.
-    Left,
+    Disconnected,
 }
 
 /// A wait or an acquire that is deferred until the legacy keys are free.
-pub(super) struct Later {
+pub(super) struct DeferredWait {
     backend: Arc<dyn Backend>,
     stage: Mutex<Stage>,
 }
@@ -71,26 +71,26 @@ enum Stage {
     Before {
         left: Vec<Key>,
         waits: Option<Ticket>,
-        begin: Begin,
+        begin: StartFn,
     },
     /// Starting. Holds a cancellation that arrived in the meantime.
-    Beginning(Option<End>),
+    Beginning(Option<EndReason>),
     Begun(Ticket),
     Over,
 }
 
 /// Starts the call on `Ok`. `Err(Some(_))` reports a failure and `Err(None)` a cancellation.
-type Begin = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<Ticket> + Send>;
+type StartFn = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<Ticket> + Send>;
 
 impl Service {
     /// Registers a wait.
-    pub(super) fn wait_for(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Place {
+    pub(super) fn wait_for(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Registration {
         let old = self.held_elsewhere(&key);
         let backend = Arc::clone(&self.backend);
         if old.is_empty() {
-            return Place::Begun(backend.wait(key, after, reply));
+            return Registration::Begun(backend.wait(key, after, reply));
         }
-        self.later(
+        self.deferred(
             old,
             Box::new(move |go| match go {
                 Ok(()) => Some(backend.wait(key, after, reply)),
@@ -105,7 +105,7 @@ impl Service {
     }
 
     /// Registers an acquire.
-    pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Place {
+    pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Registration {
         let is_plain = |text: &str| self.legacy_keys.is_plain(text);
         if !(is_plain(claim.key.namespace.as_str()) && is_plain(claim.key.name.as_str())) {
             self.look_whether_level();
@@ -113,7 +113,7 @@ impl Service {
                 // The legacy keys are not loaded yet, and one may be held. Nothing was done, so the
                 // client can retry.
                 reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER_MIN }));
-                return Place::Answered;
+                return Registration::Answered;
             }
         }
         let old = self.held_elsewhere(&claim.key);
@@ -140,9 +140,9 @@ impl Service {
                     named: None,
                     heir: TransferPolicy::Wait,
                     deadline: DEADLINE_DEFAULT,
-                    reply: Box::new(move |answer| reply(as_of_an_acquire(answer))),
+                    reply: Box::new(move |answer| reply(as_acquire_result(answer))),
                 }]);
-                return Place::Answered;
+                return Registration::Answered;
             }
         }
         let (backend, known) = (Arc::clone(&self.backend), Arc::clone(&self.legacy_keys));
@@ -153,9 +153,9 @@ impl Service {
             backend.acquire(claim, reply)
         };
         if old.is_empty() {
-            return Place::Begun(begin(claim, reply));
+            return Registration::Begun(begin(claim, reply));
         }
-        self.later(
+        self.deferred(
             old,
             Box::new(move |go| match go {
                 Ok(()) => Some(begin(claim, reply)),
@@ -179,34 +179,34 @@ impl Service {
         others
     }
 
-    fn later(&self, left: Vec<Key>, begin: Begin) -> Place {
+    fn deferred(&self, left: Vec<Key>, begin: StartFn) -> Registration {
         let stage = Mutex::new(Stage::Before { left, waits: None, begin });
-        let later = Arc::new(Later { backend: Arc::clone(&self.backend), stage });
-        later.go_on();
-        Place::Later(later)
+        let deferred = Arc::new(DeferredWait { backend: Arc::clone(&self.backend), stage });
+        deferred.advance();
+        Registration::Deferred(deferred)
     }
 }
 
-impl Place {
+impl Registration {
     /// Ends the wait or acquire early.
-    pub(super) fn end(&self, backend: &dyn Backend, how: End) {
+    pub(super) fn end(&self, backend: &dyn Backend, how: EndReason) {
         match self {
-            Place::Begun(ticket) => end(backend, *ticket, how),
-            Place::Later(later) => later.end(how),
-            Place::Answered => {}
+            Registration::Begun(ticket) => end(backend, *ticket, how),
+            Registration::Deferred(deferred) => deferred.end(how),
+            Registration::Answered => {}
         }
     }
 }
 
-fn end(backend: &dyn Backend, ticket: Ticket, how: End) {
+fn end(backend: &dyn Backend, ticket: Ticket, how: EndReason) {
     match how {
-        End::Cancelled => drop(backend.cancel(ticket)),
-        End::GivenUp => backend.give_up(ticket),
-        End::Left => backend.leave(ticket),
+        EndReason::Cancelled => drop(backend.cancel(ticket)),
+        EndReason::GivenUp => backend.give_up(ticket),
+        EndReason::Disconnected => backend.leave(ticket),
     }
 }
 
-impl Later {
+impl DeferredWait {
     // No update can panic halfway, so poisoning is harmless.
     fn stage(&self) -> MutexGuard<'_, Stage> {
         self.stage.lock().unwrap_or_else(PoisonError::into_inner)
@@ -214,7 +214,7 @@ impl Later {
 
     /// Waits for the next legacy key, or starts the call. No lock is held while calling the
     /// replica, which may respond synchronously.
-    fn go_on(self: &Arc<Later>) {
+    fn advance(self: &Arc<DeferredWait>) {
         let mut stage = self.stage();
         let Stage::Before { left, waits, .. } = &mut *stage else { return };
         *waits = None;
@@ -227,7 +227,7 @@ impl Later {
         let next = Arc::clone(self);
         let reply = move |waited| match waited {
             Waited::Unavailable(why) => next.begin(Err(why)),
-            Waited::Free(_) | Waited::Ahead { .. } => next.go_on(),
+            Waited::Free(_) | Waited::Ahead { .. } => next.advance(),
         };
         let ticket = self.backend.wait(key, None, Box::new(reply));
         match &mut *self.stage() {
@@ -256,7 +256,7 @@ impl Later {
         }
     }
 
-    fn end(&self, how: End) {
+    fn end(&self, how: EndReason) {
         let mut stage = self.stage();
         let ticket = match &mut *stage {
             Stage::Begun(ticket) => *ticket,
