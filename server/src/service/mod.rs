@@ -46,7 +46,7 @@ mod tests;
 mod time;
 mod tokens;
 mod waits;
-mod watching;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -72,7 +72,7 @@ pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::Wanted;
 pub(crate) use waits::Waiting;
-pub(crate) use watching::Watching;
+pub(crate) use watch::Watching;
 
 use crate::admission::Gate;
 use crate::identity::{AccessControl, CallPermit, Caller};

@@ -71,13 +71,13 @@ impl Service {
         if stored.is_empty() {
             return (watched, None);
         }
-        let common = stored.iter().fold(start, |common, other| alike(common, other)).to_owned();
+        let common = stored.iter().fold(start, |common, other| common_prefix(common, other)).to_owned();
         (Watched::Prefix(namespace.clone(), common), Some(watched))
     }
 }
 
 /// The common prefix of two texts.
-fn alike<'a>(text: &'a str, other: &str) -> &'a str {
+fn common_prefix<'a>(text: &'a str, other: &str) -> &'a str {
     let differs = text.char_indices().zip(other.chars()).find(|((_, one), other)| one != other);
     let end = differs.map_or(text.len().min(other.len()), |((at, _), _)| at);
     &text[..end]
@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn common_prefix_covers_both_spellings() {
-        assert_eq!(alike("b\u{fc}ro/1", "bu\u{308}ro/1"), "b");
-        assert_eq!(alike("\u{fc}", "u\u{308}"), "");
-        assert_eq!(alike("ab", "abc"), "ab");
+        assert_eq!(common_prefix("b\u{fc}ro/1", "bu\u{308}ro/1"), "b");
+        assert_eq!(common_prefix("\u{fc}", "u\u{308}"), "");
+        assert_eq!(common_prefix("ab", "abc"), "ab");
     }
 }
