@@ -26,7 +26,7 @@ mod deferred;
 mod echo;
 #[cfg(test)]
 pub(crate) mod fake;
-mod greeting;
+mod hello;
 mod introspect;
 mod legacy_keys;
 mod members;
