@@ -31,7 +31,6 @@ mod introspect;
 mod legacy_keys;
 mod members;
 mod namespaces;
-mod overdue;
 mod page;
 mod parse;
 mod prepare;
@@ -44,6 +43,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 mod time;
+mod timeouts;
 mod tokens;
 mod waits;
 mod watch;

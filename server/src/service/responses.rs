@@ -104,7 +104,7 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
         Answer::NotYours { whose, held, at } => at_revision(not_yours(&request, whose, held), at),
         Answer::Queued { at } => at_revision(queued(&request, random()), at),
         Answer::NotWaiting { at } => at_revision(not_waiting(&request), at),
-        // `overdue` normally handles this. It arrives here only if the service was dropped.
+        // `timeouts` normally handles this. It arrives here only if the service was dropped.
         Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
         Answer::Replaced { at } => at_revision(replaced(&request), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),

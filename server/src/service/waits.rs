@@ -9,7 +9,7 @@ use replica::Answer;
 
 use super::deferred::{EndReason, Registration};
 use super::responder::AuditedResponder;
-use super::{Done, Responder, Service, overdue, parse, prepare, stopping};
+use super::{Done, Responder, Service, parse, prepare, stopping, timeouts};
 use crate::identity::{self, Caller, Scope};
 
 /// A handle to a pending wait or acquire.
@@ -85,7 +85,7 @@ impl Service {
         let key = claim.key.clone();
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
-            (Answer::NotItsTurn { at }, Some(service)) => service.tell_not_its_turn(asks, at, responder),
+            (Answer::NotItsTurn { at }, Some(service)) => service.respond_timed_out(asks, at, responder),
             (answer, _) => responder.respond(Done::Answered { request, answer }),
         };
         let registration = self.acquire_for(claim, Box::new(reply));
@@ -126,7 +126,7 @@ impl Waiting {
         self.cancel();
         let WaitKind::Wait { after } = self.what else { return None };
         let trouble = self.service.backend.status().trouble;
-        Some(self.service.look(&self.key, |view, at| overdue::wait(&self.key, after, trouble, view, at)))
+        Some(self.service.look(&self.key, |view, at| timeouts::wait(&self.key, after, trouble, view, at)))
     }
 
     /// Whether this is an acquire rather than a wait.

@@ -30,7 +30,7 @@ pub(super) fn wait(
     at: Reading,
 ) -> Problem {
     if let Some(after) = after.filter(|after| *after > at.revision) {
-        return not_so_far(after, at);
+        return behind_revision(after, at);
     }
     if is_free(view.as_ref()) {
         return undecided(key, at);
@@ -56,7 +56,7 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 impl Service {
     /// Responds to an acquire that the leader gave up in state `at`. If the local state is older,
     /// it may show the wrong holder, so the lease is read after a barrier.
-    pub(super) fn tell_not_its_turn(&self, key: Key, at: Reading, responder: impl Responder) {
+    pub(super) fn respond_timed_out(&self, key: Key, at: Reading, responder: impl Responder) {
         let mut problem = None;
         self.backend.look(&mut |table, own| {
             problem =
@@ -115,7 +115,7 @@ fn still_held(
 
 /// The error for a member that has not reached the requested revision. That revision may or may not
 /// exist elsewhere.
-fn not_so_far(after: Revision, at: Reading) -> Problem {
+fn behind_revision(after: Revision, at: Reading) -> Problem {
     let (wanted, own) = (after.0, at.revision.0);
     let message = format!(
         "this member is at revision {own}, and the wait is for {wanted}: wait again, or use another \
