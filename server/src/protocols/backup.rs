@@ -90,7 +90,7 @@ async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
     });
     match tokio::time::timeout(FROZEN_WITHIN, passed).await {
         Ok(Ok(Ok(()))) => Ok(place),
-        Ok(Ok(Err(why))) => Err(Service::unfrozen(why)),
+        Ok(Ok(Err(why))) => Err(Service::backup_unavailable(why)),
         Ok(Err(_)) | Err(_) => Err(unanswered(false)),
     }
 }

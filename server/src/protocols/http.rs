@@ -24,7 +24,8 @@ use super::listen::stopped;
 use super::reply::{problem, problem_as, reply};
 use crate::identity::Caller;
 use crate::service::{
-    Done, Service, TURN_SLACK, Waiting, bounds, clean, patience, stopping, unanswered, unauthenticated,
+    Done, Service, TURN_SLACK, Waiting, bounds, clean, response_timeout, stopping, unanswered,
+    unauthenticated,
 };
 
 /// Claim a free lease. If this holder and instance already hold it, extend it.
@@ -428,10 +429,10 @@ pub(super) async fn answer(asking: &Asking, call: Call) -> Response {
 
 /// Submits a call and waits for its reply, at most until its deadline.
 pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
-    let (patience, is_command) = (patience(&call), call.has_effect());
+    let (response_timeout, is_command) = (response_timeout(&call), call.has_effect());
     let (sender, receiver) = oneshot::channel();
     service.submit(caller, call, sender);
-    match tokio::time::timeout(patience, receiver).await {
+    match tokio::time::timeout(response_timeout, receiver).await {
         Ok(done) => worded(done, is_command),
         Err(_) => Reply::Error(unanswered(is_command)),
     }

@@ -195,7 +195,7 @@ fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Princi
     }
     let name = presented.name.as_ref().ok_or(Unknown::Nameless)?;
     match &name.role {
-        _ if !service.goes_on_from(name.cluster) => Err(Unknown::Nameless),
+        _ if !service.accepts_certificates_of(name.cluster) => Err(Unknown::Nameless),
         Role::Operator(who) => Ok(Arc::new(Principal::certified(lease::Role::Operator, None, who, until))),
         Role::Client { role, namespace, who } => {
             Ok(Arc::new(Principal::certified(*role, namespace.as_deref(), who, until)))

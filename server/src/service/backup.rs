@@ -43,7 +43,7 @@ impl Service {
     }
 
     /// The error for a backup that failed at its read barrier.
-    pub(crate) fn unfrozen(why: Unavailable) -> Problem {
+    pub(crate) fn backup_unavailable(why: Unavailable) -> Problem {
         responses::unavailable(why, rand::random())
     }
 }

@@ -38,8 +38,8 @@ impl Service {
     /// Translates the claim into a claim or extend call, based on local state. The caller must
     /// submit it.
     pub(crate) fn by_name(&self, caller: &Caller, claim: &ByName) -> Call {
-        match self.seen_by(caller, claim) {
-            Some(Seen::Held { token }) => Call::Extend(Extend {
+        match self.own_grant(caller, claim) {
+            Some(OwnGrant::Held { token }) => Call::Extend(Extend {
                 namespace: claim.namespace.clone(),
                 name: claim.name.clone(),
                 token,
@@ -47,14 +47,14 @@ impl Service {
                 ttl_ms: Some(claim.ttl_ms),
                 deadline_ms: None,
             }),
-            Some(Seen::Ended { seq }) => Call::Claim(claim.with_seq(seq.saturating_add(1))),
+            Some(OwnGrant::Ended { seq }) => Call::Claim(claim.with_seq(seq.saturating_add(1))),
             None => Call::Claim(claim.with_seq(1)),
         }
     }
 
     /// The holder's grant in the local table. Reads nothing for an unauthorized caller, so that its
     /// denial does not depend on the lease.
-    fn seen_by(&self, caller: &Caller, claim: &ByName) -> Option<Seen> {
+    fn own_grant(&self, caller: &Caller, claim: &ByName) -> Option<OwnGrant> {
         let ByName { namespace, name, holder, .. } = claim;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         authorize(&caller.principal, Verb::Claim, scope).ok()?;
@@ -62,7 +62,7 @@ impl Service {
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;
         self.backend.look(&mut |table, _| {
-            seen = self.legacy_keys.get(table, &key).and_then(|lease| Seen::of(&lease, &holder))
+            seen = self.legacy_keys.get(table, &key).and_then(|lease| OwnGrant::of(&lease, &holder))
         });
         seen
     }
@@ -84,22 +84,22 @@ impl ByName {
 
 /// The current or last grant of the claiming holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Seen {
+enum OwnGrant {
     /// The holder has the lease.
     Held { token: u64 },
     /// The holder had the most recently ended grant.
     Ended { seq: u64 },
 }
 
-impl Seen {
-    fn of(lease: &LeaseView, holder: &Holder) -> Option<Seen> {
+impl OwnGrant {
+    fn of(lease: &LeaseView, holder: &Holder) -> Option<OwnGrant> {
         let is_it = |other: &Holder| is_same(other.as_str(), holder.as_str());
         match (&lease.grant, &lease.last_end) {
             (Some(grant), _) if is_it(&grant.holder) && grant.instance.0 == BY_NAME => {
-                Some(Seen::Held { token: grant.token.as_u64() })
+                Some(OwnGrant::Held { token: grant.token.as_u64() })
             }
             (_, Some(end)) if is_it(&end.holder) && end.instance.0 == BY_NAME => {
-                Some(Seen::Ended { seq: end.seq.0 })
+                Some(OwnGrant::Ended { seq: end.seq.0 })
             }
             _ => None,
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
-use super::reads::NEWEST;
+use super::reads::LINEARIZABLE;
 use super::{Done, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
 use crate::identity::{self, Caller, Scope, authorize};
 
@@ -19,7 +19,7 @@ impl Service {
             Err(problem) => return responder.reject(problem),
         };
         let (caller, known) = (Arc::clone(caller), Arc::clone(&self.legacy_keys));
-        self.read(NEWEST, responder, move |table, at| {
+        self.read(LINEARIZABLE, responder, move |table, at| {
             let token = Token::from_u64(check.token);
             let key = legacy_keys::key_of(table, &key, token)
                 .or_else(|| known.get(table, &key).map(|lease| lease.key))

@@ -49,7 +49,7 @@ impl Service {
 
     /// Whether client certificates of `cluster` are accepted: it is this cluster, a predecessor, or
     /// configured as a former cluster.
-    pub(crate) fn goes_on_from(&self, cluster: u128) -> bool {
+    pub(crate) fn accepts_certificates_of(&self, cluster: u128) -> bool {
         cluster == self.cluster || self.former.contains(&cluster) || self.predecessors().contains(&cluster)
     }
 

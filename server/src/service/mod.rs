@@ -80,7 +80,7 @@ use crate::metrics::LeadershipTracker;
 
 /// How long after a call's deadline the protocol reports a timeout itself. This lets the replica's
 /// more precise response arrive first.
-pub(crate) const GUARD_SLACK: Duration = Duration::from_millis(250);
+pub(crate) const RESPONSE_SLACK: Duration = Duration::from_millis(250);
 
 /// How long to wait for the result of a timed-out acquire. The leader must process the
 /// cancellation, and a grant may be in flight.
@@ -199,7 +199,7 @@ impl Service {
 }
 
 /// How long a protocol waits for the result of `call` before it reports a timeout.
-pub(crate) fn patience(call: &Call) -> Duration {
+pub(crate) fn response_timeout(call: &Call) -> Duration {
     let deadline_ms = match call {
         Call::Claim(claim) => claim.deadline_ms,
         Call::Extend(extend) => extend.deadline_ms,
@@ -220,7 +220,7 @@ pub(crate) fn patience(call: &Call) -> Duration {
     };
     let deadline_ms =
         deadline_ms.map_or(DEADLINE_DEFAULT.as_millis(), |millis| millis.min(DEADLINE_MAX.as_millis()));
-    Duration::from_millis(deadline_ms) + GUARD_SLACK
+    Duration::from_millis(deadline_ms) + RESPONSE_SLACK
 }
 
 /// The error for a call that the replica did not answer. A command may have been applied; a read

@@ -11,7 +11,7 @@ use api::{ChangeNamespaces, NamespaceChange, Problem};
 use lease::{Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Settings, Ttl};
 
 use super::responder::NoResponder;
-use super::settings::{Changing, show};
+use super::settings::{SettingsUpdate, show};
 use super::{Done, Responder, Service, parse};
 use crate::spelling::is_same;
 
@@ -20,18 +20,18 @@ const SINCE: u32 = 0;
 
 impl Service {
     pub(super) fn namespaces(&self, request: ChangeNamespaces, responder: impl Responder) {
-        let understood = || -> Result<_, Problem> {
+        let parsed = || -> Result<_, Problem> {
             let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
             Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
         };
-        let shown = |settings: &Settings| Done::Namespaces(settings.namespaces.clone());
-        match understood() {
-            Ok((deadline, None)) => show(&self.backend, shown, deadline, responder),
-            Ok((deadline, Some((namespace, change)))) => Changing {
+        let view = |settings: &Settings| Done::Namespaces(settings.namespaces.clone());
+        match parsed() {
+            Ok((deadline, None)) => show(&self.backend, view, deadline, responder),
+            Ok((deadline, Some((namespace, change)))) => SettingsUpdate {
                 backend: Arc::clone(&self.backend),
                 changes: Box::new(move |settings| Ok(changes(settings, &namespace, &change))),
                 since: SINCE,
-                shown,
+                view,
                 deadline,
                 responder,
             }
@@ -47,17 +47,17 @@ impl Service {
         let mut is_any = false;
         self.backend.look(&mut |table, _| is_any = !missing(table.settings()).is_empty());
         if is_any && self.status().leads {
-            let changing = Changing {
+            let update = SettingsUpdate {
                 backend: Arc::clone(&self.backend),
                 changes: Box::new(|settings| {
                     Ok(Some(missing(settings)).filter(|missing| !missing.is_empty()))
                 }),
                 since: SINCE,
-                shown: |settings| Done::Namespaces(settings.namespaces.clone()),
+                view: |settings| Done::Namespaces(settings.namespaces.clone()),
                 deadline: DEADLINE_DEFAULT,
                 responder: NoResponder,
             };
-            changing.begin();
+            update.begin();
         }
     }
 }

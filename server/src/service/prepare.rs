@@ -15,7 +15,7 @@ pub(super) struct Draft {
     deadline: Ttl,
 }
 
-type Prepared<T> = Result<(LeaseRequest, T), Problem>;
+type PrepareResult<T> = Result<(LeaseRequest, T), Problem>;
 
 impl Draft {
     fn new(command: Command, deadline_ms: Option<u64>) -> Result<Draft, Problem> {
@@ -57,7 +57,7 @@ impl Draft {
 }
 
 /// Prepares a claim, extend or release.
-pub(super) fn step(step: Step) -> Prepared<Draft> {
+pub(super) fn step(step: Step) -> PrepareResult<Draft> {
     match step {
         Step::Claim(claim) => self::claim(claim),
         Step::Extend(extend) => self::extend(extend),
@@ -65,7 +65,7 @@ pub(super) fn step(step: Step) -> Prepared<Draft> {
     }
 }
 
-pub(super) fn extend(extend: api::Extend) -> Prepared<Draft> {
+pub(super) fn extend(extend: api::Extend) -> PrepareResult<Draft> {
     // Zero makes the leader use the grant's current ttl.
     let ttl = extend.ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;
     let token = parse::token(extend.token)?;
@@ -75,7 +75,7 @@ pub(super) fn extend(extend: api::Extend) -> Prepared<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn release(release: api::Release) -> Prepared<Draft> {
+pub(super) fn release(release: api::Release) -> PrepareResult<Draft> {
     let token = parse::token(release.token)?;
     let request = LeaseRequest::of(release.namespace, release.name, LeaseAction::Release(token));
     let command = Command::Release { token };
@@ -83,7 +83,7 @@ pub(super) fn release(release: api::Release) -> Prepared<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn claim(claim: api::Claim) -> Prepared<Draft> {
+pub(super) fn claim(claim: api::Claim) -> PrepareResult<Draft> {
     let api::Claim { namespace, name, holder, instance, seq, ttl_ms, value, deadline_ms } = claim;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
     let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
@@ -92,7 +92,7 @@ pub(super) fn claim(claim: api::Claim) -> Prepared<Draft> {
 }
 
 /// The claim that an acquire begins with.
-pub(super) fn acquire(acquire: api::Acquire) -> Prepared<Claim> {
+pub(super) fn acquire(acquire: api::Acquire) -> PrepareResult<Claim> {
     let api::Acquire { namespace, name, holder, instance, seq, ttl_ms, value, timeout_ms: _ } = acquire;
     let request = LeaseRequest::of(namespace, name, LeaseAction::Claim);
     let claim = claimed(&request, &holder, instance, seq, ttl_ms, value.as_deref())?;
@@ -118,7 +118,7 @@ fn claimed(
     })
 }
 
-pub(super) fn transfer(transfer: api::Transfer) -> Prepared<Draft> {
+pub(super) fn transfer(transfer: api::Transfer) -> PrepareResult<Draft> {
     let token = parse::token(transfer.token)?;
     let request = LeaseRequest::of(transfer.namespace, transfer.name, LeaseAction::Transfer(token));
     let to = heir("to", &transfer.to, transfer.ttl_ms)?;
@@ -130,7 +130,7 @@ pub(super) fn transfer(transfer: api::Transfer) -> Prepared<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn revoke(revoke: api::Revoke) -> Prepared<Draft> {
+pub(super) fn revoke(revoke: api::Revoke) -> PrepareResult<Draft> {
     let token = parse::token(revoke.token)?;
     let request = LeaseRequest::of(revoke.namespace, revoke.name, LeaseAction::Revoke(token));
     let when = match revoke.now {
@@ -143,7 +143,7 @@ pub(super) fn revoke(revoke: api::Revoke) -> Prepared<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn pin(pin: api::Pin) -> Prepared<Draft> {
+pub(super) fn pin(pin: api::Pin) -> PrepareResult<Draft> {
     let request = LeaseRequest::of(pin.namespace, pin.name, LeaseAction::Pin);
     let key = parse::key(&request.namespace, &request.name)?;
     let (entity, why) = (parse::entity(&pin.entity)?, parse::reason(&pin.why)?);
@@ -151,7 +151,7 @@ pub(super) fn pin(pin: api::Pin) -> Prepared<Draft> {
     Ok((request, draft))
 }
 
-pub(super) fn unpin(unpin: api::Unpin) -> Prepared<Draft> {
+pub(super) fn unpin(unpin: api::Unpin) -> PrepareResult<Draft> {
     let request = LeaseRequest::of(unpin.namespace, unpin.name, LeaseAction::Unpin);
     let key = parse::key(&request.namespace, &request.name)?;
     let entity = parse::entity(&unpin.entity)?;

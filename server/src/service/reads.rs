@@ -9,7 +9,7 @@ use replica::Read;
 use super::{Done, Responder, Service, legacy_keys, page, parse};
 
 /// The `stale` argument of a linearizable read.
-pub(super) const NEWEST: bool = false;
+pub(super) const LINEARIZABLE: bool = false;
 
 impl Service {
     pub(super) fn get(&self, get: &api::Get, responder: impl Responder) {
@@ -58,7 +58,7 @@ impl Service {
             Ok((namespace, name, page::newest(history.limit)?))
         };
         match request() {
-            Ok((namespace, name, limit)) => self.read(NEWEST, responder, move |table, at| Done::Ends {
+            Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| Done::Ends {
                 ends: legacy_keys::history(table, &namespace, name.as_ref(), limit),
                 at,
             }),

@@ -19,22 +19,22 @@ use super::{Backend, Done, Responder, responses};
 const TRIES: u32 = 8;
 
 /// Computes the changes from the current settings; `None` if nothing would change.
-type Changes = Box<dyn Fn(&Settings) -> Result<Option<Vec<Change>>, Problem> + Send>;
+type ChangesFn = Box<dyn Fn(&Settings) -> Result<Option<Vec<Change>>, Problem> + Send>;
 /// Selects the part of the settings to return.
-type Shown = fn(&Settings) -> Done;
+type ViewFn = fn(&Settings) -> Done;
 
 /// A settings change in progress.
-pub(super) struct Changing<R> {
+pub(super) struct SettingsUpdate<R> {
     pub(super) backend: Arc<dyn Backend>,
-    pub(super) changes: Changes,
+    pub(super) changes: ChangesFn,
     /// The cluster version that the change requires.
     pub(super) since: u32,
-    pub(super) shown: Shown,
+    pub(super) view: ViewFn,
     pub(super) deadline: Ttl,
     pub(super) responder: R,
 }
 
-impl<R: Responder> Changing<R> {
+impl<R: Responder> SettingsUpdate<R> {
     /// Applies the change and responds with the new settings.
     pub(super) fn begin(self) {
         self.read(TRIES);
@@ -48,9 +48,9 @@ impl<R: Responder> Changing<R> {
                 let (version, known) = (settings.version, settings.cluster_version >= self.since);
                 match (self.changes)(settings) {
                     Ok(Some(changes)) if known => self.set(version, changes, tries),
-                    Ok(Some(changes)) => self.ask(version, changes, tries),
+                    Ok(Some(changes)) => self.require_version(version, changes, tries),
                     // The read was linearizable, so these settings are current.
-                    Ok(None) => self.responder.respond((self.shown)(settings)),
+                    Ok(None) => self.responder.respond((self.view)(settings)),
                     Err(problem) => self.responder.reject(problem),
                 }
             }
@@ -59,7 +59,7 @@ impl<R: Responder> Changing<R> {
         backend.read(Read { stale: false, deadline, reply });
     }
 
-    fn ask(self, version: u64, mut changes: Vec<Change>, tries: u32) {
+    fn require_version(self, version: u64, mut changes: Vec<Change>, tries: u32) {
         let (backend, deadline, since) = (Arc::clone(&self.backend), self.deadline, self.since);
         let reply = Box::new(move |all: Result<_, Unchanged>| match all {
             Ok(_) => {
@@ -83,11 +83,11 @@ impl<R: Responder> Changing<R> {
         let (backend, deadline) = (Arc::clone(&self.backend), self.deadline);
         let reply = Box::new(move |answer| match answer {
             Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
-                let (shown, responder) = (self.shown, self.responder);
+                let (view, responder) = (self.view, self.responder);
                 // The change is applied, so a failed read must be reported as unknown, not as a
                 // failure.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
-                    Ok((table, _)) => responder.respond(shown(table.settings())),
+                    Ok((table, _)) => responder.respond(view(table.settings())),
                     Err(_) => responder.reject(responses::unknown()),
                 });
                 self.backend.read(Read { stale: false, deadline: self.deadline, reply });
@@ -113,9 +113,9 @@ impl<R: Responder> Changing<R> {
 }
 
 /// Responds with the settings from a linearizable read.
-pub(super) fn show(backend: &Arc<dyn Backend>, shown: Shown, deadline: Ttl, responder: impl Responder) {
+pub(super) fn show(backend: &Arc<dyn Backend>, view: ViewFn, deadline: Ttl, responder: impl Responder) {
     let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
-        Ok((table, _)) => responder.respond(shown(table.settings())),
+        Ok((table, _)) => responder.respond(view(table.settings())),
         Err(why) => responder.respond(Done::Unavailable(why)),
     });
     backend.read(Read { stale: false, deadline, reply });

@@ -395,14 +395,14 @@ fn deadline_applies_to_proposal_and_response_timeout() {
     let bench = Bench::new();
     bench.fake.fall_silent();
     let call = Call::Claim(Claim { deadline_ms: Some(750), ..claim("a", "h1", 1) });
-    assert_eq!(patience(&call), Duration::from_millis(750) + GUARD_SLACK);
+    assert_eq!(response_timeout(&call), Duration::from_millis(750) + RESPONSE_SLACK);
     bench.service.submit(&Caller::anyone(), call, |_| {});
     assert_eq!(bench.fake.kept().pop().unwrap().deadline, Ttl::from_millis(750));
     let steps = vec![
         Step::Claim(claim("a", "h", 1)),
         Step::Release(Release { deadline_ms: Some(9_000), ..Release::default() }),
     ];
-    assert_eq!(patience(&Call::Bulk(steps)), Duration::from_millis(9_000) + GUARD_SLACK);
+    assert_eq!(response_timeout(&Call::Bulk(steps)), Duration::from_millis(9_000) + RESPONSE_SLACK);
     assert_eq!(unanswered(true).code, Code::Unknown);
     assert_eq!(unanswered(false).code, Code::Overloaded);
 }
@@ -421,7 +421,7 @@ fn unsupported_hello_names_the_supported_version() {
 #[test]
 fn bulk_timeout_follows_the_longest_step_deadline() {
     let step = |deadline_ms| Step::Claim(Claim { deadline_ms, ..claim("a", "h1", 1) });
-    let millis = |steps: Vec<Step>| (patience(&Call::Bulk(steps)) - GUARD_SLACK).as_millis();
+    let millis = |steps: Vec<Step>| (response_timeout(&Call::Bulk(steps)) - RESPONSE_SLACK).as_millis();
     assert_eq!(millis(vec![step(Some(100)), step(Some(300))]), 300);
     assert_eq!(millis(vec![step(Some(100)), step(None)]), u128::from(DEADLINE_DEFAULT.as_millis()));
     assert_eq!(millis(vec![step(Some(20_000)), step(None)]), 20_000);

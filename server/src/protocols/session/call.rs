@@ -8,7 +8,7 @@ use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, St
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
 use crate::protocols::json;
-use crate::service::{Done, Responder, Service, Waiting, patience};
+use crate::service::{Done, Responder, Service, Waiting, response_timeout};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
@@ -77,7 +77,7 @@ fn begin_call(
         call if call.has_effect() => Kind::Command { steps: 1 },
         _ => Kind::Read,
     };
-    let due = now + patience(&call);
+    let due = now + response_timeout(&call);
     let ticket = outbox.begin(id, kind, Some(due));
     let ticket = ticket.inspect_err(|problem| service.not_begun(caller, &call, problem))?;
     service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, ticket });
