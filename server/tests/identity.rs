@@ -11,7 +11,7 @@ use support::answer;
 use support::guarded::Guarded;
 
 /// One operation and scope, as an HTTP request and, if possible, as a session call.
-struct Ask {
+struct Case {
     verb: &'static str,
     namespace: Option<&'static str>,
     name: Option<&'static str>,
@@ -24,9 +24,9 @@ struct Ask {
 const REVOKE: &str = "POST /leases/revoke?model=8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11&lease=mysql";
 
 /// Every operation on every scope.
-fn asks() -> Vec<Ask> {
-    let mut asks = Vec::new();
-    let cluster = |verb, http: (&str, Option<Value>), session| Ask {
+fn cases() -> Vec<Case> {
+    let mut cases = Vec::new();
+    let cluster = |verb, http: (&str, Option<Value>), session| Case {
         verb,
         namespace: None,
         name: None,
@@ -37,7 +37,7 @@ fn asks() -> Vec<Ask> {
     let nobody = json!({"change": {"remove": {"ids": []}}});
     let same = json!({"change": {"namespace": "mine"}});
     let revoke = json!({"change": {"revoke": {"id": "0000000000000000"}}});
-    asks.extend([
+    cases.extend([
         cluster("members", ("GET /v1/members", None), Some(json!({"members": {}}))),
         cluster("change", ("POST /v1/members", Some(nobody.clone())), Some(json!({"members": nobody}))),
         cluster("tokens", ("GET /v1/tokens", None), Some(json!({"tokens": {}}))),
@@ -59,24 +59,24 @@ fn asks() -> Vec<Ask> {
                 body["namespace"] = namespace.into();
             }
             let (http, session) = ((format!("GET {path}{query}"), None), Some(json!({verb: body})));
-            asks.push(Ask { verb, namespace, name: None, holder: None, http, session });
+            cases.push(Case { verb, namespace, name: None, holder: None, http, session });
         }
     }
     for namespace in ["mine", "theirs"] {
         for name in ["mysql", "mysql/backup", "redis", "nothing"] {
-            asks.extend(of_one(namespace, name));
+            cases.extend(of_one(namespace, name));
         }
         for verb in ["history", "watch"] {
             let http = (format!("GET /v1/{verb}?namespace={namespace}"), None);
             let session = Some(json!({verb: {"namespace": namespace}}));
-            asks.push(Ask { verb, namespace: Some(namespace), name: None, holder: None, http, session });
+            cases.push(Case { verb, namespace: Some(namespace), name: None, holder: None, http, session });
         }
     }
-    asks
+    cases
 }
 
 /// Every operation on one lease.
-fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
+fn of_one(namespace: &'static str, name: &'static str) -> Vec<Case> {
     let of = json!({"namespace": namespace, "name": name});
     let with = |more: Value| {
         let mut body = of.clone();
@@ -86,10 +86,10 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
         body
     };
     let query = format!("namespace={namespace}&name={name}");
-    let mut asks = Vec::new();
+    let mut cases = Vec::new();
     let mut put = |verb, holder, http, call: &str, body: Value| {
         let session = Some(json!({call: body}));
-        asks.push(Ask { verb, namespace: Some(namespace), name: Some(name), holder, http, session });
+        cases.push(Case { verb, namespace: Some(namespace), name: Some(name), holder, http, session });
     };
     for holder in ["mysql/0", "mysql/1", "redis/0", "mysql"] {
         // The ttl is invalid, so an authorized claim fails too and changes nothing.
@@ -139,11 +139,11 @@ fn of_one(namespace: &'static str, name: &'static str) -> Vec<Ask> {
     );
     put("read", None, (format!("GET /v1/history?{query}"), None), "history", of.clone());
     put("read", None, (format!("GET /v1/watch?{query}"), None), "watch", of.clone());
-    asks
+    cases
 }
 
 /// The expected permissions.
-fn may(role: &str, scoped: bool, ask: &Ask) -> bool {
+fn may(role: &str, scoped: bool, ask: &Case) -> bool {
     let is_cluster = matches!(ask.verb, "members" | "change" | "tokens" | "backup" | "list-all");
     // A list without a namespace reads the principal's own.
     let narrowed = matches!(ask.verb, "list" | "count") && ask.namespace.is_none();
@@ -209,7 +209,7 @@ fn permission_test_covers_every_route_and_call() {
     let document: Value = serde_json::from_str(&server::openapi_json()).unwrap();
     let mut paths: BTreeSet<String> = WITHOUT_A_VERB.map(str::to_owned).into();
     let mut calls: BTreeSet<String> = CALLS_WITHOUT_A_VERB.map(str::to_owned).into();
-    for ask in asks() {
+    for ask in cases() {
         paths.insert(verb_of(&ask.http.0));
         calls.extend(ask.session.iter().flat_map(|call| call.as_object().unwrap().keys().cloned()));
     }
@@ -257,7 +257,7 @@ fn permissions_match_the_table_on_every_protocol() {
         let mut session = guarded.session(&token);
         // The denial of an operation must be identical for all leases.
         let mut said: BTreeMap<String, String> = BTreeMap::new();
-        for (id, ask) in (1..).zip(asks()) {
+        for (id, ask) in (1..).zip(cases()) {
             let should = may(role, scoped, &ask);
             let (line, body) = &ask.http;
             let what = format!("{role}, scoped {scoped}: {line} {body:?}");

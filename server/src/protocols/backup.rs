@@ -35,7 +35,7 @@ use crate::service::{Service, unanswered};
 const FROZEN_WITHIN: Duration = Duration::from_millis(5_500);
 
 /// A chunk of the backup, or the end marker.
-enum Sent {
+enum Chunk {
     Piece(Vec<u8>),
     End,
 }
@@ -96,11 +96,11 @@ async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
 }
 
 /// The client can no longer receive the backup.
-struct Gone;
+struct Disconnection;
 
-fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Sent) -> Result<(), Gone>) {
-    let given = frozen.give(of.0, of.1, |piece| send(Sent::Piece(piece)));
-    if given.and_then(|()| send(Sent::End)).is_err() {
+fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Chunk) -> Result<(), Disconnection>) {
+    let given = frozen.give(of.0, of.1, |piece| send(Chunk::Piece(piece)));
+    if given.and_then(|()| send(Chunk::End)).is_err() {
         tracing::warn!(revision = frozen.reading().revision.0, "a backup was aborted before it was complete");
     }
 }
@@ -108,24 +108,24 @@ fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Sent) -> Res
 async fn send(
     protocols: &RouterState,
     caller: &Caller,
-    pieces: &mpsc::Sender<Sent>,
-    sent: Sent,
-) -> Result<(), Gone> {
+    pieces: &mpsc::Sender<Chunk>,
+    sent: Chunk,
+) -> Result<(), Disconnection> {
     // Checked for each chunk, so that a revoked credential cannot complete a backup.
-    protocols.service.still(caller).map_err(|_| Gone)?;
+    protocols.service.still(caller).map_err(|_| Disconnection)?;
     let mut stop = protocols.stop.clone();
     tokio::select! {
-        sent = pieces.send_timeout(sent, protocols.times.stall_after) => sent.map_err(|_| Gone),
-        () = stopped(&mut stop) => Err(Gone),
+        sent = pieces.send_timeout(sent, protocols.times.stall_after) => sent.map_err(|_| Disconnection),
+        () = stopped(&mut stop) => Err(Disconnection),
     }
 }
 
-fn body(taken: mpsc::Receiver<Sent>) -> Body {
+fn body(taken: mpsc::Receiver<Chunk>) -> Body {
     Body::from_stream(stream::unfold(Some(taken), |taken| async {
         let mut taken = taken?;
         match taken.recv().await {
-            Some(Sent::Piece(piece)) => Some((Ok(Bytes::from(piece)), Some(taken))),
-            Some(Sent::End) => None,
+            Some(Chunk::Piece(piece)) => Some((Ok(Bytes::from(piece)), Some(taken))),
+            Some(Chunk::End) => None,
             None => Some((Err(io::Error::other("the backup was aborted")), None)),
         }
     }))

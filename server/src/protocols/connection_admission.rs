@@ -33,12 +33,12 @@ pub(crate) struct ConnectionAdmission {
     /// Set if the port uses TLS.
     pub(super) handshakes: Option<Arc<Handshakes>>,
     service: Arc<Service>,
-    silence: Silence,
+    keepalive: Keepalive,
 }
 
 /// TCP keepalive settings, which detect an unreachable client under any protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Silence {
+struct Keepalive {
     /// Idle time before the first probe.
     after: Duration,
     /// Interval between probes.
@@ -55,14 +55,14 @@ impl ConnectionAdmission {
         service: Arc<Service>,
         times: &Times,
     ) -> ConnectionAdmission {
-        ConnectionAdmission { gate, handshakes, service, silence: Silence::of(times) }
+        ConnectionAdmission { gate, handshakes, service, keepalive: Keepalive::of(times) }
     }
 
     /// Sets the socket options. A failure only delays the detection of a dead client, so the
     /// connection is served anyway.
     pub(super) fn tune(&self, stream: &TcpStream) {
         // A reply is one small packet, and must not wait for a full segment.
-        let tuned = stream.set_nodelay(true).and_then(|()| self.silence.set(stream));
+        let tuned = stream.set_nodelay(true).and_then(|()| self.keepalive.set(stream));
         if let Err(error) = tuned {
             tracing::debug!(%error, "could not set the socket options of a connection");
         }
@@ -76,12 +76,12 @@ impl ConnectionAdmission {
     }
 }
 
-impl Silence {
+impl Keepalive {
     /// These times are shorter than the session's idle timeout. That is safe because the kernel of
     /// a slow client still answers probes.
-    fn of(times: &Times) -> Silence {
+    fn of(times: &Times) -> Keepalive {
         let (after, every) = ((times.ping_every / 2).max(SECOND), (times.ping_every / 10).max(SECOND));
-        Silence { after, every, at_least: times.stall_after + every }
+        Keepalive { after, every, at_least: times.stall_after + every }
     }
 
     /// How long probes or data may stay unacknowledged before the connection is closed.
@@ -110,10 +110,10 @@ mod tests {
             going_for: SECOND,
         };
         let usual = times(Duration::from_secs(20));
-        assert_eq!(Silence::of(&usual).gone_after(), Duration::from_secs(16));
-        assert!(Silence::of(&usual).gone_after() < usual.dead_after);
-        assert_eq!(Silence::of(&times(Duration::from_millis(100))).gone_after(), Duration::from_secs(4));
+        assert_eq!(Keepalive::of(&usual).gone_after(), Duration::from_secs(16));
+        assert!(Keepalive::of(&usual).gone_after() < usual.dead_after);
+        assert_eq!(Keepalive::of(&times(Duration::from_millis(100))).gone_after(), Duration::from_secs(4));
         let patient = Times { stall_after: Duration::from_secs(60), ..usual };
-        assert_eq!(Silence::of(&patient).gone_after(), Duration::from_secs(62));
+        assert_eq!(Keepalive::of(&patient).gone_after(), Duration::from_secs(62));
     }
 }

@@ -25,7 +25,7 @@ use axum::response::Response;
 use lease::{Role, Ttl};
 
 use super::RouterState;
-use super::identify::{Arrived, is_for_anyone, known_here};
+use super::identify::{Arrived, authenticate_locally, is_public};
 use super::listen::Permit;
 use super::reply::problem;
 use crate::identity::Source;
@@ -38,7 +38,7 @@ pub(super) const EXTRA: usize = 32;
 /// stays open.
 pub(super) const WITHIN: Duration = Duration::from_secs(2);
 
-static TURNED_AWAY: Limited = Limited::new(Duration::from_secs(1));
+static REJECTION_LOG: Limited = Limited::new(Duration::from_secs(1));
 
 /// Middleware that rejects unprivileged requests on overflow connections.
 pub(super) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {
@@ -51,15 +51,15 @@ pub(super) async fn guard(State(protocols): State<RouterState>, request: Request
 fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
     let limit = request.extensions().get::<Arc<Permit>>()?.beyond()?;
     let is_operators = || {
-        let principal = known_here(&protocols.service, request);
+        let principal = authenticate_locally(&protocols.service, request);
         principal.is_some_and(|principal| {
             principal.source != Source::Unasked && matches!(principal.role, Role::Operator | Role::Auditor)
         })
     };
-    if is_for_anyone(request.uri().path()) || is_operators() {
+    if is_public(request.uri().path()) || is_operators() {
         return None;
     }
-    tell_full(request.extensions().get::<Arrived>().map(|arrived| arrived.peer), limit);
+    log_rejection(request.extensions().get::<Arrived>().map(|arrived| arrived.peer), limit);
     Some(full(limit))
 }
 
@@ -74,8 +74,8 @@ pub(super) fn full(limit: usize) -> Problem {
 }
 
 /// Logs a rejected connection.
-pub(super) fn tell_full(peer: Option<SocketAddr>, limit: usize) {
-    if let Some(held_back) = TURNED_AWAY.pass(Instant::now()) {
+pub(super) fn log_rejection(peer: Option<SocketAddr>, limit: usize) {
+    if let Some(held_back) = REJECTION_LOG.pass(Instant::now()) {
         let peer = peer.map(tracing::field::display);
         tracing::warn!(peer, limit, held_back, "rejected a connection: the connection limit is reached");
     }

@@ -43,7 +43,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// this lets started handshakes finish before the next ones begin.
 const SLOT_FOR: Duration = Duration::from_millis(50);
 /// How long a rejected client has to read the error.
-const FAREWELL: Duration = Duration::from_secs(1);
+const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 /// The first byte of every TLS connection: the content type of a handshake record.
 const RECORD_HANDSHAKE: u8 = 22;
 
@@ -52,7 +52,7 @@ static FAILED: Limited = Limited::new(Duration::from_secs(1));
 static SLOW: Limited = Limited::new(Duration::from_secs(1));
 
 /// A TLS connection. It is boxed because it is large and would be copied into each future.
-pub(super) type Secured = Box<Stream<TcpStream>>;
+pub(super) type TlsConnection = Box<Stream<TcpStream>>;
 
 /// The TLS configuration and handshake limits of the port.
 pub(crate) struct Handshakes {
@@ -67,7 +67,7 @@ pub(crate) struct Handshakes {
 #[derive(Clone, Copy)]
 enum Stage {
     Hello,
-    Place,
+    SourcePermit,
     Slot,
     Crypto,
 }
@@ -80,7 +80,7 @@ impl Handshakes {
 
     /// Performs the TLS handshake. On failure, sends the client an error if possible and closes the
     /// connection.
-    pub(super) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Secured> {
+    pub(super) async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<TlsConnection> {
         let mut stage = Stage::Hello;
         match timeout(self.within, self.steps(stream, peer, &mut stage)).await {
             Ok(secured) => secured,
@@ -91,7 +91,7 @@ impl Handshakes {
                         Stage::Hello => {
                             tracing::warn!(%peer, ?within, held_back, "closed a connection: timed out waiting for the TLS hello")
                         }
-                        Stage::Place => {
+                        Stage::SourcePermit => {
                             tracing::warn!(
                                 %peer, ?within, held_back,
                                 "closed a connection: its address is at the limit of \
@@ -116,17 +116,18 @@ impl Handshakes {
         }
     }
 
-    async fn steps(&self, stream: TcpStream, peer: SocketAddr, stage: &mut Stage) -> Option<Secured> {
+    async fn steps(&self, stream: TcpStream, peer: SocketAddr, stage: &mut Stage) -> Option<TlsConnection> {
         let mut first = [0];
         match stream.peek(&mut first).await {
             Ok(1..) if first[0] == RECORD_HANDSHAKE => {}
             Ok(1..) => {
-                tell_no_tls(peer);
+                log_no_tls(peer);
                 // Send an HTTP error only if the request looks like HTTP.
                 if first[0].is_ascii_uppercase() {
                     let message =
                         "this port speaks TLS: use https, and verify the member with the cluster's CA";
-                    farewell(stream, raw_problem(Problem::new(Code::BadRequest, message)).as_bytes()).await;
+                    send_and_close(stream, raw_problem(Problem::new(Code::BadRequest, message)).as_bytes())
+                        .await;
                 }
                 return None;
             }
@@ -135,15 +136,15 @@ impl Handshakes {
         let mut secured = match Stream::new(stream, self.config.get()) {
             Ok(stream) => Box::new(stream),
             Err(error) => {
-                tell_failed(peer, &std::io::Error::other(error));
+                log_failure(peer, &std::io::Error::other(error));
                 return None;
             }
         };
         if let Err(error) = secured.first_record().await {
-            tell_failed(peer, &error);
+            log_failure(peer, &error);
             return None;
         }
-        *stage = Stage::Place;
+        *stage = Stage::SourcePermit;
         // Unlike the slot, this permit is held for the whole handshake.
         let place = self.sources.enter(peer).await;
         *stage = Stage::Slot;
@@ -166,8 +167,8 @@ impl Handshakes {
         match done {
             Ok(()) => Some(secured),
             Err(error) => {
-                tell_failed(peer, &error);
-                farewell(secured.into_under(), b"").await;
+                log_failure(peer, &error);
+                send_and_close(secured.into_under(), b"").await;
                 None
             }
         }
@@ -176,7 +177,7 @@ impl Handshakes {
 
 /// Sends a final message and drains the socket. Closing with unread data would reset the connection
 /// before the client sees the message.
-pub(super) async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]) {
+pub(super) async fn send_and_close<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, words: &[u8]) {
     let goodbye = async {
         stream.write_all(words).await?;
         stream.shutdown().await?;
@@ -184,16 +185,16 @@ pub(super) async fn farewell<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, w
         tokio::io::copy(&mut most, &mut tokio::io::sink()).await
     };
     // The connection is closed either way.
-    let _ = timeout(FAREWELL, goodbye).await;
+    let _ = timeout(CLOSE_WITHIN, goodbye).await;
 }
 
-fn tell_no_tls(peer: SocketAddr) {
+fn log_no_tls(peer: SocketAddr) {
     if let Some(held_back) = NO_TLS.pass(Instant::now()) {
         tracing::warn!(%peer, held_back, "closed a connection that does not use TLS");
     }
 }
 
-fn tell_failed(peer: SocketAddr, error: &std::io::Error) {
+fn log_failure(peer: SocketAddr, error: &std::io::Error) {
     if let Some(held_back) = FAILED.pass(Instant::now()) {
         tracing::warn!(%peer, %error, held_back, "a TLS handshake failed");
     }

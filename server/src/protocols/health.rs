@@ -10,7 +10,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RouterState;
-use super::identify::known_here;
+use super::identify::authenticate_locally;
 use crate::identity::{Scope, Verb, authorize};
 
 /// The process is alive.
@@ -75,7 +75,7 @@ pub(super) async fn healthz() -> Response {
     )
 )]
 pub(super) async fn readyz(State(protocols): State<RouterState>, request: Request) -> Response {
-    let (service, caller) = (&protocols.service, known_here(&protocols.service, &request));
+    let (service, caller) = (&protocols.service, authenticate_locally(&protocols.service, &request));
     let status = service.status();
     match (why_not(service.is_stopping(), &status), caller) {
         (Some(why), caller) => {

@@ -89,7 +89,7 @@ pub(super) async fn release(asking: Asking, Body(release): Body<Release>) -> Res
 #[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct HowRead {
+pub(super) struct ReadOptions {
     /// Read this member's local state without contacting the leader. The result may be stale, but
     /// needs no quorum.
     #[serde(default)]
@@ -102,7 +102,7 @@ pub(super) struct HowRead {
     params(
         ("namespace" = String, Path, description = "The lease's namespace, percent-encoded"),
         ("name" = String, Path, description = "The lease's name, percent-encoded; slashes need no encoding"),
-        HowRead,
+        ReadOptions,
     ),
     responses(
         (status = 200, description = "The lease", body = Lease),
@@ -117,7 +117,7 @@ pub(super) async fn get(
     path: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Response {
-    let HowRead { stale } = match read_query(&uri) {
+    let ReadOptions { stale } = match read_query(&uri) {
         Ok(how) => how,
         Err(error) => return problem(error),
     };
@@ -224,13 +224,13 @@ async fn answer_when_due(
     };
     // If the client disconnects, this future is dropped. The guard then cancels the wait, which
     // would otherwise leak.
-    let waiting = GivenUp(waiting);
+    let waiting = CancelGuard(waiting);
     let mut stop = protocols.stop;
     let timeout = timeout.unwrap_or(Duration::from_nanos(WAIT_DEFAULT.as_nanos()));
     let mut receiver = receiver;
     let why = tokio::select! {
         biased;
-        done = &mut receiver => return reply(worded(done, false)),
+        done = &mut receiver => return reply(to_reply(done, false)),
         () = protocols.service.access_control.forgets(caller) => Some(unauthenticated()),
         () = stopped(&mut stop) => Some(stopping()),
         () = tokio::time::sleep(timeout) => None,
@@ -241,7 +241,7 @@ async fn answer_when_due(
     // A claim may already be in flight. Its outcome takes precedence over the reason for
     // cancelling.
     let answer = match tokio::time::timeout(TURN_SLACK, receiver).await {
-        Ok(done) => worded(done, true),
+        Ok(done) => to_reply(done, true),
         Err(_) => Reply::Error(unanswered(true)),
     };
     match (answer, why) {
@@ -252,9 +252,9 @@ async fn answer_when_due(
     }
 }
 
-struct GivenUp(Waiting);
+struct CancelGuard(Waiting);
 
-impl Drop for GivenUp {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
         self.0.cancel();
     }
@@ -433,14 +433,14 @@ pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -
     let (sender, receiver) = oneshot::channel();
     service.submit(caller, call, sender);
     match tokio::time::timeout(response_timeout, receiver).await {
-        Ok(done) => worded(done, is_command),
+        Ok(done) => to_reply(done, is_command),
         Err(_) => Reply::Error(unanswered(is_command)),
     }
 }
 
 /// Converts a result to a reply. A dropped sender means that the replica stopped without
 /// responding.
-fn worded(done: Result<Done, oneshot::error::RecvError>, is_command: bool) -> Reply {
+fn to_reply(done: Result<Done, oneshot::error::RecvError>, is_command: bool) -> Reply {
     match done {
         Ok(done) => done.reply(&mut rand::random),
         Err(_) => Reply::Error(unanswered(is_command)),

@@ -30,12 +30,12 @@ use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
 /// Paths that need no authentication. `/readyz` shows its details only to authenticated callers.
-const FOR_ANYONE: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
+const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/openapi.json"];
 const SCHEME: &str = "bearer ";
 /// How long a request with an unknown token waits for the cluster's first token to be installed.
 /// This is shorter than a client's timeout for one endpoint.
 const FIRST_TOKEN_WITHIN: Duration = Duration::from_millis(1_500);
-const FIRST_TOKEN_LOOK: Duration = Duration::from_millis(20);
+const FIRST_TOKEN_POLL: Duration = Duration::from_millis(20);
 
 /// Facts about the connection of a request.
 #[derive(Clone, Debug)]
@@ -43,12 +43,12 @@ pub(crate) struct Arrived {
     /// The client's address.
     pub(crate) peer: SocketAddr,
     /// The client certificate, if one was presented.
-    pub(crate) presented: Option<Arc<Presented>>,
+    pub(crate) presented: Option<Arc<ClientCertificate>>,
 }
 
 /// The relevant fields of a client certificate.
 #[derive(Debug)]
-pub(crate) struct Presented {
+pub(crate) struct ClientCertificate {
     /// The identity in the certificate, if it has one.
     pub(crate) name: Option<Name>,
     /// The last second of its validity, in Unix time.
@@ -81,7 +81,7 @@ pub(super) async fn identify(
     let peer = arrived.as_ref().map(|arrived| arrived.peer);
     let presented = arrived.and_then(|arrived| arrived.presented);
     // Public paths skip authentication, so that they never cause a read barrier.
-    let known = match is_for_anyone(request.uri().path()) {
+    let known = match is_public(request.uri().path()) {
         true => return next.run(request).await,
         false => known(&protocols.service, request.headers(), peer, presented.as_deref()).await,
     };
@@ -110,12 +110,12 @@ pub(super) async fn identify(
 }
 
 /// Whether a path needs no authentication.
-pub(super) fn is_for_anyone(path: &str) -> bool {
-    FOR_ANYONE.contains(&path)
+pub(super) fn is_public(path: &str) -> bool {
+    PUBLIC_PATHS.contains(&path)
 }
 
 /// Authenticates a request from local state only, without a read barrier for an unknown token.
-pub(super) fn known_here(service: &Service, request: &Request) -> Option<Arc<Principal>> {
+pub(super) fn authenticate_locally(service: &Service, request: &Request) -> Option<Arc<Principal>> {
     if service.access_control.is_open() {
         return Some(Principal::anyone());
     }
@@ -140,7 +140,7 @@ async fn known(
     service: &Service,
     headers: &HeaderMap,
     peer: Option<SocketAddr>,
-    presented: Option<&Presented>,
+    presented: Option<&ClientCertificate>,
 ) -> Result<Arc<Principal>, Stranger> {
     if service.access_control.is_open() {
         return Ok(Principal::anyone());
@@ -181,14 +181,14 @@ pub(super) async fn by_token(
         match () {
             () if passed && !waits => return service.authenticate(token).map_err(Stranger::Unknown),
             () if Instant::now() > until || !waits => return Err(Stranger::NotYet),
-            () => tokio::time::sleep(FIRST_TOKEN_LOOK).await,
+            () => tokio::time::sleep(FIRST_TOKEN_POLL).await,
         }
     }
 }
 
 /// The principal of a client certificate. The certificate was verified in the handshake, but may
 /// have expired since.
-fn by_certificate(service: &Service, presented: &Presented) -> Result<Arc<Principal>, Unknown> {
+fn by_certificate(service: &Service, presented: &ClientCertificate) -> Result<Arc<Principal>, Unknown> {
     let until = presented.until;
     if u64::try_from(wall_seconds()).is_ok_and(|now| now > until) {
         return Err(Unknown::CertificateExpired);

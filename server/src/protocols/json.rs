@@ -36,11 +36,11 @@ pub(crate) fn read_text<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
 /// Extracts the call id from an otherwise invalid frame, if possible.
 pub(crate) fn call_id(text: &str) -> Option<u64> {
     #[derive(Deserialize)]
-    struct Numbered {
+    struct FrameId {
         id: u64,
     }
     check_depth(text).and_then(|()| check_object(text)).ok()?;
-    serde_json::from_str::<Numbered>(text).ok().map(|numbered| numbered.id)
+    serde_json::from_str::<FrameId>(text).ok().map(|frame| frame.id)
 }
 
 fn explain<T: DeserializeOwned>(text: &str) -> Problem {
@@ -51,7 +51,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
         Ok(_) => {
             let why =
                 json.end().map_or_else(|error| error.to_string(), |()| "it could not be read".to_owned());
-            let why = worded(&clean(&why), "");
+            let why = in_json_terms(&clean(&why), "");
             return Problem::new(Code::BadRequest, format!("{why}: send one JSON object"));
         }
     };
@@ -63,7 +63,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
         "call" if why.starts_with("unknown variant") => Code::NotFound,
         _ => Code::BadRequest,
     };
-    let why = worded(&clean(&why), &path);
+    let why = in_json_terms(&clean(&why), &path);
     let mut message = if path.is_empty() { why.clone() } else { format!("{path}: {why}") };
     if let Some(bounds) = path.rsplit('.').next().and_then(bounds).filter(|_| why.starts_with("invalid")) {
         message = format!("{message}: {bounds}");
@@ -77,7 +77,7 @@ fn explain<T: DeserializeOwned>(text: &str) -> Problem {
 }
 
 /// Rewrites a serde error in terms of JSON instead of Rust types.
-fn worded(why: &str, path: &str) -> String {
+fn in_json_terms(why: &str, path: &str) -> String {
     let (what, place) = match why.rsplit_once(" at line ") {
         Some((what, place)) => (what, format!(" (line {})", place.replacen(" column ", ", column ", 1))),
         None => (why, String::new()),

@@ -16,9 +16,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::connection_admission::ConnectionAdmission;
-use super::extra::{self, EXTRA, full, tell_full};
-use super::handshake::{Secured, farewell};
-use super::identify::{Arrived, Presented};
+use super::extra::{self, EXTRA, full, log_rejection};
+use super::handshake::{TlsConnection, send_and_close};
+use super::identify::{Arrived, ClientCertificate};
 use super::reply::raw_problem;
 use crate::admission::Gate;
 pub(crate) use crate::admission::Permit;
@@ -35,9 +35,9 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Maximum number of connections that are being sent a rejection.
-const TURNED_AWAY_MAX: usize = 128;
+const REJECTIONS_MAX: usize = 128;
 
-static DOORSTEP: OnceLock<Arc<Gate>> = OnceLock::new();
+static REJECTIONS: OnceLock<Arc<Gate>> = OnceLock::new();
 static NO_HTTP: Limited = Limited::new(Duration::from_secs(1));
 static NOT_ACCEPTED: Limited = Limited::new(Duration::from_secs(1));
 
@@ -74,7 +74,7 @@ pub(crate) async fn accept(
                     .enter()
                     .or_else(|| connection_admission.gate.enter_extra(EXTRA))
                 else {
-                    turn_away(
+                    reject(
                         stream,
                         peer,
                         connection_admission.gate.limit(),
@@ -136,10 +136,10 @@ struct Connection {
 }
 
 /// Parses the client certificate, if there is one.
-fn presented(stream: &Secured) -> Option<Arc<Presented>> {
+fn presented(stream: &TlsConnection) -> Option<Arc<ClientCertificate>> {
     let leaf = Leaf::read(stream.presented()?).ok();
     let until = leaf.as_ref().and_then(|leaf| u64::try_from(leaf.until).ok()).unwrap_or_default();
-    Some(Arc::new(Presented { name: leaf.and_then(|leaf| leaf.name()), until }))
+    Some(Arc::new(ClientCertificate { name: leaf.and_then(|leaf| leaf.name()), until }))
 }
 
 impl hyper::service::Service<hyper::Request<Incoming>> for Connection {
@@ -189,16 +189,16 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
 
 /// Rejects a connection when the overflow permits are used up too. A plain connection gets a 503
 /// with a retry time. A TLS connection is just closed, because a response would cost a handshake.
-fn turn_away(stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
-    tell_full(Some(peer), limit);
+fn reject(stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
+    log_rejection(Some(peer), limit);
     if is_tls {
         return;
     }
     let answer = raw_problem(full(limit));
     // Beyond this limit, close without a response: rejections must not exhaust resources.
-    let Some(place) = DOORSTEP.get_or_init(|| Gate::new(TURNED_AWAY_MAX)).enter() else { return };
+    let Some(place) = REJECTIONS.get_or_init(|| Gate::new(REJECTIONS_MAX)).enter() else { return };
     tokio::spawn(async move {
-        farewell(stream, answer.as_bytes()).await;
+        send_and_close(stream, answer.as_bytes()).await;
         drop(place);
     });
 }

@@ -5,12 +5,12 @@ use axum::http::Uri;
 use axum::response::Response;
 
 use super::body::Body;
-use super::http::{HowRead, answer, answer_query};
+use super::http::{ReadOptions, answer, answer_query};
 use super::identify::Asking;
 
 /// List the members as the leader sees them. With `stale`, return this member's local view.
 #[utoipa::path(
-    get, path = "/v1/members", tag = "member", params(HowRead),
+    get, path = "/v1/members", tag = "member", params(ReadOptions),
     responses(
         (status = 200, description = "By id", body = Members),
         (status = 400, description = "`bad_request`", body = ErrorBody),
@@ -20,7 +20,7 @@ use super::identify::Asking;
     )
 )]
 pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
-    let call = |HowRead { stale }| Call::Members(ChangeMembers { stale, ..ChangeMembers::default() });
+    let call = |ReadOptions { stale }| Call::Members(ChangeMembers { stale, ..ChangeMembers::default() });
     answer_query(&asking, &uri, call).await
 }
 

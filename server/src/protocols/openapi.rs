@@ -32,11 +32,11 @@ use super::{backup, health, http, introspection, members, session, tokens, watch
         (name = "member", description = "Member status"),
     ),
 )]
-struct Described;
+struct ApiDocument;
 
 /// The OpenAPI document, as served and as stored in docs/openapi.json.
 pub fn openapi_json() -> String {
-    let mut json = Described::openapi().to_pretty_json().unwrap_or_else(|error| {
+    let mut json = ApiDocument::openapi().to_pretty_json().unwrap_or_else(|error| {
         debug_assert!(false, "the document is always JSON: {error}");
         format!("{{\"error\": \"{error}\"}}")
     });

@@ -15,19 +15,19 @@ use crate::service::fake::Fake;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-struct Mute {
+struct SilentServer {
     _runtime: Runtime,
     _stop: tokio::sync::watch::Sender<bool>,
     address: SocketAddr,
     fake: Arc<Fake>,
 }
 
-impl Mute {
-    fn start() -> Mute {
-        Mute::behind(AccessControl::open(7))
+impl SilentServer {
+    fn start() -> SilentServer {
+        SilentServer::behind(AccessControl::open(7))
     }
 
-    fn behind(access_control: AccessControl) -> Mute {
+    fn behind(access_control: AccessControl) -> SilentServer {
         let fake = Arc::new(Fake::new());
         fake.fall_silent();
         let (stop, stopping) = tokio::sync::watch::channel(false);
@@ -57,7 +57,7 @@ impl Mute {
             connection_admission,
             stopping,
         ));
-        Mute { _runtime: runtime, _stop: stop, address, fake }
+        SilentServer { _runtime: runtime, _stop: stop, address, fake }
     }
 
     fn connect(&self) -> TcpStream {
@@ -79,7 +79,7 @@ impl Mute {
 fn unauthenticated_readiness_probe_omits_the_reason() {
     let get = "GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     for (is_open, expected) in [(false, "{\"ready\":false}"), (true, "\"no_leader\"")] {
-        let answer = Mute::behind(AccessControl::new(7, is_open, None)).http(get);
+        let answer = SilentServer::behind(AccessControl::new(7, is_open, None)).http(get);
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains(expected), "{answer}");
         assert!(answer.contains("retry-after: "), "{answer}");
     }
@@ -87,25 +87,25 @@ fn unauthenticated_readiness_probe_omits_the_reason() {
 
 #[test]
 fn unanswered_http_command_is_unknown() {
-    let mute = Mute::start();
+    let server = SilentServer::start();
     let body = r#"{"name":"a","holder":"h","deadline_ms":1}"#;
     let head = "POST /v1/claim HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json\r\n";
-    let answer = mute.http(&format!("{head}content-length: {}\r\n\r\n{body}", body.len()));
+    let answer = server.http(&format!("{head}content-length: {}\r\n\r\n{body}", body.len()));
     assert!(answer.starts_with("HTTP/1.1 504") && answer.contains("\"code\":\"unknown\""), "{answer}");
-    let answer = mute.http("GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
+    let answer = server.http("GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
     assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("not ready: no leader"), "{answer}");
 }
 
 #[test]
 fn unanswered_session_command_is_unknown_and_late_result_is_dropped() {
-    let mute = Mute::start();
-    let url = format!("ws://{}/v1/session", mute.address);
-    let (mut session, _) = tungstenite::client::client(url, mute.connect()).unwrap();
+    let server = SilentServer::start();
+    let url = format!("ws://{}/v1/session", server.address);
+    let (mut session, _) = tungstenite::client::client(url, server.connect()).unwrap();
     let claim = r#"{"id":1,"call":{"claim":{"name":"a","holder":"h","deadline_ms":1}}}"#;
     session.send(Message::text(claim)).unwrap();
     let answer = text(session.read().unwrap());
     assert!(answer.starts_with(r#"{"id":1,"reply":{"error":{"code":"unknown""#), "{answer}");
-    for proposal in mute.fake.kept() {
+    for proposal in server.fake.kept() {
         (proposal.reply)(replica::Answer::Unknown);
     }
     session.send(Message::text(r#"{"id":2,"call":{"hello":{"version":1,"agent":"t"}}}"#)).unwrap();

@@ -63,7 +63,7 @@ pub(super) async fn watch(
         read_query::<Watch>(&uri).and_then(|watch| Ok(Watch { after: after(&watch, &headers)?, ..watch }));
     match asked {
         Ok(watch) => match begin(&protocols, &asking.caller, &watch).await {
-            Ok(seen) => Sse::new(seen).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)).into_response(),
+            Ok(events) => Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)).into_response(),
             Err(error) => problem(error),
         },
         Err(error) => problem(error),
@@ -104,7 +104,7 @@ async fn begin(
         },
         Ok(Err(_)) | Err(_) => return Err(unanswered(false)),
     }
-    let seen = Seen {
+    let events = EventStream {
         watching: Some(watching),
         service: Arc::clone(&protocols.service),
         caller: Arc::clone(caller),
@@ -113,11 +113,11 @@ async fn begin(
         more: true,
         stop: protocols.stop.clone(),
     };
-    Ok(stream::unfold(seen, |mut seen| async { Some((Ok(seen.next().await?), seen)) }))
+    Ok(stream::unfold(events, |mut events| async { Some((Ok(events.next().await?), events)) }))
 }
 
 /// The state of an event stream, including the events that are pulled but not yet sent.
-struct Seen {
+struct EventStream {
     /// `None` after the watch has ended.
     watching: Option<Watching>,
     service: Arc<Service>,
@@ -128,12 +128,12 @@ struct Seen {
     stop: tokio::sync::watch::Receiver<bool>,
 }
 
-impl Seen {
+impl EventStream {
     /// The next event, or `None` after the final error event.
     async fn next(&mut self) -> Option<sse::Event> {
         loop {
             if let Some(event) = self.pulled.pop_front() {
-                return Some(written(&event));
+                return Some(to_sse(&event));
             }
             // Stop here, or the final error event would repeat endlessly.
             self.watching.as_ref()?;
@@ -142,11 +142,11 @@ impl Seen {
                     () = self.woken.notified() => {}
                     () = stopped(&mut self.stop) => {
                         self.watching = None;
-                        return Some(ended(&stopping()));
+                        return Some(error_event(&stopping()));
                     }
                     () = self.service.access_control.forgets(&self.caller) => {
                         self.watching = None;
-                        return Some(ended(&unauthenticated()));
+                        return Some(error_event(&unauthenticated()));
                     }
                 }
             }
@@ -157,14 +157,14 @@ impl Seen {
                 }
                 Err(error) => {
                     self.watching = None;
-                    return Some(ended(&error));
+                    return Some(error_event(&error));
                 }
             }
         }
     }
 }
 
-fn written(event: &Event) -> sse::Event {
+fn to_sse(event: &Event) -> sse::Event {
     let name = match &event.what {
         What::Granted(_) => "granted",
         What::Confirmed(_) => "confirmed",
@@ -177,7 +177,7 @@ fn written(event: &Event) -> sse::Event {
     sse::Event::default().id(event.revision.to_string()).event(name).data(json(event))
 }
 
-fn ended(error: &Problem) -> sse::Event {
+fn error_event(error: &Problem) -> sse::Event {
     sse::Event::default().event("error").data(json(error))
 }
 

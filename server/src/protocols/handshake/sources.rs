@@ -17,23 +17,23 @@ use crate::identity::source_of;
 pub(super) struct Sources {
     /// Maximum concurrent handshakes per source.
     each: usize,
-    known: Mutex<BTreeMap<IpAddr, Known>>,
+    known: Mutex<BTreeMap<IpAddr, SourceState>>,
 }
 
 #[derive(Debug)]
-struct Known {
-    turns: Arc<Semaphore>,
+struct SourceState {
+    semaphore: Arc<Semaphore>,
     /// Handshakes that hold or wait for a permit.
     count: usize,
 }
 
 /// A permit for one handshake, released on drop.
 #[derive(Debug)]
-pub(super) struct Place<'a> {
+pub(super) struct SourcePermit<'a> {
     sources: &'a Sources,
     source: IpAddr,
     /// `None` while waiting.
-    turn: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Sources {
@@ -42,39 +42,39 @@ impl Sources {
     }
 
     /// Waits for a permit of the peer's source.
-    pub(super) async fn enter(&self, peer: SocketAddr) -> Place<'_> {
-        let (mut place, turns) = self.come(source_of(peer));
+    pub(super) async fn enter(&self, peer: SocketAddr) -> SourcePermit<'_> {
+        let (mut place, semaphore) = self.register(source_of(peer));
         // This cannot fail, because the semaphore is never closed.
-        place.turn = turns.acquire_owned().await.ok();
+        place.permit = semaphore.acquire_owned().await.ok();
         place
     }
 
-    fn come(&self, source: IpAddr) -> (Place<'_>, Arc<Semaphore>) {
+    fn register(&self, source: IpAddr) -> (SourcePermit<'_>, Arc<Semaphore>) {
         let mut known = self.known();
-        let new = || Known { turns: Arc::new(Semaphore::new(self.each)), count: 0 };
-        let of_it = known.entry(source).or_insert_with(new);
-        of_it.count += 1;
-        (Place { sources: self, source, turn: None }, Arc::clone(&of_it.turns))
+        let new = || SourceState { semaphore: Arc::new(Semaphore::new(self.each)), count: 0 };
+        let state = known.entry(source).or_insert_with(new);
+        state.count += 1;
+        (SourcePermit { sources: self, source, permit: None }, Arc::clone(&state.semaphore))
     }
 
     /// The number of handshakes that hold or wait for a permit.
     #[cfg(test)]
     pub(super) fn count(&self) -> usize {
-        self.known().values().map(|of_it| of_it.count).sum()
+        self.known().values().map(|state| state.count).sum()
     }
 
-    fn known(&self) -> MutexGuard<'_, BTreeMap<IpAddr, Known>> {
+    fn known(&self) -> MutexGuard<'_, BTreeMap<IpAddr, SourceState>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for SourcePermit<'_> {
     fn drop(&mut self) {
         let mut known = self.sources.known();
-        drop(self.turn.take());
-        if let Some(of_it) = known.get_mut(&self.source) {
-            of_it.count -= 1;
-            if of_it.count == 0 {
+        drop(self.permit.take());
+        if let Some(state) = known.get_mut(&self.source) {
+            state.count -= 1;
+            if state.count == 0 {
                 known.remove(&self.source);
             }
         }

@@ -47,7 +47,7 @@ pub(crate) struct Outbox(Mutex<Inner>);
 struct Inner {
     /// In-flight calls, sorted by id. Clients count ids up, so insertions and removals are near the
     /// ends.
-    flights: VecDeque<Flight>,
+    flights: VecDeque<PendingCall>,
     /// Results that await sending, with their call ids.
     finished: VecDeque<(u64, Done)>,
     /// The number of waits and acquires in `flights`.
@@ -71,11 +71,11 @@ struct Watch {
     is_ready: bool,
 }
 
-struct Flight {
+struct PendingCall {
     id: u64,
     ticket: u64,
     due: Option<Instant>,
-    what: What,
+    what: CallState,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -85,7 +85,7 @@ enum CallKind {
     Watch,
 }
 
-enum What {
+enum CallState {
     Call { kind: CallKind, steps: u32 },
     Wait(Option<Box<Waiting>>),
 }
@@ -107,7 +107,7 @@ pub(super) enum Kind {
 }
 
 /// A call that missed its deadline.
-pub(super) struct Overdue {
+pub(super) struct OverdueCall {
     /// The call's id.
     pub(super) id: u64,
     /// The call's state at the deadline.
@@ -165,12 +165,12 @@ impl Outbox {
         inner.tickets += 1;
         let ticket = inner.tickets;
         let what = match kind {
-            Kind::Wait => What::Wait(None),
-            Kind::Read => What::Call { kind: CallKind::Read, steps: 0 },
-            Kind::Watch => What::Call { kind: CallKind::Watch, steps: 0 },
-            Kind::Command { steps } => What::Call { kind: CallKind::Command, steps: steps as u32 },
+            Kind::Wait => CallState::Wait(None),
+            Kind::Read => CallState::Call { kind: CallKind::Read, steps: 0 },
+            Kind::Watch => CallState::Call { kind: CallKind::Watch, steps: 0 },
+            Kind::Command { steps } => CallState::Call { kind: CallKind::Command, steps: steps as u32 },
         };
-        inner.flights.insert(at, Flight { id, ticket, due, what });
+        inner.flights.insert(at, PendingCall { id, ticket, due, what });
         Ok(ticket)
     }
 
@@ -179,7 +179,7 @@ impl Outbox {
         let mut inner = self.inner();
         if let Some(flight) = inner.find(id, ticket).and_then(|at| inner.flights.get_mut(at)) {
             flight.due = due;
-            flight.what = What::Wait(Some(Box::new(waiting)));
+            flight.what = CallState::Wait(Some(Box::new(waiting)));
         }
     }
 
@@ -202,10 +202,10 @@ impl Outbox {
         let mut inner = self.inner();
         let at = inner.flights.binary_search_by_key(&id, |flight| flight.id).ok()?;
         match inner.flights.get(at)?.what {
-            What::Call { .. } => None,
-            What::Wait(_) => match inner.take(at)?.what {
-                What::Wait(waiting) => Some(waiting),
-                What::Call { .. } => None,
+            CallState::Call { .. } => None,
+            CallState::Wait(_) => match inner.take(at)?.what {
+                CallState::Wait(waiting) => Some(waiting),
+                CallState::Call { .. } => None,
             },
         }
     }
@@ -276,7 +276,7 @@ impl Outbox {
         let mut inner = self.inner();
         let mut given_up = Vec::new();
         for flight in &mut inner.flights {
-            if let What::Wait(waiting) = &mut flight.what
+            if let CallState::Wait(waiting) = &mut flight.what
                 && let Some(waiting) = waiting.take_if(|waiting| waiting.is_acquire())
             {
                 flight.due = Some(due);
@@ -293,7 +293,7 @@ impl Outbox {
         let mut left = VecDeque::new();
         for flight in std::mem::take(&mut inner.flights) {
             match flight.what {
-                What::Wait(Some(waiting)) => waits.push((flight.id, waiting)),
+                CallState::Wait(Some(waiting)) => waits.push((flight.id, waiting)),
                 _ => left.push_back(flight),
             }
         }
@@ -313,9 +313,9 @@ impl Outbox {
     }
 
     /// Removes the calls that are overdue at `now`. Also returns the next deadline.
-    pub(super) fn overdue(&self, now: Instant) -> (Vec<Overdue>, Option<Instant>) {
+    pub(super) fn overdue(&self, now: Instant) -> (Vec<OverdueCall>, Option<Instant>) {
         let mut inner = self.inner();
-        let is_over = |flight: &Flight| flight.due.is_some_and(|due| due <= now);
+        let is_over = |flight: &PendingCall| flight.due.is_some_and(|due| due <= now);
         let mut over = Vec::new();
         let mut at = 0;
         while at < inner.flights.len() {
@@ -324,19 +324,21 @@ impl Outbox {
                 continue;
             }
             if let Some(flight) = inner.flights.get_mut(at)
-                && let What::Wait(waiting) = &mut flight.what
+                && let CallState::Wait(waiting) = &mut flight.what
                 && let Some(waiting) = waiting.take_if(|waiting| waiting.is_acquire())
             {
                 flight.due = Some(now + TURN_SLACK);
-                over.push(Overdue { id: flight.id, what: Unanswered::Wait(waiting) });
+                over.push(OverdueCall { id: flight.id, what: Unanswered::Wait(waiting) });
                 at += 1;
             } else if let Some(flight) = inner.take(at) {
                 let what = match flight.what {
-                    What::Call { kind, .. } => Unanswered::Call { is_command: kind == CallKind::Command },
-                    What::Wait(Some(waiting)) => Unanswered::Wait(waiting),
-                    What::Wait(None) => Unanswered::GivenUp,
+                    CallState::Call { kind, .. } => {
+                        Unanswered::Call { is_command: kind == CallKind::Command }
+                    }
+                    CallState::Wait(Some(waiting)) => Unanswered::Wait(waiting),
+                    CallState::Wait(None) => Unanswered::GivenUp,
                 };
-                over.push(Overdue { id: flight.id, what });
+                over.push(OverdueCall { id: flight.id, what });
             }
         }
         (over, inner.flights.iter().filter_map(|flight| flight.due).min())
@@ -345,7 +347,7 @@ impl Outbox {
     /// Whether only active waits remain and all results have been taken.
     pub(super) fn is_idle(&self) -> bool {
         let inner = self.inner();
-        let waits = |flight: &Flight| matches!(flight.what, What::Wait(Some(_)));
+        let waits = |flight: &PendingCall| matches!(flight.what, CallState::Wait(Some(_)));
         inner.finished.is_empty() && inner.flights.iter().all(waits)
     }
 
@@ -378,25 +380,25 @@ impl Inner {
     fn admit(&mut self, kind: Kind) -> Result<(), Problem> {
         let calls = self.flights.len() - self.waits;
         match kind {
-            Kind::Wait if self.waits >= SESSION_WAITS_MAX => Err(crowded("waits", SESSION_WAITS_MAX)),
+            Kind::Wait if self.waits >= SESSION_WAITS_MAX => Err(quota_exceeded("waits", SESSION_WAITS_MAX)),
             Kind::Wait => {
                 self.waits += 1;
                 Ok(())
             }
             Kind::Read | Kind::Watch | Kind::Command { .. } if calls >= SESSION_CALLS_MAX => {
-                Err(crowded("calls", SESSION_CALLS_MAX))
+                Err(quota_exceeded("calls", SESSION_CALLS_MAX))
             }
-            Kind::Read if self.reads >= SESSION_READS_MAX => Err(crowded("reads", SESSION_READS_MAX)),
+            Kind::Read if self.reads >= SESSION_READS_MAX => Err(quota_exceeded("reads", SESSION_READS_MAX)),
             Kind::Read => {
                 self.reads += 1;
                 Ok(())
             }
             Kind::Watch if self.watches.len() >= SESSION_WATCHES_MAX => {
-                Err(crowded("watches", SESSION_WATCHES_MAX))
+                Err(quota_exceeded("watches", SESSION_WATCHES_MAX))
             }
             Kind::Watch => Ok(()),
             Kind::Command { steps } if self.steps + steps > SESSION_STEPS_MAX => {
-                Err(crowded("steps", SESSION_STEPS_MAX))
+                Err(quota_exceeded("steps", SESSION_STEPS_MAX))
             }
             Kind::Command { steps } => {
                 self.steps += steps;
@@ -416,14 +418,14 @@ impl Inner {
         }
     }
 
-    fn take(&mut self, at: usize) -> Option<Flight> {
+    fn take(&mut self, at: usize) -> Option<PendingCall> {
         let flight = self.flights.remove(at)?;
         match flight.what {
-            What::Call { steps, kind } => {
+            CallState::Call { steps, kind } => {
                 self.steps -= steps as usize;
                 self.reads -= usize::from(kind == CallKind::Read);
             }
-            What::Wait(_) => self.waits -= 1,
+            CallState::Wait(_) => self.waits -= 1,
         }
         if self.flights.is_empty() && self.flights.capacity() > KEPT_CAPACITY {
             self.flights.shrink_to(0);
@@ -433,7 +435,7 @@ impl Inner {
 }
 
 /// The error for an exceeded session quota.
-fn crowded(what: &str, limit: usize) -> Problem {
+fn quota_exceeded(what: &str, limit: usize) -> Problem {
     let message = format!(
         "this session is at its limit of {limit} {what} in flight. Nothing was done; wait for some \
              responses, then retry"

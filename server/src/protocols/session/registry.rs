@@ -46,22 +46,26 @@ impl Registry {
     }
 
     /// Registers a session. If a notice for new sessions is set, delivers it at once.
-    pub(in crate::protocols) fn join(self: &Arc<Self>, told: Arc<dyn Told>, caller: &Arc<Caller>) -> Place {
+    pub(in crate::protocols) fn join(
+        self: &Arc<Self>,
+        session: Arc<dyn Told>,
+        caller: &Arc<Caller>,
+    ) -> Place {
         let mut sessions = self.sessions();
         let number = sessions.next;
         sessions.next += 1;
         if let Some(going) = &sessions.going {
-            told.go(going);
+            session.go(going);
         }
-        sessions.live.insert(number, (told, Arc::clone(caller)));
+        sessions.live.insert(number, (session, Arc::clone(caller)));
         Place { registry: Arc::clone(self), number }
     }
 
     /// Sends `going` to all open sessions, and `newcomers` to each session that opens later.
     pub(crate) fn go(&self, going: &Going, newcomers: Going) {
         let mut sessions = self.sessions();
-        for (told, _) in sessions.live.values() {
-            told.go(going);
+        for (session, _) in sessions.live.values() {
+            session.go(going);
         }
         // The notice of a stopping member is never replaced.
         if !matches!(sessions.going, Some(Going::Must(_))) {
@@ -71,15 +75,15 @@ impl Registry {
 
     /// Sends `going` to the sessions of the callers that match `is_over`.
     pub(crate) fn end_where(&self, going: &Going, is_over: impl Fn(&Caller) -> bool) {
-        for (told, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
-            told.go(going);
+        for (session, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
+            session.go(going);
         }
     }
 
     /// Clears the notice for new sessions if it equals the given one.
-    pub(crate) fn stay(&self, told: &Going) {
+    pub(crate) fn stay(&self, notice: &Going) {
         let mut sessions = self.sessions();
-        sessions.going.take_if(|going| going == told);
+        sessions.going.take_if(|going| going == notice);
     }
 
     /// The number of open sessions.
