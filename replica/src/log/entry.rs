@@ -151,9 +151,7 @@ pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> Parsed {
         return Parsed::Wrong("the record's end mark is wrong");
     }
     let wrong = u32_at(header, 24) != crc32c::crc32c(&bytes[body..mark]);
-    #[cfg(planted)]
-    let wrong = wrong && !lease::planted::is(lease::planted::Bug::LogChecksumIgnored);
-    if wrong {
+    if wrong && !lease::planted!(LogChecksumIgnored) {
         return Parsed::Wrong("the record's body does not match its checksum");
     }
     if u16_at(header, 6) != group {

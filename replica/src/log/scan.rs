@@ -210,9 +210,7 @@ impl Segment<'_> {
             Nature::Short => written,
             Nature::Wrong { beyond } => beyond,
         };
-        let later = self.batch_from(beyond);
-        #[cfg(planted)]
-        let later = later.filter(|_| !lease::planted::is(lease::planted::Bug::DamageTakenForTorn));
+        let later = self.batch_from(beyond).filter(|_| !lease::planted!(DamageTakenForTorn));
         if let Some(later) = later {
             return damaged(format!(
                 "{}, and batch {} at byte {} proves that these bytes were synced",
@@ -220,9 +218,8 @@ impl Segment<'_> {
             ));
         }
         let nothing_in_it = written <= start + BATCH_HEADER_BYTES || self.only_checkpoint(start, written);
-        let torn = nothing_in_it || matches!(fault.nature, Nature::Short);
-        #[cfg(planted)]
-        let torn = torn || lease::planted::is(lease::planted::Bug::DamageTakenForTorn);
+        let torn =
+            nothing_in_it || matches!(fault.nature, Nature::Short) || lease::planted!(DamageTakenForTorn);
         End::Cut {
             kind: if torn { CutKind::Torn } else { CutKind::Unprovable },
             what: fault.what,

@@ -231,10 +231,7 @@ impl Chunks<'_> {
         }
         let checksum = self.reader.number()?;
         let section = self.reader.take(length)?;
-        let wrong = crc32c::crc32c(&section) != checksum;
-        #[cfg(planted)]
-        let wrong = wrong && !lease::planted::is(lease::planted::Bug::SnapshotChecksumIgnored);
-        if wrong {
+        if crc32c::crc32c(&section) != checksum && !lease::planted!(SnapshotChecksumIgnored) {
             return Err(self.reader.damaged("the chunk does not match its checksum"));
         }
         self.count += 1;

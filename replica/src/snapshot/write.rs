@@ -41,13 +41,11 @@ impl Snapshots {
         }
         writer.finish()?;
         self.disk.rename(aside, name)?;
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::SnapshotNameNotSynced) {
-            return Ok(SnapshotFile { disk: Arc::clone(&self.disk), name: name.to_owned() });
-        }
+        let file = SnapshotFile { disk: Arc::clone(&self.disk), name: name.to_owned() };
+        lease::planted!(SnapshotNameNotSynced => return Ok(file));
         self.disk.sync_folder()?;
         self.remove_older(name)?;
-        Ok(SnapshotFile { disk: Arc::clone(&self.disk), name: name.to_owned() })
+        Ok(file)
     }
 }
 
