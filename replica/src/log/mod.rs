@@ -35,6 +35,7 @@ mod error;
 mod failure;
 mod folder;
 pub mod format;
+mod log_thread;
 mod memory;
 mod mend;
 mod open;
@@ -44,7 +45,6 @@ pub(crate) mod parsers;
 mod record;
 mod replay;
 mod scan;
-mod shell;
 mod spare;
 #[cfg(test)]
 mod tests;
@@ -58,6 +58,7 @@ pub use error::{Cut, CutKind, OpenError};
 pub use failure::{Fatal, NoRoom};
 pub use folder::Folder;
 pub use format::Identity;
+pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
 pub use memory::{Act, Hook, MemoryDisk, SECTOR_BYTES, Unsynced};
 pub use open::{Recovered, open, read};
 pub use options::{
@@ -65,7 +66,6 @@ pub use options::{
 };
 pub use record::{Done, Job, LogId, Payload, Record, Vote};
 pub use replay::Entry;
-pub use shell::{Elapsed, Log, OnFatal, Pump, Step};
 pub(crate) use spare::is_room;
 pub use track::Misfit;
 pub use writer::{Writer, Written};

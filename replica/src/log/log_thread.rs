@@ -38,11 +38,11 @@ struct Handle {
 struct Shared {
     queue: Mutex<Queue>,
     wake: Condvar,
-    elapsed: Elapsed,
+    elapsed: ElapsedFn,
 }
 
 /// A monotonic clock: the time since an arbitrary origin.
-pub type Elapsed = fn() -> Duration;
+pub type ElapsedFn = fn() -> Duration;
 
 /// The process's monotonic clock.
 fn since_start() -> Duration {
@@ -105,7 +105,7 @@ impl Log {
     }
 
     /// Like [`Log::manual`], with a custom clock.
-    pub fn manual_by(writer: Writer, on_fatal: OnFatal, elapsed: Elapsed) -> (Log, Pump) {
+    pub fn manual_by(writer: Writer, on_fatal: OnFatal, elapsed: ElapsedFn) -> (Log, Pump) {
         let shared = Arc::new(Shared { queue: Mutex::default(), wake: Condvar::new(), elapsed });
         let pump = Pump { shared: shared.clone(), writer, jobs: VecDeque::new(), on_fatal: Some(on_fatal) };
         (Log { handle: Arc::new(Handle { shared, thread: Mutex::new(None) }) }, pump)
@@ -234,7 +234,7 @@ impl Pump {
             Written::Done(jobs) => Ok(Step::Worked(jobs)),
             Written::NoRoom if self.give_up() => {
                 let error = self.writer.no_room().map(NoRoom::to_io);
-                self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), again));
+                self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), clone_error));
                 Ok(Step::Stopped)
             }
             Written::NoRoom => Ok(Step::NoRoom),
@@ -308,10 +308,10 @@ impl Pump {
             match self.step() {
                 Step::Worked(_) => {}
                 Step::Stopped | Step::Dead => return,
-                Step::NoRoom => self.sleep(Some(room_retry), Until::Stop),
+                Step::NoRoom => self.sleep(Some(room_retry), WakeCondition::Stop),
                 Step::Idle => {
                     let wait = self.writer.no_room().map(|_| room_retry);
-                    self.sleep(wait, Until::Work);
+                    self.sleep(wait, WakeCondition::Work);
                 }
             }
             // Limit the retry rate, because each retry may write zeros until the disk is full
@@ -325,12 +325,12 @@ impl Pump {
         }
     }
 
-    fn sleep(&self, at_most: Option<Duration>, until: Until) {
+    fn sleep(&self, at_most: Option<Duration>, until: WakeCondition) {
         let mut queue = lock(&self.shared.queue);
-        if queue.stopping || (until == Until::Work && !queue.jobs.is_empty()) {
+        if queue.stopping || (until == WakeCondition::Work && !queue.jobs.is_empty()) {
             return;
         }
-        queue.sleeping = until == Until::Work;
+        queue.sleeping = until == WakeCondition::Work;
         let wake = &self.shared.wake;
         // A spurious wakeup is harmless: the next step finds nothing to do.
         let mut queue = match at_most {
@@ -352,12 +352,12 @@ impl Drop for Pump {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Until {
+enum WakeCondition {
     Work,
     Stop,
 }
 
-fn again(error: &io::Error) -> io::Error {
+fn clone_error(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }
 
