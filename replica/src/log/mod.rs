@@ -37,12 +37,12 @@ mod folder;
 pub mod format;
 mod log_thread;
 mod memory;
-mod mend;
 mod open;
 mod options;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod record;
+mod repair;
 mod replay;
 mod scan;
 mod spare;

@@ -13,9 +13,9 @@ use bytes::Bytes;
 use super::disk::{Disk, LogFile};
 use super::error::{Cut, CutKind, OpenError};
 use super::format::{FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
-use super::mend::mend;
 use super::options::{Expect, Options, SEGMENT_BYTES_MAX, UnprovableTail};
 use super::record::{LogId, Vote};
+use super::repair::repair;
 use super::replay::{Entry, Replay};
 use super::scan::{Chain, End, Scan, Segment};
 use super::spare::{Blank, segment_name, segment_number};
@@ -47,7 +47,7 @@ pub fn open(
     options.check().map_err(OpenError::Options)?;
     let walk = Walk::new(disk, identity, options)?.read()?;
     let cut = walk.judge()?;
-    mend(walk, cut)
+    repair(walk, cut)
 }
 
 /// Returns the contents that [`open`] would, without changing the folder.

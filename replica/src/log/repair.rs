@@ -14,7 +14,7 @@ use super::scan::{Chain, End};
 use super::spare::{Blank, SPARE_NAME, Spare, StepError, segment_name};
 use super::writer::{Retired, Writer};
 
-pub(super) fn mend(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
+pub(super) fn repair(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
     let disk = walk.disk.clone();
     let failed = |what, number| {
         let disk = disk.clone();
@@ -22,11 +22,11 @@ pub(super) fn mend(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Write
     };
     let number = walk.tail.as_ref().map_or(1, |tail| tail.number);
     if let Some(tail) = &walk.tail {
-        mend_tail(tail, cut.as_ref()).map_err(failed("repairing the log's tail", number))?;
+        repair_tail(tail, cut.as_ref()).map_err(failed("repairing the log's tail", number))?;
     }
-    take_out(&walk, number).map_err(failed("removing old files", number))?;
+    remove_leftovers(&walk, number).map_err(failed("removing old files", number))?;
     let mut spare = walk.spare.take().map_or(Spare::None, Spare::Ready);
-    let active = match go_on(&mut walk, &mut spare) {
+    let active = match resume_tail(&mut walk, &mut spare) {
         Some(active) => active,
         None => begin(&mut walk, &mut spare).map_err(failed("starting a segment", number))?,
     };
@@ -49,7 +49,7 @@ pub(super) fn mend(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Write
     Ok((recovered, writer))
 }
 
-fn mend_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
+fn repair_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     if let Some(cut) = cut {
         // Zero the whole cut, because a shorter new batch would leave part of it behind.
         tail.file.write_at(cut.offset, &vec![0; cut.bytes as usize])?;
@@ -61,7 +61,7 @@ fn mend_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     tail.file.sync_data()
 }
 
-fn take_out(walk: &Walk, tail: u64) -> io::Result<()> {
+fn remove_leftovers(walk: &Walk, tail: u64) -> io::Result<()> {
     // A closed tail needs its next segment to exist at all times. Keep that file until a rename
     // replaces it.
     let useless = walk.useless.iter().filter(|number| **number != tail + 1);
@@ -76,7 +76,7 @@ fn take_out(walk: &Walk, tail: u64) -> io::Result<()> {
 }
 
 /// Returns the tail segment if it can take more batches.
-fn go_on(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
+fn resume_tail(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
     let tail = walk.tail.take()?;
     let blank = Blank { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
