@@ -6,12 +6,12 @@ use super::entry::{encode_checkpoint, encode_closed};
 use super::format::{
     BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, Place, crc_word, padded,
 };
+use super::preallocate::{SegmentFile, is_room};
 use super::scan::Chain;
-use super::spare::{Blank, is_room};
 
 /// The segment that receives new batches.
 pub(super) struct Active {
-    pub(super) blank: Blank,
+    pub(super) blank: SegmentFile,
     /// The offset of the next batch.
     pub(super) offset: u64,
     /// The highest entry index in the segment. The segment can be deleted once that entry is

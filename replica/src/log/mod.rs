@@ -41,11 +41,11 @@ mod open;
 mod options;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
+mod preallocate;
 mod record;
 mod repair;
 mod replay;
 mod scan;
-mod spare;
 #[cfg(test)]
 mod tests;
 mod track;
@@ -64,8 +64,8 @@ pub use open::{Recovered, open, read};
 pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
+pub(crate) use preallocate::is_room;
 pub use record::{Done, Job, LogId, Payload, Record, Vote};
 pub use replay::Entry;
-pub(crate) use spare::is_room;
 pub use track::Misfit;
 pub use writer::{Writer, Written};

@@ -14,11 +14,11 @@ use super::disk::{Disk, LogFile};
 use super::error::{Cut, CutKind, OpenError};
 use super::format::{FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
 use super::options::{Expect, Options, SEGMENT_BYTES_MAX, UnprovableTail};
+use super::preallocate::{SegmentFile, segment_name, segment_number};
 use super::record::{LogId, Vote};
 use super::repair::repair;
 use super::replay::{Entry, Replay};
 use super::scan::{Chain, End, Scan, Segment};
-use super::spare::{Blank, segment_name, segment_number};
 use super::writer::{Retired, Writer};
 
 /// The contents of a log when it was opened.
@@ -77,7 +77,7 @@ pub(super) struct Walk {
     pub(super) retired: VecDeque<Retired>,
     pub(super) tail: Option<Tail>,
     /// The blank segment after the tail, if it is usable.
-    pub(super) spare: Option<Blank>,
+    pub(super) spare: Option<SegmentFile>,
     /// Unusable segments after the tail.
     pub(super) useless: Vec<u64>,
 }
@@ -108,7 +108,7 @@ impl Walk {
         for number in self.run.clone() {
             let (file, bytes) = read_whole(&self.disk, &segment_name(number))?;
             let header = self.check_header(number, &bytes);
-            let blank = Blank { file, number, bytes: bytes.len() as u64 };
+            let blank = SegmentFile { file, number, bytes: bytes.len() as u64 };
             match &self.tail {
                 Some(tail) if !matches!(tail.scan.end, End::Closed { .. }) => {
                     self.read_spare(header, blank, &bytes)?
@@ -123,7 +123,7 @@ impl Walk {
     }
 
     /// Reads the first segment, or a segment that follows a closed one.
-    fn read_next(&mut self, blank: Blank, bytes: Bytes) -> Result<(), OpenError> {
+    fn read_next(&mut self, blank: SegmentFile, bytes: Bytes) -> Result<(), OpenError> {
         if let Some(empty) = &self.spare {
             // A spare is created only after the previous segment has been written to.
             let what = format!("it is empty, but segment {} follows it", blank.number);
@@ -157,7 +157,7 @@ impl Walk {
     fn read_spare(
         &mut self,
         header: Result<(), OpenError>,
-        blank: Blank,
+        blank: SegmentFile,
         bytes: &Bytes,
     ) -> Result<(), OpenError> {
         let segment = self.segment(blank.number, bytes);

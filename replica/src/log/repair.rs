@@ -10,8 +10,8 @@ use std::io;
 use super::batch::{Active, PutError};
 use super::error::{Cut, OpenError};
 use super::open::{Recovered, Tail, Walk};
+use super::preallocate::{SPARE_NAME, SegmentFile, Spare, StepError, segment_name};
 use super::scan::{Chain, End};
-use super::spare::{Blank, SPARE_NAME, Spare, StepError, segment_name};
 use super::writer::{Retired, Writer};
 
 pub(super) fn repair(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
@@ -78,7 +78,7 @@ fn remove_leftovers(walk: &Walk, tail: u64) -> io::Result<()> {
 /// Returns the tail segment if it can take more batches.
 fn resume_tail(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
     let tail = walk.tail.take()?;
-    let blank = Blank { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
+    let blank = SegmentFile { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
         // Its checkpoint was never completed, so it is blank again after the cut.
         *spare = Spare::Ready(blank);

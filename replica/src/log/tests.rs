@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::entry::{Found, Parsed, encode, encode_checkpoint, encode_closed, parse};
 use super::format::{BatchHeader, Checkpoint, END_MARK, FORMAT_VERSION, Identity, Place, SegmentHeader};
 use super::options::{Options, SEGMENT_BYTES_MAX};
+use super::preallocate::{segment_name, segment_number};
 use super::record::{LogId, Record, Vote};
-use super::spare::{segment_name, segment_number};
 
 const IDENTITY: Identity = Identity { cluster: u128::MAX - 5, node: 3, group: 2 };
 

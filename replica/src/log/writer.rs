@@ -29,9 +29,9 @@ use super::entry::encode;
 use super::failure::{Fatal, NoRoom};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::options::Options;
+use super::preallocate::{SegmentFile, Spare, StepError, segment_name};
 use super::record::{Job, Record};
 use super::scan::Chain;
-use super::spare::{Blank, Spare, StepError, segment_name};
 use super::track::Misfit;
 
 /// Writes records to the segments of an open log.
@@ -97,7 +97,7 @@ impl Writer {
         }
         complete(jobs, &lot);
         self.unlink_purged();
-        self.keep_ahead()?;
+        self.preallocate_ahead()?;
         Ok(Written::Done(lot.jobs))
     }
 
@@ -199,7 +199,7 @@ impl Writer {
     /// Switches to the next segment, which is made large enough for a batch of `bytes`.
     fn rotate(&mut self, bytes: u64) -> Result<(), Halt> {
         let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + room_for(bytes)).max(self.spare_size());
-        self.spare.want(wanted);
+        self.spare.require_size(wanted);
         while !self.spare.is_ready() {
             self.step_spare(wanted)?;
         }
@@ -218,7 +218,7 @@ impl Writer {
     }
 
     /// Has the spare filled when the active segment is half full, so that rotation does not wait.
-    fn keep_ahead(&mut self) -> Result<(), Fatal> {
+    fn preallocate_ahead(&mut self) -> Result<(), Fatal> {
         let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.blank.number));
         let goal = (2 * growth * self.active.offset).min(self.spare_size());
         while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
@@ -291,7 +291,7 @@ impl Writer {
 }
 
 impl Active {
-    pub(super) fn new(blank: Blank) -> Active {
+    pub(super) fn new(blank: SegmentFile) -> Active {
         Active { blank, offset: FIRST_BATCH, index_max: None, soiled: 0 }
     }
 }

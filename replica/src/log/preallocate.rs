@@ -38,7 +38,7 @@ pub(super) enum StepError {
 }
 
 /// A segment that is ready for its first batch.
-pub(super) struct Blank {
+pub(super) struct SegmentFile {
     pub(super) file: Box<dyn LogFile>,
     pub(super) number: u64,
     pub(super) bytes: u64,
@@ -50,10 +50,10 @@ pub(super) enum Spare {
     #[default]
     None,
     Filling {
-        blank: Blank,
+        blank: SegmentFile,
         filled: u64,
     },
-    Ready(Blank),
+    Ready(SegmentFile),
 }
 
 impl Spare {
@@ -72,7 +72,7 @@ impl Spare {
 
     /// Starts over if the spare is smaller than `bytes`. If it already has its final name, the
     /// larger file replaces it later.
-    pub(super) fn want(&mut self, bytes: u64) {
+    pub(super) fn require_size(&mut self, bytes: u64) {
         if matches!(self, Spare::Filling { blank, .. } | Spare::Ready(blank) if blank.bytes < bytes) {
             *self = Spare::None;
         }
@@ -122,10 +122,10 @@ fn begin(disk: &Arc<dyn Disk>, number: u64, bytes: u64) -> Result<Spare, StepErr
         made => made,
     };
     let file = file.map_err(StepError::Room)?;
-    Ok(Spare::Filling { blank: Blank { file, number, bytes }, filled: 0 })
+    Ok(Spare::Filling { blank: SegmentFile { file, number, bytes }, filled: 0 })
 }
 
-fn fill(blank: Blank, filled: u64, identity: Identity) -> Result<Spare, StepError> {
+fn fill(blank: SegmentFile, filled: u64, identity: Identity) -> Result<Spare, StepError> {
     let slice = (blank.bytes - filled).min(SLICE_BYTES as u64);
     blank.file.write_at(filled, &ZEROS[..slice as usize]).map_err(|error| room_or("writing zeros", error))?;
     if filled == 0 {
@@ -139,7 +139,7 @@ fn fill(blank: Blank, filled: u64, identity: Identity) -> Result<Spare, StepErro
     Ok(Spare::Filling { blank, filled: filled + slice })
 }
 
-fn name(disk: &Arc<dyn Disk>, blank: Blank) -> Result<Spare, StepError> {
+fn name(disk: &Arc<dyn Disk>, blank: SegmentFile) -> Result<Spare, StepError> {
     disk.rename(SPARE_NAME, &segment_name(blank.number)).map_err(StepError::Room)?;
     disk.sync_folder().map_err(|error| StepError::Disk { what: "syncing the folder", error })?;
     Ok(Spare::Ready(blank))
