@@ -35,6 +35,7 @@ mod error;
 mod failure;
 mod folder;
 pub mod format;
+mod log_state;
 mod log_thread;
 mod memory;
 mod open;
@@ -48,7 +49,6 @@ mod replay;
 mod scan;
 #[cfg(test)]
 mod tests;
-mod track;
 mod writer;
 
 pub use disk::{Disk, LogFile};
@@ -58,6 +58,7 @@ pub use error::{Cut, CutKind, OpenError};
 pub use failure::{Fatal, NoRoom};
 pub use folder::Folder;
 pub use format::Identity;
+pub use log_state::InvalidRecord;
 pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
 pub use memory::{Act, Hook, MemoryDisk, SECTOR_BYTES, Unsynced};
 pub use open::{Recovered, open, read};
@@ -67,5 +68,4 @@ pub use options::{
 pub(crate) use preallocate::is_room;
 pub use record::{Done, Job, LogId, Payload, Record, Vote};
 pub use replay::Entry;
-pub use track::Misfit;
 pub use writer::{Writer, Written};

@@ -37,20 +37,20 @@ impl Replay {
         match found {
             Found::Checkpoint(checkpoint) => return self.begin(checkpoint),
             Found::Entry { id, payload } => {
-                self.state.admit_entry(id).map_err(|misfit| misfit.to_string())?;
+                self.state.apply_entry(id).map_err(|error| error.to_string())?;
                 self.index_max = self.index_max.max(Some(id.index));
                 self.entries.push_back(Entry { id, payload: bytes.slice(payload) });
             }
-            Found::Vote(vote) => self.state.admit_vote(vote).map_err(|misfit| misfit.to_string())?,
+            Found::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
             Found::Committed(id) => self.state.committed = Some(id),
             Found::Truncate { after } => {
-                self.state.admit_truncate(after).map_err(|misfit| misfit.to_string())?;
+                self.state.apply_truncate(after).map_err(|error| error.to_string())?;
                 while self.entries.back().is_some_and(|entry| entry.id.index >= self.state.next) {
                     self.entries.pop_back();
                 }
             }
             Found::Purge { upto } => {
-                self.state.admit_purge(upto);
+                self.state.apply_purge(upto);
                 while self.entries.front().is_some_and(|entry| entry.id.index <= upto.index) {
                     self.entries.pop_front();
                 }

@@ -28,11 +28,11 @@ use super::disk::Disk;
 use super::entry::encode;
 use super::failure::{Fatal, NoRoom};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
+use super::log_state::InvalidRecord;
 use super::options::Options;
 use super::preallocate::{SegmentFile, Spare, StepError, segment_name};
 use super::record::{Job, Record};
 use super::scan::Chain;
-use super::track::Misfit;
 
 /// Writes records to the segments of an open log.
 pub struct Writer {
@@ -70,7 +70,7 @@ pub enum Written {
 struct Lot {
     jobs: usize,
     records: u32,
-    refused: Vec<(usize, Misfit)>,
+    refused: Vec<(usize, InvalidRecord)>,
     state: Checkpoint,
     index_max: Option<u64>,
     sealed: bool,
@@ -155,10 +155,10 @@ impl Writer {
                 break;
             }
             let (start, before) = (self.buffer.len(), lot.state);
-            if let Err(misfit) = self.encode_job(&job.records, &mut lot.state) {
+            if let Err(error) = self.encode_job(&job.records, &mut lot.state) {
                 self.buffer.truncate(start);
                 lot.state = before;
-                lot.refused.push((lot.jobs, misfit));
+                lot.refused.push((lot.jobs, error));
             } else {
                 lot.count(&job.records);
             }
@@ -167,11 +167,11 @@ impl Writer {
         lot
     }
 
-    fn encode_job(&mut self, records: &[Record], state: &mut Checkpoint) -> Result<(), Misfit> {
+    fn encode_job(&mut self, records: &[Record], state: &mut Checkpoint) -> Result<(), InvalidRecord> {
         for record in records {
-            state.admit(record)?;
+            state.apply(record)?;
             encode(record, self.identity.group, &mut self.buffer)
-                .map_err(|bytes| Misfit::TooLarge { bytes })?;
+                .map_err(|bytes| InvalidRecord::TooLarge { bytes })?;
         }
         Ok(())
     }
@@ -313,7 +313,7 @@ fn complete(jobs: &mut VecDeque<Job>, lot: &Lot) {
     let mut refused = lot.refused.iter().peekable();
     for (at, job) in jobs.drain(..lot.jobs).enumerate() {
         let result = match refused.next_if(|(index, _)| *index == at) {
-            Some((_, misfit)) => Err(io::Error::new(io::ErrorKind::InvalidInput, misfit.to_string())),
+            Some((_, error)) => Err(io::Error::new(io::ErrorKind::InvalidInput, error.to_string())),
             None => Ok(()),
         };
         (job.done)(result);

@@ -10,7 +10,7 @@ use super::record::{LogId, Record, Vote};
 
 /// Why a record cannot be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Misfit {
+pub enum InvalidRecord {
     /// The entry's index is not the next one.
     Gap {
         /// The entry's index.
@@ -41,33 +41,33 @@ pub enum Misfit {
 
 impl Checkpoint {
     /// Applies a record. On error, the state is unchanged.
-    pub(super) fn admit(&mut self, record: &Record) -> Result<(), Misfit> {
+    pub(super) fn apply(&mut self, record: &Record) -> Result<(), InvalidRecord> {
         match record {
-            Record::Entry { id, .. } => self.admit_entry(*id),
-            Record::Vote(vote) => self.admit_vote(*vote),
+            Record::Entry { id, .. } => self.apply_entry(*id),
+            Record::Vote(vote) => self.apply_vote(*vote),
             Record::Committed(id) => {
                 self.committed = Some(*id);
                 Ok(())
             }
-            Record::Truncate { after } => self.admit_truncate(*after),
+            Record::Truncate { after } => self.apply_truncate(*after),
             Record::Purge { upto } => {
-                self.admit_purge(*upto);
+                self.apply_purge(*upto);
                 Ok(())
             }
         }
     }
 
-    pub(super) fn admit_entry(&mut self, id: LogId) -> Result<(), Misfit> {
+    pub(super) fn apply_entry(&mut self, id: LogId) -> Result<(), InvalidRecord> {
         let Some(next) = id.index.checked_add(1).filter(|_| id.index == self.next) else {
-            return Err(Misfit::Gap { index: id.index, next: self.next });
+            return Err(InvalidRecord::Gap { index: id.index, next: self.next });
         };
         self.next = next;
         Ok(())
     }
 
-    pub(super) fn admit_vote(&mut self, to: Vote) -> Result<(), Misfit> {
+    pub(super) fn apply_vote(&mut self, to: Vote) -> Result<(), InvalidRecord> {
         match self.vote {
-            Some(from) if !may_follow(from, to) => Err(Misfit::VoteReversed { from, to }),
+            Some(from) if !may_follow(from, to) => Err(InvalidRecord::VoteReversed { from, to }),
             _ => {
                 self.vote = Some(to);
                 Ok(())
@@ -75,17 +75,17 @@ impl Checkpoint {
         }
     }
 
-    pub(super) fn admit_truncate(&mut self, after: Option<u64>) -> Result<(), Misfit> {
+    pub(super) fn apply_truncate(&mut self, after: Option<u64>) -> Result<(), InvalidRecord> {
         let end = after.map_or(0, |index| index.saturating_add(1));
         let keep = self.committed.max_by_index(self.purged);
         if let Some(keep) = keep.filter(|keep| keep.index >= end && keep.index < self.next) {
-            return Err(Misfit::TruncatesCommitted { after, keep: keep.index });
+            return Err(InvalidRecord::TruncatesCommitted { after, keep: keep.index });
         }
         self.next = self.next.min(end);
         Ok(())
     }
 
-    pub(super) fn admit_purge(&mut self, upto: LogId) {
+    pub(super) fn apply_purge(&mut self, upto: LogId) {
         // A repeated purge is allowed, but the mark only moves forward.
         if self.purged.is_none_or(|purged| purged.index < upto.index) {
             self.purged = Some(upto);
@@ -118,22 +118,22 @@ impl MaxByIndex for Option<LogId> {
     }
 }
 
-impl fmt::Display for Misfit {
+impl fmt::Display for InvalidRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Misfit::Gap { index, next } => {
+            InvalidRecord::Gap { index, next } => {
                 write!(f, "entry {index} is out of sequence: the next index is {next}")
             }
-            Misfit::VoteReversed { from, to } => {
+            InvalidRecord::VoteReversed { from, to } => {
                 write!(f, "the vote ({to}) would reverse the earlier vote ({from})")
             }
-            Misfit::TruncatesCommitted { after: Some(after), keep } => {
+            InvalidRecord::TruncatesCommitted { after: Some(after), keep } => {
                 write!(f, "truncating after entry {after} would delete committed entry {keep}")
             }
-            Misfit::TruncatesCommitted { after: None, keep } => {
+            InvalidRecord::TruncatesCommitted { after: None, keep } => {
                 write!(f, "truncating all entries would delete committed entry {keep}")
             }
-            Misfit::TooLarge { bytes } => {
+            InvalidRecord::TooLarge { bytes } => {
                 write!(f, "an entry of {bytes} B is above the limit of {} B", super::format::BODY_BYTES_MAX)
             }
         }
