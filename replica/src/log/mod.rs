@@ -43,6 +43,7 @@ mod options;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod preallocate;
+mod reader;
 mod record;
 mod repair;
 mod replay;
@@ -61,11 +62,11 @@ pub use format::Identity;
 pub use log_state::InvalidRecord;
 pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
 pub use memory::{Act, Hook, MemoryDisk, SECTOR_BYTES, Unsynced};
-pub use open::{Recovered, open, read};
+pub use open::{open, read};
 pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
 pub(crate) use preallocate::is_room;
 pub use record::{Done, Job, LogId, Payload, Record, Vote};
-pub use replay::Entry;
+pub use replay::{Entry, Recovered};
 pub use writer::{Writer, Written};

@@ -9,36 +9,36 @@ use std::io;
 
 use super::batch::{Active, PutError};
 use super::error::{Cut, OpenError};
-use super::open::{Recovered, Tail, Walk};
 use super::preallocate::{SPARE_NAME, SegmentFile, Spare, StepError, segment_name};
+use super::reader::{LogReader, Tail};
+use super::replay::Recovered;
 use super::scan::{Chain, End};
 use super::writer::{Retired, Writer};
 
-pub(super) fn repair(mut walk: Walk, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
-    let disk = walk.disk.clone();
+pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
+    let disk = reader.disk.clone();
     let failed = |what, number| {
         let disk = disk.clone();
         move |error| OpenError::io(&disk, what, &segment_name(number), error)
     };
-    let number = walk.tail.as_ref().map_or(1, |tail| tail.number);
-    if let Some(tail) = &walk.tail {
+    let number = reader.tail.as_ref().map_or(1, |tail| tail.number);
+    if let Some(tail) = &reader.tail {
         repair_tail(tail, cut.as_ref()).map_err(failed("repairing the log's tail", number))?;
     }
-    remove_leftovers(&walk, number).map_err(failed("removing old files", number))?;
-    let mut spare = walk.spare.take().map_or(Spare::None, Spare::Ready);
-    let active = match resume_tail(&mut walk, &mut spare) {
+    remove_leftovers(&reader, number).map_err(failed("removing old files", number))?;
+    let mut spare = reader.spare.take().map_or(Spare::None, Spare::Ready);
+    let active = match resume_tail(&mut reader, &mut spare) {
         Some(active) => active,
-        None => begin(&mut walk, &mut spare).map_err(failed("starting a segment", number))?,
+        None => begin(&mut reader, &mut spare).map_err(failed("starting a segment", number))?,
     };
-    let (state, chain) = (walk.replay.state, walk.chain.unwrap_or(Chain::START));
-    let (vote, committed, purged) = (state.vote, state.committed, state.purged);
-    let recovered = Recovered { vote, committed, purged, entries: walk.replay.entries.into(), cut };
+    let (state, chain) = (reader.replay.state, reader.chain.unwrap_or(Chain::START));
+    let recovered = reader.replay.finish(cut);
     let writer = Writer {
-        disk: walk.disk,
-        identity: walk.identity,
-        options: walk.options,
+        disk: reader.disk,
+        identity: reader.identity,
+        options: reader.options,
         active,
-        retired: walk.retired,
+        retired: reader.retired,
         spare,
         state,
         chain,
@@ -61,23 +61,23 @@ fn repair_tail(tail: &Tail, cut: Option<&Cut>) -> io::Result<()> {
     tail.file.sync_data()
 }
 
-fn remove_leftovers(walk: &Walk, tail: u64) -> io::Result<()> {
+fn remove_leftovers(reader: &LogReader, tail: u64) -> io::Result<()> {
     // A closed tail needs its next segment to exist at all times. Keep that file until a rename
     // replaces it.
-    let useless = walk.useless.iter().filter(|number| **number != tail + 1);
-    for number in walk.stray.iter().chain(useless) {
-        walk.disk.remove(&segment_name(*number))?;
+    let unusable = reader.unusable.iter().filter(|number| **number != tail + 1);
+    for number in reader.stray.iter().chain(unusable) {
+        reader.disk.remove(&segment_name(*number))?;
     }
-    match walk.disk.remove(SPARE_NAME) {
+    match reader.disk.remove(SPARE_NAME) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    walk.disk.sync_folder()
+    reader.disk.sync_folder()
 }
 
 /// Returns the tail segment if it can take more batches.
-fn resume_tail(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
-    let tail = walk.tail.take()?;
+fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<Active> {
+    let tail = reader.tail.take()?;
     let blank = SegmentFile { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
         // Its checkpoint was never completed, so it is blank again after the cut.
@@ -85,30 +85,30 @@ fn resume_tail(walk: &mut Walk, spare: &mut Spare) -> Option<Active> {
         return None;
     }
     if let End::Closed { .. } = tail.scan.end {
-        walk.retired.push_back(Retired { number: tail.number, index_max: tail.index_max });
+        reader.retired.push_back(Retired { number: tail.number, index_max: tail.index_max });
         return None;
     }
     Some(Active { offset: tail.scan.offset, index_max: tail.index_max, ..Active::new(blank) })
 }
 
 /// Starts the next (or first) segment and writes its checkpoint.
-fn begin(walk: &mut Walk, spare: &mut Spare) -> io::Result<Active> {
-    let number = walk.retired.back().map_or(1, |last| last.number + 1);
+fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<Active> {
+    let number = reader.retired.back().map_or(1, |last| last.number + 1);
     let blank = loop {
         match std::mem::take(spare) {
             Spare::Ready(blank) => break blank,
             started => *spare = started,
         }
-        spare.step(&walk.disk, walk.identity, number, walk.options.segment_size(number)).map_err(
-            |error| match error {
+        spare.step(&reader.disk, reader.identity, number, reader.options.segment_size(number)).map_err(|error| {
+            match error {
                 StepError::Room(error) | StepError::Disk { error, .. } => error,
-            },
-        )?;
+            }
+        })?;
     };
     let mut active = Active::new(blank);
-    let mut chain = walk.chain.unwrap_or(Chain::START);
-    let begun = active.begin(&mut chain, &mut Vec::new(), &walk.replay.state, walk.identity.group);
-    walk.chain = Some(chain);
+    let mut chain = reader.chain.unwrap_or(Chain::START);
+    let begun = active.begin(&mut chain, &mut Vec::new(), &reader.replay.state, reader.identity.group);
+    reader.chain = Some(chain);
     begun.map(|()| active).map_err(|error| match error {
         PutError::Room(error) | PutError::Disk { error, .. } => error,
     })

@@ -5,8 +5,25 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::entry::Found;
+use super::error::Cut;
 use super::format::{Checkpoint, FIRST_BATCH};
-use super::record::LogId;
+use super::record::{LogId, Vote};
+
+/// The contents of a log when it was opened.
+#[derive(Debug)]
+pub struct Recovered {
+    /// The last vote.
+    pub vote: Option<Vote>,
+    /// The last commit mark that was written; more may be committed.
+    pub committed: Option<LogId>,
+    /// The last entry that was purged.
+    pub purged: Option<LogId>,
+    /// The entries after `purged`, without gaps.
+    pub entries: Vec<Entry>,
+    /// The tail that was cut off. The caller must log it, and must consider an unprovable cut
+    /// before voting.
+    pub cut: Option<Cut>,
+}
 
 /// An entry read from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,5 +102,10 @@ impl Replay {
         self.state = checkpoint;
         self.began = true;
         Ok(())
+    }
+
+    pub(super) fn finish(self, cut: Option<Cut>) -> Recovered {
+        let Checkpoint { vote, committed, purged, .. } = self.state;
+        Recovered { vote, committed, purged, entries: self.entries.into(), cut }
     }
 }
