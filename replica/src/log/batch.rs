@@ -1,12 +1,11 @@
 //! Appends batches to the active segment and syncs them.
 
-use std::io;
-
 use super::entry::{encode_checkpoint, encode_closed};
+use super::failure::WriteError;
 use super::format::{
     BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, Place, crc_word, padded,
 };
-use super::preallocate::{SegmentFile, is_room};
+use super::preallocate::SegmentFile;
 use super::scan::Chain;
 
 /// The segment that receives new batches.
@@ -19,14 +18,6 @@ pub(super) struct Active {
     pub(super) index_max: Option<u64>,
     /// The end of the bytes that a failed write may have left. The next write overwrites them.
     pub(super) soiled: u64,
-}
-
-/// Why a batch was not put.
-pub(super) enum PutError {
-    /// The write found no room (a file system that copies on write): it may be made again.
-    Room(io::Error),
-    /// The disk failed.
-    Disk { what: &'static str, error: io::Error },
 }
 
 /// Resets `buffer`, leaving space for a batch header.
@@ -47,7 +38,7 @@ impl Active {
         chain: &mut Chain,
         buffer: &mut Vec<u8>,
         records: u32,
-    ) -> Result<(), PutError> {
+    ) -> Result<(), WriteError> {
         let place = Place { segment: self.blank.number, offset: self.offset };
         let header = BatchHeader {
             body_bytes: (buffer.len() - BATCH_HEADER_BYTES) as u32,
@@ -62,13 +53,9 @@ impl Active {
         buffer.resize((after.max(self.soiled) - self.offset) as usize, 0);
         if let Err(error) = self.blank.file.write_at(self.offset, buffer) {
             self.soiled = self.offset + buffer.len() as u64;
-            return Err(if is_room(&error) {
-                PutError::Room(error)
-            } else {
-                PutError::Disk { what: "writing a batch", error }
-            });
+            return Err(WriteError::classify("writing a batch", error));
         }
-        self.blank.file.sync_data().map_err(|error| PutError::Disk { what: "syncing a batch", error })?;
+        self.blank.file.sync_data().map_err(|error| WriteError::Disk { what: "syncing a batch", error })?;
         chain.number += 1;
         chain.before = crc_word(buffer);
         chain.synced = Place { segment: place.segment, offset: after };
@@ -77,7 +64,7 @@ impl Active {
     }
 
     /// Writes a seal: an empty batch, which proves that everything before it was synced.
-    pub(super) fn seal(&mut self, chain: &mut Chain, buffer: &mut Vec<u8>) -> Result<(), PutError> {
+    pub(super) fn seal(&mut self, chain: &mut Chain, buffer: &mut Vec<u8>) -> Result<(), WriteError> {
         clear(buffer);
         self.put(chain, buffer, 0)
     }
@@ -89,7 +76,7 @@ impl Active {
         buffer: &mut Vec<u8>,
         state: &Checkpoint,
         group: u16,
-    ) -> Result<(), PutError> {
+    ) -> Result<(), WriteError> {
         clear(buffer);
         encode_checkpoint(state, group, buffer);
         self.put(chain, buffer, 1)
@@ -101,7 +88,7 @@ impl Active {
         chain: &mut Chain,
         buffer: &mut Vec<u8>,
         group: u16,
-    ) -> Result<(), PutError> {
+    ) -> Result<(), WriteError> {
         clear(buffer);
         encode_closed(self.blank.number + 1, group, buffer);
         self.put(chain, buffer, 1)

@@ -74,3 +74,28 @@ impl fmt::Display for NoRoom {
         write!(f, ": {}; {state}. Free some space; writing resumes automatically", self.cause)
     }
 }
+
+/// Why writing a batch or preallocating a segment failed.
+pub(super) enum WriteError {
+    /// The disk is full, or a file cannot be created now. Nothing is lost, so a retry is safe. On a copy-on-write file system, this can happen even within a preallocated segment.
+    NoSpace(io::Error),
+    /// The disk failed.
+    Disk { what: &'static str, error: io::Error },
+}
+
+impl WriteError {
+    pub(super) fn classify(what: &'static str, error: io::Error) -> WriteError {
+        if is_room(&error) { WriteError::NoSpace(error) } else { WriteError::Disk { what, error } }
+    }
+
+    pub(super) fn into_io(self) -> io::Error {
+        let (WriteError::NoSpace(error) | WriteError::Disk { error, .. }) = self;
+        error
+    }
+}
+
+/// Whether `error` means that the disk works but is full, over quota or read-only.
+pub(crate) fn is_room(error: &io::Error) -> bool {
+    use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)
+}

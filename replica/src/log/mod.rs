@@ -56,6 +56,7 @@ pub use disk::{Disk, LogFile};
 pub use entry::Found;
 pub(crate) use error::START_ANEW;
 pub use error::{Cut, CutKind, OpenError};
+pub(crate) use failure::is_room;
 pub use failure::{Fatal, NoRoom};
 pub use folder::Folder;
 pub use format::Identity;
@@ -66,7 +67,6 @@ pub use open::{open, read};
 pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
-pub(crate) use preallocate::is_room;
 pub use record::{Done, Job, LogId, Payload, Record, Vote};
 pub use replay::{Entry, Recovered};
 pub use writer::{Writer, Written};

@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::disk::{Disk, LogFile};
+use super::failure::WriteError;
 use super::format::{FORMAT_VERSION, Identity, SegmentHeader};
 
 /// The spare's temporary name.
@@ -26,15 +27,6 @@ pub(super) fn segment_name(number: u64) -> String {
 pub(super) fn segment_number(name: &str) -> Option<u64> {
     let number = name.strip_prefix("segment-")?.strip_suffix(".log")?.parse().ok()?;
     (segment_name(number) == name).then_some(number)
-}
-
-/// Why a step could not be made.
-#[derive(Debug)]
-pub(super) enum StepError {
-    /// There is no room, or no file can be made now. Nothing is lost; it may be tried again.
-    Room(io::Error),
-    /// The disk failed.
-    Disk { what: &'static str, error: io::Error },
 }
 
 /// A segment that is ready for its first batch.
@@ -85,7 +77,7 @@ impl Spare {
         identity: Identity,
         number: u64,
         bytes: u64,
-    ) -> Result<(), StepError> {
+    ) -> Result<(), WriteError> {
         let stepped = match std::mem::take(self) {
             Spare::None => begin(disk, number, bytes),
             Spare::Filling { blank, filled } if filled < blank.bytes => fill(blank, filled, identity),
@@ -100,7 +92,7 @@ impl Spare {
             Err(error) => {
                 // The partial file takes space that a snapshot may need before the log can be
                 // purged.
-                if matches!(error, StepError::Room(_)) {
+                if matches!(error, WriteError::NoSpace(_)) {
                     let _ = disk.remove(SPARE_NAME);
                 }
                 Err(error)
@@ -109,48 +101,44 @@ impl Spare {
     }
 }
 
-fn begin(disk: &Arc<dyn Disk>, number: u64, bytes: u64) -> Result<Spare, StepError> {
+fn begin(disk: &Arc<dyn Disk>, number: u64, bytes: u64) -> Result<Spare, WriteError> {
     // Check first, so that a retry does not use up the space that a snapshot needs.
     if disk.free_bytes().is_some_and(|free| free < bytes) {
-        return Err(StepError::Room(io::ErrorKind::StorageFull.into()));
+        return Err(WriteError::NoSpace(io::ErrorKind::StorageFull.into()));
     }
     let file = match disk.create(SPARE_NAME) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            disk.remove(SPARE_NAME).map_err(StepError::Room)?;
+            disk.remove(SPARE_NAME).map_err(WriteError::NoSpace)?;
             disk.create(SPARE_NAME)
         }
         made => made,
     };
-    let file = file.map_err(StepError::Room)?;
+    let file = file.map_err(WriteError::NoSpace)?;
     Ok(Spare::Filling { blank: SegmentFile { file, number, bytes }, filled: 0 })
 }
 
-fn fill(blank: SegmentFile, filled: u64, identity: Identity) -> Result<Spare, StepError> {
+fn fill(blank: SegmentFile, filled: u64, identity: Identity) -> Result<Spare, WriteError> {
     let slice = (blank.bytes - filled).min(SLICE_BYTES as u64);
-    blank.file.write_at(filled, &ZEROS[..slice as usize]).map_err(|error| room_or("writing zeros", error))?;
+    blank
+        .file
+        .write_at(filled, &ZEROS[..slice as usize])
+        .map_err(|error| WriteError::classify("writing zeros", error))?;
     if filled == 0 {
         let header =
             SegmentHeader { version: FORMAT_VERSION, identity, number: blank.number, bytes: blank.bytes };
-        blank.file.write_at(0, &header.encode()).map_err(|error| room_or("writing the header", error))?;
+        blank
+            .file
+            .write_at(0, &header.encode())
+            .map_err(|error| WriteError::classify("writing the header", error))?;
     }
     // Sync each slice, because one sync of the whole file would delay the next batch. The file has
     // no data yet, so a sync that fails for lack of space loses nothing.
-    blank.file.sync_data().map_err(|error| room_or("syncing zeros", error))?;
+    blank.file.sync_data().map_err(|error| WriteError::classify("syncing zeros", error))?;
     Ok(Spare::Filling { blank, filled: filled + slice })
 }
 
-fn name(disk: &Arc<dyn Disk>, blank: SegmentFile) -> Result<Spare, StepError> {
-    disk.rename(SPARE_NAME, &segment_name(blank.number)).map_err(StepError::Room)?;
-    disk.sync_folder().map_err(|error| StepError::Disk { what: "syncing the folder", error })?;
+fn name(disk: &Arc<dyn Disk>, blank: SegmentFile) -> Result<Spare, WriteError> {
+    disk.rename(SPARE_NAME, &segment_name(blank.number)).map_err(WriteError::NoSpace)?;
+    disk.sync_folder().map_err(|error| WriteError::Disk { what: "syncing the folder", error })?;
     Ok(Spare::Ready(blank))
-}
-
-fn room_or(what: &'static str, error: io::Error) -> StepError {
-    if is_room(&error) { StepError::Room(error) } else { StepError::Disk { what, error } }
-}
-
-/// Whether `error` means that the disk works but is full, over quota or read-only.
-pub(crate) fn is_room(error: &io::Error) -> bool {
-    use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)
 }

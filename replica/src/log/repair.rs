@@ -7,9 +7,10 @@
 
 use std::io;
 
-use super::batch::{Active, PutError};
+use super::batch::Active;
 use super::error::{Cut, OpenError};
-use super::preallocate::{SPARE_NAME, SegmentFile, Spare, StepError, segment_name};
+use super::failure::WriteError;
+use super::preallocate::{SPARE_NAME, SegmentFile, Spare, segment_name};
 use super::reader::{LogReader, Tail};
 use super::replay::Recovered;
 use super::scan::{Chain, End};
@@ -101,7 +102,7 @@ fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<Active> {
         }
         spare.step(&reader.disk, reader.identity, number, reader.options.segment_size(number)).map_err(|error| {
             match error {
-                StepError::Room(error) | StepError::Disk { error, .. } => error,
+                WriteError::NoSpace(error) | WriteError::Disk { error, .. } => error,
             }
         })?;
     };
@@ -109,7 +110,5 @@ fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<Active> {
     let mut chain = reader.chain.unwrap_or(Chain::START);
     let begun = active.begin(&mut chain, &mut Vec::new(), &reader.replay.state, reader.identity.group);
     reader.chain = Some(chain);
-    begun.map(|()| active).map_err(|error| match error {
-        PutError::Room(error) | PutError::Disk { error, .. } => error,
-    })
+    begun.map(|()| active).map_err(WriteError::into_io)
 }

@@ -23,14 +23,14 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
-use super::batch::{Active, PutError, clear, room_for};
+use super::batch::{Active, clear, room_for};
 use super::disk::Disk;
 use super::entry::encode;
-use super::failure::{Fatal, NoRoom};
+use super::failure::{Fatal, NoRoom, WriteError};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
 use super::options::Options;
-use super::preallocate::{SegmentFile, Spare, StepError, segment_name};
+use super::preallocate::{SegmentFile, Spare, segment_name};
 use super::record::{Job, Record};
 use super::scan::Chain;
 
@@ -78,7 +78,7 @@ struct Lot {
 
 /// Why writing cannot continue.
 pub(super) enum Halt {
-    Room,
+    NoSpace,
     Fatal(Fatal),
 }
 
@@ -91,7 +91,7 @@ impl Writer {
         if lot.records > 0 {
             match self.store(&lot) {
                 Ok(()) => {}
-                Err(Halt::Room) => return Ok(Written::NoRoom),
+                Err(Halt::NoSpace) => return Ok(Written::NoRoom),
                 Err(Halt::Fatal(fatal)) => return Err(fatal),
             }
         }
@@ -110,7 +110,7 @@ impl Writer {
         }
         match self.step_spare(self.spare_size()) {
             Ok(()) => Ok(!self.spare.is_ready()),
-            Err(Halt::Room) => Ok(false),
+            Err(Halt::NoSpace) => Ok(false),
             Err(Halt::Fatal(fatal)) => Err(fatal),
         }
     }
@@ -136,7 +136,7 @@ impl Writer {
         self.alive()?;
         let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
         match sealed.map_err(|error| self.halt(error, false)) {
-            Ok(()) | Err(Halt::Room) => Ok(()),
+            Ok(()) | Err(Halt::NoSpace) => Ok(()),
             Err(Halt::Fatal(fatal)) => Err(fatal),
         }
     }
@@ -206,7 +206,7 @@ impl Writer {
         let mut buffer = Vec::new();
         let closed = self.active.close(&mut self.chain, &mut buffer, self.identity.group);
         closed.map_err(|error| self.halt(error, false))?;
-        let Spare::Ready(blank) = std::mem::take(&mut self.spare) else { return Err(Halt::Room) };
+        let Spare::Ready(blank) = std::mem::take(&mut self.spare) else { return Err(Halt::NoSpace) };
         let before = std::mem::replace(&mut self.active, Active::new(blank));
         self.retired.push_back(Retired { number: before.blank.number, index_max: before.index_max });
         let begun = self.active.begin(&mut self.chain, &mut buffer, &self.state, self.identity.group);
@@ -236,11 +236,11 @@ impl Writer {
                 self.no_room = self.no_room.take().filter(|_| !self.spare.is_ready());
                 Ok(())
             }
-            Err(StepError::Room(error)) => {
+            Err(WriteError::NoSpace(error)) => {
                 self.no_room = Some(self.no_room_for(number, bytes, &error));
-                Err(Halt::Room)
+                Err(Halt::NoSpace)
             }
-            Err(StepError::Disk { what, error }) => {
+            Err(WriteError::Disk { what, error }) => {
                 Err(Halt::Fatal(self.die(what, &segment_name(number), &error)))
             }
         }
@@ -258,16 +258,16 @@ impl Writer {
 
     /// Classifies a failed batch write. Lack of space is retried only if `again` is set. All other
     /// failures are fatal.
-    fn halt(&mut self, error: PutError, again: bool) -> Halt {
+    fn halt(&mut self, error: WriteError, again: bool) -> Halt {
         let name = segment_name(self.active.blank.number);
         match error {
-            PutError::Room(error) if again => {
+            WriteError::NoSpace(error) if again => {
                 self.no_room =
                     Some(self.no_room_for(self.active.blank.number, self.active.blank.bytes, &error));
-                Halt::Room
+                Halt::NoSpace
             }
-            PutError::Room(error) => Halt::Fatal(self.die("writing a batch", &name, &error)),
-            PutError::Disk { what, error } => Halt::Fatal(self.die(what, &name, &error)),
+            WriteError::NoSpace(error) => Halt::Fatal(self.die("writing a batch", &name, &error)),
+            WriteError::Disk { what, error } => Halt::Fatal(self.die(what, &name, &error)),
         }
     }
 
