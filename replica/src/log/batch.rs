@@ -3,7 +3,7 @@
 use super::entry::{encode_checkpoint, encode_closed};
 use super::failure::WriteError;
 use super::format::{
-    BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, Place, crc_word, padded,
+    BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, FIRST_BATCH, Place, crc_word, padded,
 };
 use super::preallocate::SegmentFile;
 use super::scan::Chain;
@@ -27,6 +27,10 @@ pub(super) fn clear(buffer: &mut Vec<u8>) {
 }
 
 impl Active {
+    pub(super) fn new(blank: SegmentFile) -> Active {
+        Active { blank, offset: FIRST_BATCH, index_max: None, soiled: 0 }
+    }
+
     /// Whether a batch of `bytes` fits, followed by a seal and a `closed` record.
     pub(super) fn fits(&self, bytes: u64) -> bool {
         self.offset + room_for(bytes) <= self.blank.bytes

@@ -77,7 +77,8 @@ impl fmt::Display for NoRoom {
 
 /// Why writing a batch or preallocating a segment failed.
 pub(super) enum WriteError {
-    /// The disk is full, or a file cannot be created now. Nothing is lost, so a retry is safe. On a copy-on-write file system, this can happen even within a preallocated segment.
+    /// The disk is full, or a file cannot be created now. Nothing is lost, so a retry is safe. On a
+    /// copy-on-write file system, this can happen even within a preallocated segment.
     NoSpace(io::Error),
     /// The disk failed.
     Disk { what: &'static str, error: io::Error },

@@ -289,26 +289,25 @@ fn header_is_sealed(header: &[u8]) -> bool {
     header[60..64] == HEADER_END && u32_at(header, 56) == crc32c::crc32c(&header[..56])
 }
 
-// Callers of the following functions have checked the slice's length.
-
-pub(super) fn u16_at(bytes: &[u8], at: usize) -> u16 {
-    u16::from_le_bytes([bytes[at], bytes[at + 1]])
+/// The first `N` bytes. The caller has checked the length.
+fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
+    let mut array = [0; N];
+    array.copy_from_slice(&bytes[..N]);
+    array
 }
 
-pub(super) fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    let mut word = [0; 4];
-    word.copy_from_slice(&bytes[at..at + 4]);
-    u32::from_le_bytes(word)
+pub(crate) fn u16_at(bytes: &[u8], at: usize) -> u16 {
+    u16::from_le_bytes(array(&bytes[at..]))
 }
 
-pub(super) fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    let mut word = [0; 8];
-    word.copy_from_slice(&bytes[at..at + 8]);
-    u64::from_le_bytes(word)
+pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
+    u32::from_le_bytes(array(&bytes[at..]))
 }
 
-fn u128_at(bytes: &[u8], at: usize) -> u128 {
-    let mut word = [0; 16];
-    word.copy_from_slice(&bytes[at..at + 16]);
-    u128::from_le_bytes(word)
+pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
+    u64::from_le_bytes(array(&bytes[at..]))
+}
+
+pub(crate) fn u128_at(bytes: &[u8], at: usize) -> u128 {
+    u128::from_le_bytes(array(&bytes[at..]))
 }

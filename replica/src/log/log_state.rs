@@ -77,7 +77,7 @@ impl Checkpoint {
 
     pub(super) fn apply_truncate(&mut self, after: Option<u64>) -> Result<(), InvalidRecord> {
         let end = after.map_or(0, |index| index.saturating_add(1));
-        let keep = self.committed.max_by_index(self.purged);
+        let keep = self.committed.into_iter().chain(self.purged).max_by_key(|id| id.index);
         if let Some(keep) = keep.filter(|keep| keep.index >= end && keep.index < self.next) {
             return Err(InvalidRecord::TruncatesCommitted { after, keep: keep.index });
         }
@@ -106,16 +106,6 @@ fn may_follow(from: Vote, to: Vote) -> bool {
         return to.term > from.term;
     }
     if from.committed { to == from } else { to.committed || to.node == from.node }
-}
-
-trait MaxByIndex {
-    fn max_by_index(self, other: Option<LogId>) -> Option<LogId>;
-}
-
-impl MaxByIndex for Option<LogId> {
-    fn max_by_index(self, other: Option<LogId>) -> Option<LogId> {
-        self.into_iter().chain(other).max_by_key(|id| id.index)
-    }
 }
 
 impl fmt::Display for InvalidRecord {

@@ -22,6 +22,7 @@ pub fn record(bytes: &[u8]) -> bool {
 
 /// Re-encodes a record that was parsed from `bytes`.
 fn again(found: &Found, bytes: &[u8]) -> Vec<u8> {
+    let mut again = Vec::new();
     let record = match found {
         Found::Entry { id, payload } => {
             Record::Entry { id: *id, payload: Arc::new(bytes[payload.clone()].to_vec()) }
@@ -31,17 +32,14 @@ fn again(found: &Found, bytes: &[u8]) -> Vec<u8> {
         Found::Truncate { after } => Record::Truncate { after: *after },
         Found::Purge { upto } => Record::Purge { upto: *upto },
         Found::Checkpoint(checkpoint) => {
-            let mut again = Vec::new();
             encode_checkpoint(checkpoint, 0, &mut again);
             return again;
         }
         Found::Closed { next } => {
-            let mut again = Vec::new();
             encode_closed(*next, 0, &mut again);
             return again;
         }
     };
-    let mut again = Vec::new();
     assert_eq!(encode(&record, 0, &mut again), Ok(()));
     again
 }

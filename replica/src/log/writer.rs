@@ -30,7 +30,7 @@ use super::failure::{Fatal, NoRoom, WriteError};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
 use super::options::Options;
-use super::preallocate::{SegmentFile, Spare, segment_name};
+use super::preallocate::{Spare, segment_name};
 use super::record::{Job, Record};
 use super::scan::Chain;
 
@@ -42,11 +42,16 @@ pub struct Writer {
     pub(super) active: Active,
     /// Closed segments, oldest first.
     pub(super) retired: VecDeque<Retired>,
+    /// The segment after `active`.
     pub(super) spare: Spare,
+    /// The state after all synced records.
     pub(super) state: Checkpoint,
     pub(super) chain: Chain,
+    /// The batch being written. Reused to avoid allocations.
     pub(super) buffer: Vec<u8>,
+    /// Set while the disk is known to be full. Pauses preallocation.
     pub(super) no_room: Option<NoRoom>,
+    /// Once set, it is never cleared and nothing more is written.
     pub(super) fatal: Option<Fatal>,
 }
 
@@ -287,12 +292,6 @@ impl Writer {
             }
             self.retired.pop_front();
         }
-    }
-}
-
-impl Active {
-    pub(super) fn new(blank: SegmentFile) -> Active {
-        Active { blank, offset: FIRST_BATCH, index_max: None, soiled: 0 }
     }
 }
 

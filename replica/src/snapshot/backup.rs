@@ -36,7 +36,7 @@ pub struct Backup {
     pub(super) rest: Rest,
 }
 
-/// What a new cluster takes over beside the table, and is told.
+/// The operator's choices for a restore.
 #[derive(Debug, Default)]
 pub(super) struct Rest {
     /// The first member's peer address in the new cluster. Empty if unknown.

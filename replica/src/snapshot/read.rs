@@ -8,6 +8,7 @@ use super::{
     CHUNK, Head, MAGIC, Owner, SnapshotError, SnapshotFile, TRAILER, VERSION, VERSION_NOBODY_REMOVED,
 };
 use crate::log::LogFile;
+use crate::log::format::{u16_at, u32_at, u64_at, u128_at};
 use crate::raft::codec::decode_membership;
 use crate::raft::types::{CommittedLeaderId, LogId, Membership, SnapshotMeta};
 
@@ -104,7 +105,7 @@ impl Reader {
     }
 
     fn number(&mut self) -> Result<u32, SnapshotError> {
-        Ok(u32::from_le_bytes(array(&self.take(4)?)))
+        Ok(u32_at(&self.take(4)?, 0))
     }
 
     /// Reads the header, and checks its cluster id. The member id may differ, because all members
@@ -127,8 +128,8 @@ impl Reader {
         if !start.starts_with(MAGIC) {
             return Err(SnapshotError::NoSnapshot { path: self.path.clone() });
         }
-        let version = u16::from_le_bytes(array(&start[8..]));
-        let length = u32::from_le_bytes(array(&start[12..]));
+        let version = u16_at(&start, 8);
+        let length = u32_at(&start, 12);
         if length > HEADER_BYTES_MAX {
             return Err(self.damaged(format!("a header of {length} bytes; the limit is {HEADER_BYTES_MAX}")));
         }
@@ -142,7 +143,7 @@ impl Reader {
         if version > VERSION {
             return Err(SnapshotError::Version { path: self.path.clone(), found: version });
         }
-        let group = u16::from_le_bytes(array(&start[10..]));
+        let group = u16_at(&start, 10);
         if version == 0 || group != 0 {
             return Err(self.damaged(format!("version {version} with group {group} is invalid")));
         }
@@ -153,17 +154,14 @@ impl Reader {
         const FIXED: usize = 16 + 8 + 17 + 17 + 4;
         let short = || self.damaged("the header is too short");
         let (fixed, rest) = header.split_at_checked(FIXED).ok_or_else(short)?;
-        let length = u32::from_le_bytes(array(&fixed[FIXED - 4..])) as usize;
+        let length = u32_at(fixed, FIXED - 4) as usize;
         let (membership, rest) = rest.split_at_checked(length).ok_or_else(short)?;
         let removed = match version {
             ..=VERSION_NOBODY_REMOVED => rest.is_empty().then(BTreeSet::new),
             _ => ids(rest),
         };
         let removed = removed.ok_or_else(|| self.damaged("the list of removed members is invalid"))?;
-        let owner = Owner {
-            cluster: u128::from_le_bytes(array(fixed)),
-            member: u64::from_le_bytes(array(&fixed[16..])),
-        };
+        let owner = Owner { cluster: u128_at(fixed, 0), member: u64_at(fixed, 16) };
         let membership = decode_membership(membership).map_err(|error| self.damaged(error.to_string()))?;
         let id = |at| id_at(&fixed[at..]).ok_or_else(|| self.damaged("an entry id in the header is invalid"));
         let meta =
@@ -184,20 +182,13 @@ fn ids(bytes: &[u8]) -> Option<BTreeSet<u64>> {
 
 /// Decodes an optional entry id. The outer `None` means that the bytes are invalid.
 fn id_at(bytes: &[u8]) -> Option<Option<LogId>> {
-    let term = u64::from_le_bytes(array(&bytes[1..]));
-    let index = u64::from_le_bytes(array(&bytes[9..]));
+    let term = u64_at(bytes, 1);
+    let index = u64_at(bytes, 9);
     match (bytes[0], term, index) {
         (0, 0, 0) => Some(None),
         (1, ..) => Some(Some(LogId::new(CommittedLeaderId::new(term), index))),
         _ => None,
     }
-}
-
-/// The first `N` bytes. The caller has checked the length.
-fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
-    let mut array = [0; N];
-    array.copy_from_slice(&bytes[..N]);
-    array
 }
 
 /// Iterates over a snapshot's sections, and verifies each checksum and the trailer.

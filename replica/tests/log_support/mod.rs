@@ -69,7 +69,7 @@ impl Model {
                 }
                 Record::Purge { upto } => {
                     self.entries.retain(|id| id.index > upto.index);
-                    self.purged = self.purged.max_by_index(*upto);
+                    self.purged = self.purged.into_iter().chain([*upto]).max_by_key(|id| id.index);
                 }
             }
         }
@@ -79,16 +79,6 @@ impl Model {
     pub fn next(&self) -> u64 {
         let last = self.entries.last().or(self.purged.as_ref());
         last.map_or(0, |id| id.index + 1)
-    }
-}
-
-trait MaxByIndex {
-    fn max_by_index(self, other: LogId) -> Option<LogId>;
-}
-
-impl MaxByIndex for Option<LogId> {
-    fn max_by_index(self, other: LogId) -> Option<LogId> {
-        self.into_iter().chain([other]).max_by_key(|id| id.index)
     }
 }
 
