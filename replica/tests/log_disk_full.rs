@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use log_support::{Bench, entry, open_memory, small, told};
-use replica::log::{Act, Disk, Folder, Log, MemoryDisk, Options, Written};
+use replica::log::{Act, Disk, Folder, Log, MemoryDisk, Options, WriteOutcome};
 
 #[test]
 fn full_disk_is_reported_before_the_segment_fills() {
@@ -66,16 +66,16 @@ fn full_disk_delays_records_and_loses_none() {
     let waiting = loop {
         bench.submit(vec![entry(1, index)]);
         index += 1;
-        if bench.flush() == Ok(Written::NoRoom) {
+        if bench.flush() == Ok(WriteOutcome::NoRoom) {
             break bench.progress();
         }
     };
     assert_eq!(waiting.acknowledged, waiting.submitted - 1, "only the last job waits");
     let (recovered, _) = open_memory(&disk.fork(), small()).unwrap();
     assert_eq!(told(&recovered), bench.states[waiting.acknowledged], "acknowledged records survive");
-    assert_eq!(bench.flush(), Ok(Written::NoRoom), "a retry changes nothing");
+    assert_eq!(bench.flush(), Ok(WriteOutcome::NoRoom), "a retry changes nothing");
     disk.set_room(None);
-    assert_eq!(bench.flush(), Ok(Written::Done(0)));
+    assert_eq!(bench.flush(), Ok(WriteOutcome::Done(0)));
     let (recovered, _) = open_memory(&disk, small()).unwrap();
     assert_eq!(&told(&recovered), bench.state());
     assert!(bench.refused.lock().unwrap().is_empty());
@@ -92,7 +92,7 @@ fn batch_is_retried_after_no_space_within_a_segment() {
         _ => Ok(()),
     }));
     bench.submit((1..9).map(|index| entry(1, index)).collect());
-    assert_eq!(bench.flush(), Ok(Written::NoRoom));
+    assert_eq!(bench.flush(), Ok(WriteOutcome::NoRoom));
     // The failed write may have left some bytes.
     disk.damage("segment-0000000000000001.log", |bytes| bytes[1100..1200].fill(0xEE));
     disk.calm();

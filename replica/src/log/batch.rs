@@ -3,21 +3,21 @@
 use super::entry::{encode_checkpoint, encode_closed};
 use super::failure::WriteError;
 use super::format::{
-    BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, FIRST_BATCH, Place, crc_word, padded,
+    BATCH_HEADER_BYTES, BatchHeader, CLOSED_BATCH_BYTES, Checkpoint, FIRST_BATCH, Position, crc_word, padded,
 };
 use super::preallocate::SegmentFile;
 use super::scan::Chain;
 
 /// The segment that receives new batches.
-pub(super) struct Active {
-    pub(super) blank: SegmentFile,
+pub(super) struct ActiveSegment {
+    pub(super) segment: SegmentFile,
     /// The offset of the next batch.
     pub(super) offset: u64,
     /// The highest entry index in the segment. The segment can be deleted once that entry is
     /// purged.
     pub(super) index_max: Option<u64>,
     /// The end of the bytes that a failed write may have left. The next write overwrites them.
-    pub(super) soiled: u64,
+    pub(super) dirty_end: u64,
 }
 
 /// Resets `buffer`, leaving space for a batch header.
@@ -26,14 +26,14 @@ pub(super) fn clear(buffer: &mut Vec<u8>) {
     buffer.resize(BATCH_HEADER_BYTES, 0);
 }
 
-impl Active {
-    pub(super) fn new(blank: SegmentFile) -> Active {
-        Active { blank, offset: FIRST_BATCH, index_max: None, soiled: 0 }
+impl ActiveSegment {
+    pub(super) fn new(segment: SegmentFile) -> ActiveSegment {
+        ActiveSegment { segment, offset: FIRST_BATCH, index_max: None, dirty_end: 0 }
     }
 
     /// Whether a batch of `bytes` fits, followed by a seal and a `closed` record.
     pub(super) fn fits(&self, bytes: u64) -> bool {
-        self.offset + room_for(bytes) <= self.blank.bytes
+        self.offset + space_for(bytes) <= self.segment.bytes
     }
 
     /// Writes the records in `buffer` as one batch, and syncs it. Returns only when it is durable.
@@ -43,26 +43,26 @@ impl Active {
         buffer: &mut Vec<u8>,
         records: u32,
     ) -> Result<(), WriteError> {
-        let place = Place { segment: self.blank.number, offset: self.offset };
+        let position = Position { segment: self.segment.number, offset: self.offset };
         let header = BatchHeader {
             body_bytes: (buffer.len() - BATCH_HEADER_BYTES) as u32,
             number: chain.number,
-            place,
+            position,
             synced: chain.synced,
             records,
             before: chain.before,
         };
         buffer[..BATCH_HEADER_BYTES].copy_from_slice(&header.encode());
         let after = self.offset + header.bytes();
-        buffer.resize((after.max(self.soiled) - self.offset) as usize, 0);
-        if let Err(error) = self.blank.file.write_at(self.offset, buffer) {
-            self.soiled = self.offset + buffer.len() as u64;
+        buffer.resize((after.max(self.dirty_end) - self.offset) as usize, 0);
+        if let Err(error) = self.segment.file.write_at(self.offset, buffer) {
+            self.dirty_end = self.offset + buffer.len() as u64;
             return Err(WriteError::classify("writing a batch", error));
         }
-        self.blank.file.sync_data().map_err(|error| WriteError::Disk { what: "syncing a batch", error })?;
+        self.segment.file.sync_data().map_err(|error| WriteError::Disk { what: "syncing a batch", error })?;
         chain.number += 1;
         chain.before = crc_word(buffer);
-        chain.synced = Place { segment: place.segment, offset: after };
+        chain.synced = Position { segment: position.segment, offset: after };
         self.offset = after;
         Ok(())
     }
@@ -94,12 +94,12 @@ impl Active {
         group: u16,
     ) -> Result<(), WriteError> {
         clear(buffer);
-        encode_closed(self.blank.number + 1, group, buffer);
+        encode_closed(self.segment.number + 1, group, buffer);
         self.put(chain, buffer, 1)
     }
 }
 
 /// The space for a batch of `bytes`, a seal and a `closed` record.
-pub(super) fn room_for(bytes: u64) -> u64 {
+pub(super) fn space_for(bytes: u64) -> u64 {
     bytes + padded(BATCH_HEADER_BYTES) + CLOSED_BATCH_BYTES
 }

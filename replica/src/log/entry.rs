@@ -21,7 +21,7 @@ const KEEPS_SOME: u8 = 2;
 
 /// A record parsed from a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum StoredRecord {
     /// See [`Record::Entry`].
     Entry {
         /// The entry's id.
@@ -54,18 +54,18 @@ pub enum Found {
 
 /// The result of parsing a record.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Parsed {
+pub(super) enum ParseResult {
     /// A complete record, and the offset of the next one.
-    Whole(Found, usize),
+    Complete(StoredRecord, usize),
     /// The bytes end inside the record, and are valid up to there.
-    Short,
+    Incomplete,
     /// The record is corrupt.
-    Wrong(&'static str),
+    Corrupt(&'static str),
 }
 
 /// The fixed part of a record.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct RecordHeader {
     pub(super) kind: u8,
     pub(super) flags: u8,
     pub(super) term: u64,
@@ -102,13 +102,13 @@ pub(super) fn encode_closed(next: u64, group: u16, into: &mut Vec<u8>) {
     debug_assert!(put.is_ok(), "a closing mark has no body");
 }
 
-fn head(kind: u8, flags: u8, term: u64, index: u64) -> Head {
-    Head { kind, flags, term, index }
+fn head(kind: u8, flags: u8, term: u64, index: u64) -> RecordHeader {
+    RecordHeader { kind, flags, term, index }
 }
 
 /// Appends a record with the header `head`. `body` appends the body.
 pub(super) fn put(
-    head: &Head,
+    head: &RecordHeader,
     group: u16,
     into: &mut Vec<u8>,
     body: impl FnOnce(&mut Vec<u8>),
@@ -134,86 +134,88 @@ pub(super) fn put(
 }
 
 /// Parses the record at `at`. `end` is the end of the batch's records, or of the written bytes.
-pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> Parsed {
+pub(super) fn parse(bytes: &[u8], at: usize, end: usize, group: u16) -> ParseResult {
     let Some(header) = bytes.get(at..at + RECORD_HEADER_BYTES).filter(|_| at + RECORD_HEADER_BYTES <= end)
     else {
-        return Parsed::Short;
+        return ParseResult::Incomplete;
     };
     if u32_at(header, 28) != crc32c::crc32c(&header[..28]) {
-        return Parsed::Wrong("the record's header does not match its checksum");
+        return ParseResult::Corrupt("the record's header does not match its checksum");
     }
     let body = at + RECORD_HEADER_BYTES;
     let mark = body + u32_at(header, 0) as usize;
     if mark >= end {
-        return Parsed::Short;
+        return ParseResult::Incomplete;
     }
     if bytes[mark] != END_MARK {
-        return Parsed::Wrong("the record's end mark is wrong");
+        return ParseResult::Corrupt("the record's end mark is wrong");
     }
     let wrong = u32_at(header, 24) != crc32c::crc32c(&bytes[body..mark]);
     if wrong && !lease::planted!(LogChecksumIgnored) {
-        return Parsed::Wrong("the record's body does not match its checksum");
+        return ParseResult::Corrupt("the record's body does not match its checksum");
     }
     if u16_at(header, 6) != group {
-        return Parsed::Wrong("the record belongs to another Raft group");
+        return ParseResult::Corrupt("the record belongs to another Raft group");
     }
-    match understand(header, bytes, body..mark) {
-        Some(found) => Parsed::Whole(found, mark + 1),
-        None => Parsed::Wrong("the record's kind or fields are unknown to this version"),
+    match decode(header, bytes, body..mark) {
+        Some(found) => ParseResult::Complete(found, mark + 1),
+        None => ParseResult::Corrupt("the record's kind or fields are unknown to this version"),
     }
 }
 
-fn understand(header: &[u8], bytes: &[u8], body: Range<usize>) -> Option<Found> {
+fn decode(header: &[u8], bytes: &[u8], body: Range<usize>) -> Option<StoredRecord> {
     let head = head(header[4], header[5], u64_at(header, 8), u64_at(header, 16));
     let (flags, id) = (head.flags, LogId { term: head.term, index: head.index });
     let has_body = !body.is_empty();
     let found = match head.kind {
-        ENTRY => Found::Entry { id, payload: body },
-        VOTE => Found::Vote(Vote { term: id.term, node: id.index, committed: flags & VOTE_COMMITTED != 0 }),
-        COMMITTED => Found::Committed(id),
-        TRUNCATE => Found::Truncate { after: (flags & KEEPS_SOME != 0).then_some(id.index) },
-        PURGE => Found::Purge { upto: id },
-        CHECKPOINT => Found::Checkpoint(Checkpoint::decode(&bytes[body])?),
-        CLOSED => Found::Closed { next: id.index },
+        ENTRY => StoredRecord::Entry { id, payload: body },
+        VOTE => {
+            StoredRecord::Vote(Vote { term: id.term, node: id.index, committed: flags & VOTE_COMMITTED != 0 })
+        }
+        COMMITTED => StoredRecord::Committed(id),
+        TRUNCATE => StoredRecord::Truncate { after: (flags & KEEPS_SOME != 0).then_some(id.index) },
+        PURGE => StoredRecord::Purge { upto: id },
+        CHECKPOINT => StoredRecord::Checkpoint(Checkpoint::decode(&bytes[body])?),
+        CLOSED => StoredRecord::Closed { next: id.index },
         _ => return None,
     };
     // Reject unexpected fields, because a newer version may have given them a meaning.
-    let may_have_body = matches!(found, Found::Entry { .. } | Found::Checkpoint(_));
+    let may_have_body = matches!(found, StoredRecord::Entry { .. } | StoredRecord::Checkpoint(_));
     (head == head_of(&found) && (may_have_body || !has_body)).then_some(found)
 }
 
 /// The header that the encoder writes for `found`.
-fn head_of(found: &Found) -> Head {
+fn head_of(found: &StoredRecord) -> RecordHeader {
     match found {
-        Found::Entry { id, .. } => head(ENTRY, 0, id.term, id.index),
-        Found::Vote(vote) => head_of_vote(vote),
-        Found::Committed(id) => head(COMMITTED, 0, id.term, id.index),
-        Found::Truncate { after } => head_of_truncate(*after),
-        Found::Purge { upto } => head(PURGE, 0, upto.term, upto.index),
-        Found::Checkpoint(_) => head(CHECKPOINT, 0, 0, 0),
-        Found::Closed { next } => head(CLOSED, 0, 0, *next),
+        StoredRecord::Entry { id, .. } => head(ENTRY, 0, id.term, id.index),
+        StoredRecord::Vote(vote) => head_of_vote(vote),
+        StoredRecord::Committed(id) => head(COMMITTED, 0, id.term, id.index),
+        StoredRecord::Truncate { after } => head_of_truncate(*after),
+        StoredRecord::Purge { upto } => head(PURGE, 0, upto.term, upto.index),
+        StoredRecord::Checkpoint(_) => head(CHECKPOINT, 0, 0, 0),
+        StoredRecord::Closed { next } => head(CLOSED, 0, 0, *next),
     }
 }
 
-fn head_of_vote(vote: &Vote) -> Head {
+fn head_of_vote(vote: &Vote) -> RecordHeader {
     head(VOTE, u8::from(vote.committed) * VOTE_COMMITTED, vote.term, vote.node)
 }
 
-fn head_of_truncate(after: Option<u64>) -> Head {
+fn head_of_truncate(after: Option<u64>) -> RecordHeader {
     head(TRUNCATE, u8::from(after.is_some()) * KEEPS_SOME, 0, after.unwrap_or(0))
 }
 
-impl fmt::Display for Found {
+impl fmt::Display for StoredRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Found::Entry { id, payload } => write!(f, "Entry {id} {} B", payload.len()),
-            Found::Vote(vote) => write!(f, "Vote {vote}"),
-            Found::Committed(id) => write!(f, "Committed {id}"),
-            Found::Truncate { after: Some(index) } => write!(f, "Truncate after={index}"),
-            Found::Truncate { after: None } => write!(f, "Truncate all"),
-            Found::Purge { upto } => write!(f, "Purge upto={upto}"),
-            Found::Checkpoint(checkpoint) => write!(f, "Checkpoint {checkpoint}"),
-            Found::Closed { next } => write!(f, "Closed next={next}"),
+            StoredRecord::Entry { id, payload } => write!(f, "Entry {id} {} B", payload.len()),
+            StoredRecord::Vote(vote) => write!(f, "Vote {vote}"),
+            StoredRecord::Committed(id) => write!(f, "Committed {id}"),
+            StoredRecord::Truncate { after: Some(index) } => write!(f, "Truncate after={index}"),
+            StoredRecord::Truncate { after: None } => write!(f, "Truncate all"),
+            StoredRecord::Purge { upto } => write!(f, "Purge upto={upto}"),
+            StoredRecord::Checkpoint(checkpoint) => write!(f, "Checkpoint {checkpoint}"),
+            StoredRecord::Closed { next } => write!(f, "Closed next={next}"),
         }
     }
 }

@@ -61,8 +61,8 @@ impl Disk for Folder {
     fn free_bytes(&self) -> Option<u64> {
         // The space available to an unprivileged process. If it is unknown, the caller just tries
         // to write.
-        let told = fstatvfs(&self.folder).ok()?;
-        Some(told.blocks_available() as u64 * told.fragment_size() as u64)
+        let stats = fstatvfs(&self.folder).ok()?;
+        Some(stats.blocks_available() as u64 * stats.fragment_size() as u64)
     }
 
     fn path(&self, name: &str) -> String {

@@ -159,7 +159,7 @@ impl SegmentHeader {
 
 /// A position in the log's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct Position {
     /// The segment's number.
     pub segment: u64,
     /// The byte offset within the segment.
@@ -174,9 +174,9 @@ pub struct BatchHeader {
     /// The batch's sequence number across all segments, from 1.
     pub number: u64,
     /// The batch's own position.
-    pub place: Place,
+    pub position: Position,
     /// Everything before this was durable when the batch was written.
-    pub synced: Place,
+    pub synced: Position,
     /// How many records follow.
     pub records: u32,
     /// The CRC of the previous batch header. It detects a mix of files from two different
@@ -191,8 +191,8 @@ impl BatchHeader {
         out[0..4].copy_from_slice(&BATCH_MAGIC);
         out[4..8].copy_from_slice(&self.body_bytes.to_le_bytes());
         out[8..16].copy_from_slice(&self.number.to_le_bytes());
-        out[16..24].copy_from_slice(&self.place.segment.to_le_bytes());
-        out[24..32].copy_from_slice(&self.place.offset.to_le_bytes());
+        out[16..24].copy_from_slice(&self.position.segment.to_le_bytes());
+        out[24..32].copy_from_slice(&self.position.offset.to_le_bytes());
         out[32..40].copy_from_slice(&self.synced.segment.to_le_bytes());
         out[40..48].copy_from_slice(&self.synced.offset.to_le_bytes());
         out[48..52].copy_from_slice(&self.records.to_le_bytes());
@@ -210,8 +210,8 @@ impl BatchHeader {
         Some(BatchHeader {
             body_bytes: u32_at(bytes, 4),
             number: u64_at(bytes, 8),
-            place: Place { segment: u64_at(bytes, 16), offset: u64_at(bytes, 24) },
-            synced: Place { segment: u64_at(bytes, 32), offset: u64_at(bytes, 40) },
+            position: Position { segment: u64_at(bytes, 16), offset: u64_at(bytes, 24) },
+            synced: Position { segment: u64_at(bytes, 32), offset: u64_at(bytes, 40) },
             records: u32_at(bytes, 48),
             before: u32_at(bytes, 52),
         })

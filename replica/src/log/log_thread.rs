@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 
 use super::error::OpenError;
 use super::failure::{Fatal, NoRoom};
-use super::record::{Done, Job, Record};
-use super::writer::{Writer, Written};
+use super::record::{AppendCallback, Job, Record};
+use super::writer::{WriteOutcome, Writer};
 
 /// Called once when the disk fails, before the callbacks of pending appends. The error wraps a
 /// [`Fatal`]. In production, it logs the error and ends the process.
@@ -113,7 +113,7 @@ impl Log {
 
     /// Queues records without waiting or doing I/O. The writer thread calls `done` in append order.
     /// If the log has stopped or failed, this call invokes `done` with the error.
-    pub fn append(&self, records: Vec<Record>, done: Done) {
+    pub fn append(&self, records: Vec<Record>, done: AppendCallback) {
         let mut queue = self.queue();
         if let Some(error) = queue.ended() {
             drop(queue);
@@ -231,13 +231,13 @@ impl Pump {
 
     fn write(&mut self) -> Result<Step, Fatal> {
         match self.writer.write(&mut self.jobs)? {
-            Written::Done(jobs) => Ok(Step::Worked(jobs)),
-            Written::NoRoom if self.give_up() => {
+            WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
+            WriteOutcome::NoRoom if self.give_up() => {
                 let error = self.writer.no_room().map(NoRoom::to_io);
                 self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), clone_error));
                 Ok(Step::Stopped)
             }
-            Written::NoRoom => Ok(Step::NoRoom),
+            WriteOutcome::NoRoom => Ok(Step::NoRoom),
         }
     }
 

@@ -74,21 +74,21 @@ struct State {
     files: Vec<File>,
     names: BTreeMap<String, usize>,
     names_synced: BTreeMap<String, usize>,
-    names_pending: Vec<Naming>,
+    names_pending: Vec<NameChange>,
     room_bytes: Option<u64>,
     hook: Option<Hook>,
 }
 
 #[derive(Clone, Default)]
 struct File {
-    made_as: String,
+    original_name: String,
     cache: Vec<u8>,
     platter: Vec<u8>,
     dirty: BTreeSet<usize>,
 }
 
 #[derive(Clone)]
-enum Naming {
+enum NameChange {
     Create(String, usize),
     Rename(String, String),
     Remove(String),
@@ -139,7 +139,7 @@ impl MemoryDisk {
         state.names = state.names_synced.clone();
         for file in &mut state.files {
             let dirty = std::mem::take(&mut file.dirty);
-            let name = file.made_as.clone();
+            let name = file.original_name.clone();
             for sector in dirty {
                 let offset = (sector * SECTOR_BYTES) as u64;
                 if keep(Unsynced::Sector { file: &name, offset }) {
@@ -160,8 +160,12 @@ impl MemoryDisk {
     /// Creates or replaces a file, durably.
     pub fn put(&self, name: &str, bytes: Vec<u8>) {
         let mut state = self.state();
-        let file =
-            File { made_as: name.to_string(), cache: bytes.clone(), platter: bytes, dirty: BTreeSet::new() };
+        let file = File {
+            original_name: name.to_string(),
+            cache: bytes.clone(),
+            platter: bytes,
+            dirty: BTreeSet::new(),
+        };
         state.files.push(file);
         let file = state.files.len() - 1;
         state.names.insert(name.to_string(), file);
@@ -189,7 +193,7 @@ impl MemoryDisk {
 }
 
 impl State {
-    fn name(&mut self, naming: Naming) {
+    fn name(&mut self, naming: NameChange) {
         naming.apply(&mut self.names);
         self.names_pending.push(naming);
     }
@@ -213,18 +217,18 @@ impl State {
     }
 }
 
-impl Naming {
+impl NameChange {
     fn apply(&self, names: &mut BTreeMap<String, usize>) {
         match self {
-            Naming::Create(name, file) => {
+            NameChange::Create(name, file) => {
                 names.insert(name.clone(), *file);
             }
-            Naming::Rename(from, to) => {
+            NameChange::Rename(from, to) => {
                 if let Some(file) = names.remove(from) {
                     names.insert(to.clone(), file);
                 }
             }
-            Naming::Remove(name) => {
+            NameChange::Remove(name) => {
                 names.remove(name);
             }
         }
@@ -254,8 +258,8 @@ impl Disk for MemoryDisk {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let file = state.files.len();
-        state.files.push(File { made_as: name.to_string(), ..File::default() });
-        state.name(Naming::Create(name.to_string(), file));
+        state.files.push(File { original_name: name.to_string(), ..File::default() });
+        state.name(NameChange::Create(name.to_string(), file));
         Ok(Box::new(OpenFile { disk: self.clone(), file }))
     }
 
@@ -268,7 +272,7 @@ impl Disk for MemoryDisk {
         self.act(Act::Rename)?;
         let mut state = self.state();
         state.file(from)?;
-        state.name(Naming::Rename(from.to_string(), to.to_string()));
+        state.name(NameChange::Rename(from.to_string(), to.to_string()));
         Ok(())
     }
 
@@ -276,7 +280,7 @@ impl Disk for MemoryDisk {
         self.act(Act::Remove)?;
         let mut state = self.state();
         state.file(name)?;
-        state.name(Naming::Remove(name.to_string()));
+        state.name(NameChange::Remove(name.to_string()));
         Ok(())
     }
 

@@ -53,7 +53,7 @@ mod tests;
 mod writer;
 
 pub use disk::{Disk, LogFile};
-pub use entry::Found;
+pub use entry::StoredRecord;
 pub(crate) use error::START_ANEW;
 pub use error::{Cut, CutKind, OpenError};
 pub(crate) use failure::is_room;
@@ -67,6 +67,6 @@ pub use open::{open, read};
 pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
-pub use record::{Done, Job, LogId, Payload, Record, Vote};
+pub use record::{AppendCallback, Job, LogId, Payload, Record, Vote};
 pub use replay::{Entry, Recovered};
-pub use writer::{Writer, Written};
+pub use writer::{WriteOutcome, Writer};

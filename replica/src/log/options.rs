@@ -13,13 +13,13 @@ pub const SEGMENT_BYTES_MIN: u64 = 4096;
 /// The maximum segment size.
 pub const SEGMENT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Once a batch has this many bytes, the remaining jobs wait for the next batch.
-pub(super) const BATCH_BYTES_ENOUGH: u64 = 8 * 1024 * 1024;
+pub(super) const BATCH_BYTES_TARGET: u64 = 8 * 1024 * 1024;
 
 const _: () =
     assert!(SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX && SEGMENT_BYTES_MIN <= SEGMENT_BYTES_DEFAULT);
 const _: () = assert!(SEGMENT_BYTES_MIN.is_multiple_of(BATCH_ALIGN));
 const _: () = assert!(
-    BATCH_BYTES_ENOUGH as usize + BODY_BYTES_MAX < u32::MAX as usize,
+    BATCH_BYTES_TARGET as usize + BODY_BYTES_MAX < u32::MAX as usize,
     "a nearly full batch plus the largest entry must fit in 32 bits"
 );
 
@@ -89,7 +89,7 @@ impl Options {
     }
 
     /// The size at which a batch accepts no more jobs.
-    pub(super) fn batch_bytes_enough(&self) -> usize {
-        (self.segment_bytes / 4).min(BATCH_BYTES_ENOUGH) as usize
+    pub(super) fn batch_bytes_target(&self) -> usize {
+        (self.segment_bytes / 4).min(BATCH_BYTES_TARGET) as usize
     }
 }

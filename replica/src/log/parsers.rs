@@ -4,38 +4,40 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::entry::{Found, Head, Parsed, encode, encode_checkpoint, encode_closed, parse, put};
+use super::entry::{
+    ParseResult, RecordHeader, StoredRecord, encode, encode_checkpoint, encode_closed, parse, put,
+};
 use super::format::{
-    BATCH_HEADER_BYTES, BatchHeader, FIRST_BATCH, FORMAT_VERSION, Identity, Place, SEGMENT_HEADER_BYTES,
+    BATCH_HEADER_BYTES, BatchHeader, FIRST_BATCH, FORMAT_VERSION, Identity, Position, SEGMENT_HEADER_BYTES,
     SegmentHeader, padded,
 };
 use super::record::Record;
 use super::replay::Replay;
-use super::scan::{Chain, End, Segment};
+use super::scan::{Chain, Segment, SegmentEnd};
 
 /// Checks the record parser.
 pub fn record(bytes: &[u8]) -> bool {
-    let Parsed::Whole(found, next) = parse(bytes, 0, bytes.len(), 0) else { return false };
+    let ParseResult::Complete(found, next) = parse(bytes, 0, bytes.len(), 0) else { return false };
     assert!(again(&found, bytes) == bytes[..next], "{bytes:?} was accepted as {found}");
     true
 }
 
 /// Re-encodes a record that was parsed from `bytes`.
-fn again(found: &Found, bytes: &[u8]) -> Vec<u8> {
+fn again(found: &StoredRecord, bytes: &[u8]) -> Vec<u8> {
     let mut again = Vec::new();
     let record = match found {
-        Found::Entry { id, payload } => {
+        StoredRecord::Entry { id, payload } => {
             Record::Entry { id: *id, payload: Arc::new(bytes[payload.clone()].to_vec()) }
         }
-        Found::Vote(vote) => Record::Vote(*vote),
-        Found::Committed(id) => Record::Committed(*id),
-        Found::Truncate { after } => Record::Truncate { after: *after },
-        Found::Purge { upto } => Record::Purge { upto: *upto },
-        Found::Checkpoint(checkpoint) => {
+        StoredRecord::Vote(vote) => Record::Vote(*vote),
+        StoredRecord::Committed(id) => Record::Committed(*id),
+        StoredRecord::Truncate { after } => Record::Truncate { after: *after },
+        StoredRecord::Purge { upto } => Record::Purge { upto: *upto },
+        StoredRecord::Checkpoint(checkpoint) => {
             encode_checkpoint(checkpoint, 0, &mut again);
             return again;
         }
-        Found::Closed { next } => {
+        StoredRecord::Closed { next } => {
             encode_closed(*next, 0, &mut again);
             return again;
         }
@@ -65,7 +67,7 @@ fn scanned(bytes: &Bytes, mut chain: Option<Chain>) -> bool {
     let indexes = replay.entries.iter().map(|entry| entry.id.index);
     assert!(indexes.clone().is_sorted_by(|a, b| a.checked_add(1) == Some(*b)), "the entries have gaps");
     assert!(indexes.last().is_none_or(|last| last < replay.state.next), "the next index is already used");
-    !matches!(scan.end, End::Damaged { .. })
+    !matches!(scan.end, SegmentEnd::Damaged { .. })
 }
 
 /// Builds a segment with valid checksums from a *plan*, and checks it. This reaches the validation
@@ -82,7 +84,7 @@ pub(super) fn sealed(mut bytes: &[u8]) -> Vec<u8> {
     let number = |byte: u8| if byte == u8::MAX { u64::MAX } else { u64::from(byte) };
     while let Some((&[kind, flags, term, index, length], rest)) = bytes.split_first_chunk() {
         let (body, rest) = rest.split_at(usize::from(length).min(rest.len()));
-        let head = Head { kind, flags: flags & 127, term: number(term), index: number(index) };
+        let head = RecordHeader { kind, flags: flags & 127, term: number(term), index: number(index) };
         let put = put(&head, 0, &mut records.0, |into| into.extend_from_slice(body));
         assert_eq!(put, Ok(()));
         records.1 += 1;
@@ -97,16 +99,16 @@ pub(super) fn sealed(mut bytes: &[u8]) -> Vec<u8> {
     let header = SegmentHeader { version: FORMAT_VERSION, identity, number: 1, bytes: FIRST_BATCH + length };
     let mut segment = header.encode().to_vec();
     segment.resize(FIRST_BATCH as usize, 0);
-    let (mut before, mut synced) = (0, Place { segment: 0, offset: 0 });
+    let (mut before, mut synced) = (0, Position { segment: 0, offset: 0 });
     for ((body, records), number) in batches.into_iter().zip(1..) {
-        let place = Place { segment: 1, offset: segment.len() as u64 };
+        let position = Position { segment: 1, offset: segment.len() as u64 };
         let body_bytes = body.len() as u32;
-        let header = BatchHeader { body_bytes, number, place, synced, records, before }.encode();
+        let header = BatchHeader { body_bytes, number, position, synced, records, before }.encode();
         before = super::format::crc_word(&header);
         segment.extend_from_slice(&header);
         segment.extend_from_slice(&body);
         segment.resize(padded(segment.len()) as usize, 0);
-        synced = Place { segment: 1, offset: segment.len() as u64 };
+        synced = Position { segment: 1, offset: segment.len() as u64 };
     }
     segment
 }

@@ -42,7 +42,7 @@ pub(super) enum Spare {
     #[default]
     None,
     Filling {
-        blank: SegmentFile,
+        segment: SegmentFile,
         filled: u64,
     },
     Ready(SegmentFile),
@@ -54,7 +54,7 @@ impl Spare {
         match self {
             Spare::None => 0,
             Spare::Filling { filled, .. } => *filled,
-            Spare::Ready(blank) => blank.bytes,
+            Spare::Ready(segment) => segment.bytes,
         }
     }
 
@@ -65,7 +65,7 @@ impl Spare {
     /// Starts over if the spare is smaller than `bytes`. If it already has its final name, the
     /// larger file replaces it later.
     pub(super) fn require_size(&mut self, bytes: u64) {
-        if matches!(self, Spare::Filling { blank, .. } | Spare::Ready(blank) if blank.bytes < bytes) {
+        if matches!(self, Spare::Filling { segment, .. } | Spare::Ready(segment) if segment.bytes < bytes) {
             *self = Spare::None;
         }
     }
@@ -80,8 +80,8 @@ impl Spare {
     ) -> Result<(), WriteError> {
         let stepped = match std::mem::take(self) {
             Spare::None => begin(disk, number, bytes),
-            Spare::Filling { blank, filled } if filled < blank.bytes => fill(blank, filled, identity),
-            Spare::Filling { blank, .. } => name(disk, blank),
+            Spare::Filling { segment, filled } if filled < segment.bytes => fill(segment, filled, identity),
+            Spare::Filling { segment, .. } => name(disk, segment),
             ready @ Spare::Ready(_) => Ok(ready),
         };
         match stepped {
@@ -114,31 +114,31 @@ fn begin(disk: &Arc<dyn Disk>, number: u64, bytes: u64) -> Result<Spare, WriteEr
         made => made,
     };
     let file = file.map_err(WriteError::NoSpace)?;
-    Ok(Spare::Filling { blank: SegmentFile { file, number, bytes }, filled: 0 })
+    Ok(Spare::Filling { segment: SegmentFile { file, number, bytes }, filled: 0 })
 }
 
-fn fill(blank: SegmentFile, filled: u64, identity: Identity) -> Result<Spare, WriteError> {
-    let slice = (blank.bytes - filled).min(SLICE_BYTES as u64);
-    blank
+fn fill(segment: SegmentFile, filled: u64, identity: Identity) -> Result<Spare, WriteError> {
+    let slice = (segment.bytes - filled).min(SLICE_BYTES as u64);
+    segment
         .file
         .write_at(filled, &ZEROS[..slice as usize])
         .map_err(|error| WriteError::classify("writing zeros", error))?;
     if filled == 0 {
         let header =
-            SegmentHeader { version: FORMAT_VERSION, identity, number: blank.number, bytes: blank.bytes };
-        blank
+            SegmentHeader { version: FORMAT_VERSION, identity, number: segment.number, bytes: segment.bytes };
+        segment
             .file
             .write_at(0, &header.encode())
             .map_err(|error| WriteError::classify("writing the header", error))?;
     }
     // Sync each slice, because one sync of the whole file would delay the next batch. The file has
     // no data yet, so a sync that fails for lack of space loses nothing.
-    blank.file.sync_data().map_err(|error| WriteError::classify("syncing zeros", error))?;
-    Ok(Spare::Filling { blank, filled: filled + slice })
+    segment.file.sync_data().map_err(|error| WriteError::classify("syncing zeros", error))?;
+    Ok(Spare::Filling { segment, filled: filled + slice })
 }
 
-fn name(disk: &Arc<dyn Disk>, blank: SegmentFile) -> Result<Spare, WriteError> {
-    disk.rename(SPARE_NAME, &segment_name(blank.number)).map_err(WriteError::NoSpace)?;
+fn name(disk: &Arc<dyn Disk>, segment: SegmentFile) -> Result<Spare, WriteError> {
+    disk.rename(SPARE_NAME, &segment_name(segment.number)).map_err(WriteError::NoSpace)?;
     disk.sync_folder().map_err(|error| WriteError::Disk { what: "syncing the folder", error })?;
-    Ok(Spare::Ready(blank))
+    Ok(Spare::Ready(segment))
 }

@@ -16,8 +16,8 @@ use super::format::{FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
 use super::options::{Expect, Options, SEGMENT_BYTES_MAX, UnprovableTail};
 use super::preallocate::{SegmentFile, segment_name, segment_number};
 use super::replay::Replay;
-use super::scan::{Chain, End, Scan, Segment};
-use super::writer::Retired;
+use super::scan::{Chain, Scan, Segment, SegmentEnd};
+use super::writer::ClosedSegment;
 
 /// The state of reading a log's segments in order.
 pub(super) struct LogReader {
@@ -30,7 +30,7 @@ pub(super) struct LogReader {
     pub(super) stray: Vec<u64>,
     pub(super) replay: Replay,
     pub(super) chain: Option<Chain>,
-    pub(super) retired: VecDeque<Retired>,
+    pub(super) retired: VecDeque<ClosedSegment>,
     pub(super) tail: Option<Tail>,
     /// The blank segment after the tail, if it is usable.
     pub(super) spare: Option<SegmentFile>,
@@ -71,7 +71,7 @@ impl LogReader {
             let header = self.check_header(number, &bytes);
             let blank = SegmentFile { file, number, bytes: bytes.len() as u64 };
             match &self.tail {
-                Some(tail) if !matches!(tail.scan.end, End::Closed { .. }) => {
+                Some(tail) if !matches!(tail.scan.end, SegmentEnd::Closed { .. }) => {
                     self.read_spare(header, blank, &bytes)?
                 }
                 _ => {
@@ -103,12 +103,12 @@ impl LogReader {
         replay.index_max = None;
         let scan = segment.scan(&mut self.chain, |offset, found| replay.add(&bytes, offset, found));
         let index_max = replay.index_max;
-        if let End::Damaged { offset, what } = &scan.end {
+        if let SegmentEnd::Damaged { offset, what } = &scan.end {
             return Err(self.damaged(number, *offset, what.clone()));
         }
         let tail = Tail { file, number, bytes, scan, index_max };
         if let Some(before) = self.tail.replace(tail) {
-            self.retired.push_back(Retired { number: before.number, index_max: before.index_max });
+            self.retired.push_back(ClosedSegment { number: before.number, index_max: before.index_max });
         }
         Ok(())
     }
@@ -176,7 +176,7 @@ impl LogReader {
         if nothing && tail.number > 1 {
             return missing(tail.number - 1);
         }
-        if let End::Closed { next } = tail.scan.end
+        if let SegmentEnd::Closed { next } = tail.scan.end
             && self.run.last() == Some(&tail.number)
         {
             return Err(OpenError::MissingSegment {
@@ -184,7 +184,7 @@ impl LogReader {
                 index: self.replay.state.next,
             });
         }
-        if !self.replay.is_whole() {
+        if !self.replay.is_complete() {
             return missing(self.run.first().map_or(1, |first| first.saturating_sub(1)));
         }
         let cut = self.cut(tail);
@@ -208,7 +208,7 @@ impl LogReader {
     }
 
     fn cut(&self, tail: &Tail) -> Option<Cut> {
-        let End::Cut { kind, what, bytes, seen } = tail.scan.end else { return None };
+        let SegmentEnd::Cut { kind, what, bytes, seen } = tail.scan.end else { return None };
         Some(Cut {
             file: self.disk.path(&segment_name(tail.number)),
             offset: tail.scan.offset,

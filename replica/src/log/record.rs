@@ -69,14 +69,14 @@ pub enum Record {
 }
 
 /// Called once, on the writer thread, when a job's records are durable or have failed.
-pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub type AppendCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// One append: records that are written together, and their callback.
 pub struct Job {
     /// The records, in order.
     pub records: Vec<Record>,
     /// The completion callback.
-    pub done: Done,
+    pub done: AppendCallback,
 }
 
 impl fmt::Display for LogId {

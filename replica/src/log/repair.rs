@@ -7,14 +7,14 @@
 
 use std::io;
 
-use super::batch::Active;
+use super::batch::ActiveSegment;
 use super::error::{Cut, OpenError};
 use super::failure::WriteError;
 use super::preallocate::{SPARE_NAME, SegmentFile, Spare, segment_name};
 use super::reader::{LogReader, Tail};
 use super::replay::Recovered;
-use super::scan::{Chain, End};
-use super::writer::{Retired, Writer};
+use super::scan::{Chain, SegmentEnd};
+use super::writer::{ClosedSegment, Writer};
 
 pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
     let disk = reader.disk.clone();
@@ -77,7 +77,7 @@ fn remove_leftovers(reader: &LogReader, tail: u64) -> io::Result<()> {
 }
 
 /// Returns the tail segment if it can take more batches.
-fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<Active> {
+fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<ActiveSegment> {
     let tail = reader.tail.take()?;
     let blank = SegmentFile { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
@@ -85,15 +85,15 @@ fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<Active> {
         *spare = Spare::Ready(blank);
         return None;
     }
-    if let End::Closed { .. } = tail.scan.end {
-        reader.retired.push_back(Retired { number: tail.number, index_max: tail.index_max });
+    if let SegmentEnd::Closed { .. } = tail.scan.end {
+        reader.retired.push_back(ClosedSegment { number: tail.number, index_max: tail.index_max });
         return None;
     }
-    Some(Active { offset: tail.scan.offset, index_max: tail.index_max, ..Active::new(blank) })
+    Some(ActiveSegment { offset: tail.scan.offset, index_max: tail.index_max, ..ActiveSegment::new(blank) })
 }
 
 /// Starts the next (or first) segment and writes its checkpoint.
-fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<Active> {
+fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<ActiveSegment> {
     let number = reader.retired.back().map_or(1, |last| last.number + 1);
     let blank = loop {
         match std::mem::take(spare) {
@@ -106,7 +106,7 @@ fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<Active> {
             }
         })?;
     };
-    let mut active = Active::new(blank);
+    let mut active = ActiveSegment::new(blank);
     let mut chain = reader.chain.unwrap_or(Chain::START);
     let begun = active.begin(&mut chain, &mut Vec::new(), &reader.replay.state, reader.identity.group);
     reader.chain = Some(chain);

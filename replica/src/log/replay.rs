@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::entry::Found;
+use super::entry::StoredRecord;
 use super::error::Cut;
 use super::format::{Checkpoint, FIRST_BATCH};
 use super::record::{LogId, Vote};
@@ -47,32 +47,32 @@ pub(super) struct Replay {
 
 impl Replay {
     /// Replays one record of the batch at `offset`. An error describes the inconsistency.
-    pub(super) fn add(&mut self, bytes: &Bytes, offset: u64, found: Found) -> Result<(), String> {
-        if (offset == FIRST_BATCH) != matches!(found, Found::Checkpoint(_)) {
+    pub(super) fn add(&mut self, bytes: &Bytes, offset: u64, found: StoredRecord) -> Result<(), String> {
+        if (offset == FIRST_BATCH) != matches!(found, StoredRecord::Checkpoint(_)) {
             return Err("a segment must have exactly one checkpoint, at its start".to_string());
         }
         match found {
-            Found::Checkpoint(checkpoint) => return self.begin(checkpoint),
-            Found::Entry { id, payload } => {
+            StoredRecord::Checkpoint(checkpoint) => return self.begin(checkpoint),
+            StoredRecord::Entry { id, payload } => {
                 self.state.apply_entry(id).map_err(|error| error.to_string())?;
                 self.index_max = self.index_max.max(Some(id.index));
                 self.entries.push_back(Entry { id, payload: bytes.slice(payload) });
             }
-            Found::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
-            Found::Committed(id) => self.state.committed = Some(id),
-            Found::Truncate { after } => {
+            StoredRecord::Vote(vote) => self.state.apply_vote(vote).map_err(|error| error.to_string())?,
+            StoredRecord::Committed(id) => self.state.committed = Some(id),
+            StoredRecord::Truncate { after } => {
                 self.state.apply_truncate(after).map_err(|error| error.to_string())?;
                 while self.entries.back().is_some_and(|entry| entry.id.index >= self.state.next) {
                     self.entries.pop_back();
                 }
             }
-            Found::Purge { upto } => {
+            StoredRecord::Purge { upto } => {
                 self.state.apply_purge(upto);
                 while self.entries.front().is_some_and(|entry| entry.id.index <= upto.index) {
                     self.entries.pop_front();
                 }
             }
-            Found::Closed { .. } => {}
+            StoredRecord::Closed { .. } => {}
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl Replay {
     }
 
     /// Whether all unpurged entries are present.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         self.state.purged_below(self.first())
     }
 

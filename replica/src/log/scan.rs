@@ -8,10 +8,10 @@
 //! | invalid bytes, then a later batch | damaged: that batch proves that they were synced |
 //! | other invalid bytes | unprovable: they may have been acknowledged |
 
-use super::entry::{Found, Parsed, parse};
+use super::entry::{ParseResult, StoredRecord, parse};
 use super::error::CutKind;
 use super::format::{
-    BATCH_ALIGN, BATCH_HEADER_BYTES, BatchHeader, CHECKPOINT_BATCH_BYTES, FIRST_BATCH, Place, crc_word,
+    BATCH_ALIGN, BATCH_HEADER_BYTES, BatchHeader, CHECKPOINT_BATCH_BYTES, FIRST_BATCH, Position, crc_word,
 };
 use super::record::LogId;
 
@@ -23,17 +23,18 @@ pub(super) struct Chain {
     /// The CRC of the previous batch header.
     pub(super) before: u32,
     /// The end of the previous batch. Everything up to it is synced.
-    pub(super) synced: Place,
+    pub(super) synced: Position,
 }
 
 impl Chain {
     /// The chain of a log in which nothing has been written.
-    pub(super) const START: Chain = Chain { number: 1, before: 0, synced: Place { segment: 0, offset: 0 } };
+    pub(super) const START: Chain =
+        Chain { number: 1, before: 0, synced: Position { segment: 0, offset: 0 } };
 }
 
 /// How a segment's valid batches end.
 #[derive(Debug)]
-pub(super) enum End {
+pub(super) enum SegmentEnd {
     Clean,
     Closed { next: u64 },
     Cut { kind: CutKind, what: &'static str, bytes: u64, seen: Option<LogId> },
@@ -47,21 +48,21 @@ pub(super) struct Scan {
     pub(super) offset: u64,
     /// The start and end of the last valid batch.
     pub(super) last: Option<(u64, u64)>,
-    pub(super) end: End,
+    pub(super) end: SegmentEnd,
 }
 
 /// Why a batch is invalid.
 struct Fault {
     offset: usize,
     what: &'static str,
-    nature: Nature,
+    kind: FaultKind,
 }
 
-enum Nature {
+enum FaultKind {
     /// The written bytes end inside the batch.
-    Short,
+    Incomplete,
     /// The batch is corrupt. A later batch may start at or after `beyond`.
-    Wrong { beyond: usize },
+    Corrupt { beyond: usize },
     /// A valid header that does not belong here. A torn write cannot produce this.
     Foreign,
 }
@@ -79,7 +80,7 @@ impl Segment<'_> {
     pub(super) fn scan(
         &self,
         chain: &mut Option<Chain>,
-        mut visit: impl FnMut(u64, Found) -> Result<(), String>,
+        mut visit: impl FnMut(u64, StoredRecord) -> Result<(), String>,
     ) -> Scan {
         let mut offset = FIRST_BATCH;
         let mut last = None;
@@ -91,23 +92,23 @@ impl Segment<'_> {
             };
             let mut closed = None;
             for found in records.drain(..) {
-                if let Found::Closed { next } = found {
+                if let StoredRecord::Closed { next } = found {
                     closed = Some(next);
                 }
                 if let Err(what) = visit(offset, found) {
-                    return Scan { offset, last, end: End::Damaged { offset, what } };
+                    return Scan { offset, last, end: SegmentEnd::Damaged { offset, what } };
                 }
             }
             let after = offset + header.bytes();
             *chain = Some(Chain {
                 number: header.number.saturating_add(1),
                 before: crc_word(&self.bytes[offset as usize..]),
-                synced: Place { segment: self.number, offset: after },
+                synced: Position { segment: self.number, offset: after },
             });
             last = Some((offset, after));
             offset = after;
             if let Some(next) = closed {
-                return Scan { offset, last, end: End::Closed { next } };
+                return Scan { offset, last, end: SegmentEnd::Closed { next } };
             }
         }
     }
@@ -118,7 +119,7 @@ impl Segment<'_> {
         let mut at = from.max(FIRST_BATCH as usize).next_multiple_of(BATCH_ALIGN as usize);
         while at + BATCH_HEADER_BYTES <= self.bytes.len() {
             if let Some(header) = BatchHeader::decode(&self.bytes[at..])
-                && header.place == (Place { segment: self.number, offset: at as u64 })
+                && header.position == (Position { segment: self.number, offset: at as u64 })
             {
                 return Some(header);
             }
@@ -148,16 +149,16 @@ impl Segment<'_> {
         &self,
         at: usize,
         chain: &Option<Chain>,
-        records: &mut Vec<Found>,
+        records: &mut Vec<StoredRecord>,
     ) -> Result<BatchHeader, Fault> {
         records.clear();
         let beyond = at + BATCH_HEADER_BYTES;
-        let wrong = |offset, what, beyond| Err(Fault { offset, what, nature: Nature::Wrong { beyond } });
-        let foreign = |what| Err(Fault { offset: at, what, nature: Nature::Foreign });
+        let wrong = |offset, what, beyond| Err(Fault { offset, what, kind: FaultKind::Corrupt { beyond } });
+        let foreign = |what| Err(Fault { offset: at, what, kind: FaultKind::Foreign });
         let Some(header) = self.bytes.get(at..).and_then(BatchHeader::decode) else {
             return wrong(at, "the batch's header does not match its checksum", beyond);
         };
-        if header.place != (Place { segment: self.number, offset: at as u64 }) {
+        if header.position != (Position { segment: self.number, offset: at as u64 }) {
             return foreign("the batch was written elsewhere");
         }
         if chain.is_some_and(|chain| {
@@ -172,12 +173,12 @@ impl Segment<'_> {
         let mut next = beyond;
         for _ in 0..header.records {
             match parse(self.bytes, next, end, self.group) {
-                Parsed::Whole(found, behind) => {
+                ParseResult::Complete(found, behind) => {
                     records.push(found);
                     next = behind;
                 }
-                Parsed::Short => return wrong(next, "the record does not fit in its batch", after),
-                Parsed::Wrong(what) => return self.broken(next, what, after),
+                ParseResult::Incomplete => return wrong(next, "the record does not fit in its batch", after),
+                ParseResult::Corrupt(what) => return self.broken(next, what, after),
             }
         }
         if next != end || self.extent_within(end, after) != end {
@@ -189,38 +190,39 @@ impl Segment<'_> {
     /// Classifies an invalid record as incomplete or corrupt.
     fn broken<T>(&self, at: usize, what: &'static str, after: usize) -> Result<T, Fault> {
         let written = self.extent(at);
-        let short = written < after && parse(self.bytes, at, written, self.group) == Parsed::Short;
-        let nature = if short { Nature::Short } else { Nature::Wrong { beyond: after } };
-        Err(Fault { offset: at, what, nature })
+        let short = written < after && parse(self.bytes, at, written, self.group) == ParseResult::Incomplete;
+        let kind = if short { FaultKind::Incomplete } else { FaultKind::Corrupt { beyond: after } };
+        Err(Fault { offset: at, what, kind })
     }
 
     fn extent_within(&self, from: usize, to: usize) -> usize {
         Segment { bytes: &self.bytes[..to], number: self.number, group: self.group }.extent(from)
     }
 
-    fn end(&self, offset: u64, fault: &Fault, whole: &[Found]) -> End {
+    fn end(&self, offset: u64, fault: &Fault, whole: &[StoredRecord]) -> SegmentEnd {
         let start = offset as usize;
         let written = self.extent(start);
         if written <= start {
-            return End::Clean;
+            return SegmentEnd::Clean;
         }
-        let damaged = |what| End::Damaged { offset: fault.offset as u64, what };
-        let beyond = match fault.nature {
-            Nature::Foreign => return damaged(fault.what.to_string()),
-            Nature::Short => written,
-            Nature::Wrong { beyond } => beyond,
+        let damaged = |what| SegmentEnd::Damaged { offset: fault.offset as u64, what };
+        let beyond = match fault.kind {
+            FaultKind::Foreign => return damaged(fault.what.to_string()),
+            FaultKind::Incomplete => written,
+            FaultKind::Corrupt { beyond } => beyond,
         };
         let later = self.batch_from(beyond).filter(|_| !lease::planted!(DamageTakenForTorn));
         if let Some(later) = later {
             return damaged(format!(
                 "{}, and batch {} at byte {} proves that these bytes were synced",
-                fault.what, later.number, later.place.offset
+                fault.what, later.number, later.position.offset
             ));
         }
         let nothing_in_it = written <= start + BATCH_HEADER_BYTES || self.only_checkpoint(start, written);
-        let torn =
-            nothing_in_it || matches!(fault.nature, Nature::Short) || lease::planted!(DamageTakenForTorn);
-        End::Cut {
+        let torn = nothing_in_it
+            || matches!(fault.kind, FaultKind::Incomplete)
+            || lease::planted!(DamageTakenForTorn);
+        SegmentEnd::Cut {
             kind: if torn { CutKind::Torn } else { CutKind::Unprovable },
             what: fault.what,
             bytes: (written - start) as u64,
@@ -235,10 +237,10 @@ impl Segment<'_> {
     }
 
     /// The newest entry that can still be read in a damaged batch.
-    fn seen(&self, start: usize, written: usize, whole: &[Found]) -> Option<LogId> {
+    fn seen(&self, start: usize, written: usize, whole: &[StoredRecord]) -> Option<LogId> {
         let mut at = start + BATCH_HEADER_BYTES;
         let mut seen = newest(whole);
-        while let Parsed::Whole(found, next) = parse(self.bytes, at, written, self.group) {
+        while let ParseResult::Complete(found, next) = parse(self.bytes, at, written, self.group) {
             seen = newest(&[found]).max(seen);
             at = next;
         }
@@ -246,9 +248,9 @@ impl Segment<'_> {
     }
 }
 
-fn newest(records: &[Found]) -> Option<LogId> {
+fn newest(records: &[StoredRecord]) -> Option<LogId> {
     records.iter().rev().find_map(|found| match found {
-        Found::Entry { id, .. } => Some(*id),
+        StoredRecord::Entry { id, .. } => Some(*id),
         _ => None,
     })
 }

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::entry::{Found, Parsed, encode, encode_checkpoint, encode_closed, parse};
-use super::format::{BatchHeader, Checkpoint, END_MARK, FORMAT_VERSION, Identity, Place, SegmentHeader};
+use super::entry::{ParseResult, StoredRecord, encode, encode_checkpoint, encode_closed, parse};
+use super::format::{BatchHeader, Checkpoint, END_MARK, FORMAT_VERSION, Identity, Position, SegmentHeader};
 use super::options::{Options, SEGMENT_BYTES_MAX};
 use super::preallocate::{segment_name, segment_number};
 use super::record::{LogId, Record, Vote};
@@ -34,12 +34,12 @@ fn segment_header_round_trips() {
 
 #[test]
 fn batch_header_round_trips() {
-    let place = |segment, offset| Place { segment, offset };
+    let position = |segment, offset| Position { segment, offset };
     let header = BatchHeader {
         body_bytes: 65,
         number: 9,
-        place: place(3, 512),
-        synced: place(2, 4032),
+        position: position(3, 512),
+        synced: position(2, 4032),
         records: 2,
         before: 0xDEAD_BEEF,
     };
@@ -76,8 +76,8 @@ fn records_round_trip() {
     encode_checkpoint(&checkpoint, 2, &mut bytes);
     encode_closed(8, 2, &mut bytes);
     let (mut at, mut lines) = (0, Vec::new());
-    while let Parsed::Whole(found, next) = parse(&bytes, at, bytes.len(), 2) {
-        if let Found::Entry { payload, .. } = &found {
+    while let ParseResult::Complete(found, next) = parse(&bytes, at, bytes.len(), 2) {
+        if let StoredRecord::Entry { payload, .. } = &found {
             assert_eq!(&bytes[payload.clone()], b"hello");
         }
         lines.push(found.to_string());
@@ -96,7 +96,7 @@ fn records_round_trip() {
     ];
     assert_eq!(lines, wanted);
     assert!(
-        matches!(parse(&bytes, 0, bytes.len(), 1), Parsed::Wrong(what) if what.contains("another Raft group"))
+        matches!(parse(&bytes, 0, bytes.len(), 1), ParseResult::Corrupt(what) if what.contains("another Raft group"))
     );
 }
 
@@ -105,12 +105,15 @@ fn truncation_is_distinguished_from_corruption() {
     let mut bytes = Vec::new();
     encode(&Record::Entry { id: id(1, 1), payload: Arc::new(vec![9; 40]) }, 0, &mut bytes).unwrap();
     for length in 0..bytes.len() {
-        assert_eq!(parse(&bytes, 0, length, 0), Parsed::Short, "{length}");
+        assert_eq!(parse(&bytes, 0, length, 0), ParseResult::Incomplete, "{length}");
     }
     for (byte, bit) in (0..bytes.len()).flat_map(|byte| (0..8).map(move |bit| (byte, bit))) {
         let mut flipped = bytes.clone();
         flipped[byte] ^= 1 << bit;
-        assert!(matches!(parse(&flipped, 0, bytes.len(), 0), Parsed::Wrong(_)), "byte {byte} bit {bit}");
+        assert!(
+            matches!(parse(&flipped, 0, bytes.len(), 0), ParseResult::Corrupt(_)),
+            "byte {byte} bit {bit}"
+        );
     }
 }
 

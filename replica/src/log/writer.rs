@@ -23,7 +23,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
-use super::batch::{Active, clear, room_for};
+use super::batch::{ActiveSegment, clear, space_for};
 use super::disk::Disk;
 use super::entry::encode;
 use super::failure::{Fatal, NoRoom, WriteError};
@@ -39,9 +39,9 @@ pub struct Writer {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) identity: Identity,
     pub(super) options: Options,
-    pub(super) active: Active,
+    pub(super) active: ActiveSegment,
     /// Closed segments, oldest first.
-    pub(super) retired: VecDeque<Retired>,
+    pub(super) retired: VecDeque<ClosedSegment>,
     /// The segment after `active`.
     pub(super) spare: Spare,
     /// The state after all synced records.
@@ -56,7 +56,7 @@ pub struct Writer {
 }
 
 /// A segment that is closed.
-pub(super) struct Retired {
+pub(super) struct ClosedSegment {
     pub(super) number: u64,
     /// The highest entry index in it.
     pub(super) index_max: Option<u64>,
@@ -64,7 +64,7 @@ pub(super) struct Retired {
 
 /// The result of [`Writer::write`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Written {
+pub enum WriteOutcome {
     /// This many jobs were removed from the queue, and their callbacks were called.
     Done(usize),
     /// The disk is full, and all jobs are still queued. See [`Writer::no_room`].
@@ -72,7 +72,7 @@ pub enum Written {
 }
 
 /// Describes the jobs that are encoded in the buffer.
-struct Lot {
+struct PendingBatch {
     jobs: usize,
     records: u32,
     refused: Vec<(usize, InvalidRecord)>,
@@ -90,20 +90,20 @@ pub(super) enum Halt {
 impl Writer {
     /// Writes jobs from the front of the queue as one batch, and completes them. On error, the
     /// uncompleted jobs stay queued for the caller to fail. All later calls return the same error.
-    pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<Written, Fatal> {
+    pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<WriteOutcome, Fatal> {
         self.alive()?;
-        let lot = self.encode(jobs);
-        if lot.records > 0 {
-            match self.store(&lot) {
+        let batch = self.encode(jobs);
+        if batch.records > 0 {
+            match self.store(&batch) {
                 Ok(()) => {}
-                Err(Halt::NoSpace) => return Ok(Written::NoRoom),
+                Err(Halt::NoSpace) => return Ok(WriteOutcome::NoRoom),
                 Err(Halt::Fatal(fatal)) => return Err(fatal),
             }
         }
-        complete(jobs, &lot);
+        complete(jobs, &batch);
         self.unlink_purged();
         self.preallocate_ahead()?;
-        Ok(Written::Done(lot.jobs))
+        Ok(WriteOutcome::Done(batch.jobs))
     }
 
     /// Does one step of preallocation, and returns whether more remain. Call it when nothing is
@@ -150,26 +150,27 @@ impl Writer {
         self.fatal.clone().map_or(Ok(()), Err)
     }
 
-    fn encode(&mut self, jobs: &VecDeque<Job>) -> Lot {
+    fn encode(&mut self, jobs: &VecDeque<Job>) -> PendingBatch {
         clear(&mut self.buffer);
         let (state, index_max) = (self.state, self.active.index_max);
-        let mut lot = Lot { jobs: 0, records: 0, refused: Vec::new(), state, index_max, sealed: false };
-        let enough = self.options.batch_bytes_enough();
+        let mut batch =
+            PendingBatch { jobs: 0, records: 0, refused: Vec::new(), state, index_max, sealed: false };
+        let enough = self.options.batch_bytes_target();
         for job in jobs {
-            if lot.jobs > 0 && self.buffer.len() >= enough {
+            if batch.jobs > 0 && self.buffer.len() >= enough {
                 break;
             }
-            let (start, before) = (self.buffer.len(), lot.state);
-            if let Err(error) = self.encode_job(&job.records, &mut lot.state) {
+            let (start, before) = (self.buffer.len(), batch.state);
+            if let Err(error) = self.encode_job(&job.records, &mut batch.state) {
                 self.buffer.truncate(start);
-                lot.state = before;
-                lot.refused.push((lot.jobs, error));
+                batch.state = before;
+                batch.refused.push((batch.jobs, error));
             } else {
-                lot.count(&job.records);
+                batch.count(&job.records);
             }
-            lot.jobs += 1;
+            batch.jobs += 1;
         }
-        lot
+        batch
     }
 
     fn encode_job(&mut self, records: &[Record], state: &mut Checkpoint) -> Result<(), InvalidRecord> {
@@ -181,7 +182,7 @@ impl Writer {
         Ok(())
     }
 
-    fn store(&mut self, lot: &Lot) -> Result<(), Halt> {
+    fn store(&mut self, batch: &PendingBatch) -> Result<(), Halt> {
         let bytes = padded(self.buffer.len());
         if !self.active.fits(bytes) {
             let records = std::mem::take(&mut self.buffer);
@@ -189,21 +190,22 @@ impl Writer {
             self.buffer = records;
             rotated?;
         }
-        let put = self.active.put(&mut self.chain, &mut self.buffer, lot.records);
+        let put = self.active.put(&mut self.chain, &mut self.buffer, batch.records);
         put.map_err(|error| self.halt(error, true))?;
-        if lot.sealed {
+        if batch.sealed {
             // The batch is already written, so a failure from here on cannot be retried.
             let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
             sealed.map_err(|error| self.halt(error, false))?;
         }
-        self.state = lot.state;
-        self.active.index_max = self.active.index_max.max(lot.index_max);
+        self.state = batch.state;
+        self.active.index_max = self.active.index_max.max(batch.index_max);
         Ok(())
     }
 
     /// Switches to the next segment, which is made large enough for a batch of `bytes`.
     fn rotate(&mut self, bytes: u64) -> Result<(), Halt> {
-        let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + room_for(bytes)).max(self.spare_size());
+        let wanted =
+            (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + space_for(bytes)).max(self.spare_size());
         self.spare.require_size(wanted);
         while !self.spare.is_ready() {
             self.step_spare(wanted)?;
@@ -211,9 +213,9 @@ impl Writer {
         let mut buffer = Vec::new();
         let closed = self.active.close(&mut self.chain, &mut buffer, self.identity.group);
         closed.map_err(|error| self.halt(error, false))?;
-        let Spare::Ready(blank) = std::mem::take(&mut self.spare) else { return Err(Halt::NoSpace) };
-        let before = std::mem::replace(&mut self.active, Active::new(blank));
-        self.retired.push_back(Retired { number: before.blank.number, index_max: before.index_max });
+        let Spare::Ready(segment) = std::mem::take(&mut self.spare) else { return Err(Halt::NoSpace) };
+        let before = std::mem::replace(&mut self.active, ActiveSegment::new(segment));
+        self.retired.push_back(ClosedSegment { number: before.segment.number, index_max: before.index_max });
         let begun = self.active.begin(&mut self.chain, &mut buffer, &self.state, self.identity.group);
         begun.map_err(|error| self.halt(error, false))
     }
@@ -235,7 +237,7 @@ impl Writer {
     }
 
     fn step_spare(&mut self, bytes: u64) -> Result<(), Halt> {
-        let number = self.active.blank.number + 1;
+        let number = self.active.segment.number + 1;
         match self.spare.step(&self.disk, self.identity, number, bytes) {
             Ok(()) => {
                 self.no_room = self.no_room.take().filter(|_| !self.spare.is_ready());
@@ -261,14 +263,14 @@ impl Writer {
         }
     }
 
-    /// Classifies a failed batch write. Lack of space is retried only if `again` is set. All other
+    /// Classifies a failed batch write. Lack of space is retried only if `retryable` is set. All other
     /// failures are fatal.
-    fn halt(&mut self, error: WriteError, again: bool) -> Halt {
-        let name = segment_name(self.active.blank.number);
+    fn halt(&mut self, error: WriteError, retryable: bool) -> Halt {
+        let name = segment_name(self.active.segment.number);
         match error {
-            WriteError::NoSpace(error) if again => {
+            WriteError::NoSpace(error) if retryable => {
                 self.no_room =
-                    Some(self.no_room_for(self.active.blank.number, self.active.blank.bytes, &error));
+                    Some(self.no_room_for(self.active.segment.number, self.active.segment.bytes, &error));
                 Halt::NoSpace
             }
             WriteError::NoSpace(error) => Halt::Fatal(self.die("writing a batch", &name, &error)),
@@ -295,7 +297,7 @@ impl Writer {
     }
 }
 
-impl Lot {
+impl PendingBatch {
     fn count(&mut self, records: &[Record]) {
         self.records += records.len() as u32;
         for record in records {
@@ -308,9 +310,9 @@ impl Lot {
     }
 }
 
-fn complete(jobs: &mut VecDeque<Job>, lot: &Lot) {
-    let mut refused = lot.refused.iter().peekable();
-    for (at, job) in jobs.drain(..lot.jobs).enumerate() {
+fn complete(jobs: &mut VecDeque<Job>, batch: &PendingBatch) {
+    let mut refused = batch.refused.iter().peekable();
+    for (at, job) in jobs.drain(..batch.jobs).enumerate() {
         let result = match refused.next_if(|(index, _)| *index == at) {
             Some((_, error)) => Err(io::Error::new(io::ErrorKind::InvalidInput, error.to_string())),
             None => Ok(()),

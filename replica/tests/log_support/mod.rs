@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use replica::log::{
     Disk, Fatal, Identity, Job, LogId, MemoryDisk, OpenError, Options, Record, Recovered, UnprovableTail,
-    Vote, Writer, Written, open,
+    Vote, WriteOutcome, Writer, open,
 };
 
 pub const IDENTITY: Identity = Identity { cluster: 7, node: 1, group: 0 };
@@ -138,18 +138,18 @@ impl Bench {
     }
 
     /// Writes all submitted jobs.
-    pub fn flush(&mut self) -> Result<Written, Fatal> {
+    pub fn flush(&mut self) -> Result<WriteOutcome, Fatal> {
         while !self.queue.is_empty() {
-            if self.writer.write(&mut self.queue)? == Written::NoRoom {
-                return Ok(Written::NoRoom);
+            if self.writer.write(&mut self.queue)? == WriteOutcome::NoRoom {
+                return Ok(WriteOutcome::NoRoom);
             }
         }
-        Ok(Written::Done(0))
+        Ok(WriteOutcome::Done(0))
     }
 
     pub fn write(&mut self, records: Vec<Record>) {
         self.submit(records);
-        assert_eq!(self.flush(), Ok(Written::Done(0)));
+        assert_eq!(self.flush(), Ok(WriteOutcome::Done(0)));
     }
 
     pub fn state(&self) -> &Model {

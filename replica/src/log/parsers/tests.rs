@@ -50,7 +50,8 @@ fn plan() -> impl Strategy<Value = Vec<u8>> {
 /// A record with these fields and valid checksums.
 fn sealed_record(kind: u8, flags: u8, term: u64, index: u64, body: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    put(&Head { kind, flags, term, index }, 0, &mut bytes, |into| into.extend_from_slice(body)).unwrap();
+    put(&RecordHeader { kind, flags, term, index }, 0, &mut bytes, |into| into.extend_from_slice(body))
+        .unwrap();
     bytes
 }
 
@@ -92,7 +93,7 @@ proptest! {
     }
 }
 
-fn entries(segment: &[u8]) -> Vec<(Found, Vec<u8>)> {
+fn entries(segment: &[u8]) -> Vec<(StoredRecord, Vec<u8>)> {
     let mut found = Vec::new();
     let read = Segment { bytes: segment, number: 1, group: 0 };
     drop(read.scan(&mut Some(Chain::START), |_, record| {
@@ -160,9 +161,9 @@ fn huge_lengths_and_counts_do_not_allocate() {
     long[28..32].copy_from_slice(&crc.to_le_bytes());
     assert!(!within_bounds(&long, record));
     for (body_bytes, records) in [(u32::MAX, 1), (0, u32::MAX), (u32::MAX, u32::MAX)] {
-        let place = Place { segment: 1, offset: FIRST_BATCH };
-        let synced = Place { segment: 0, offset: 0 };
-        let header = BatchHeader { body_bytes, number: 1, place, synced, records, before: 0 }.encode();
+        let position = Position { segment: 1, offset: FIRST_BATCH };
+        let synced = Position { segment: 0, offset: 0 };
+        let header = BatchHeader { body_bytes, number: 1, position, synced, records, before: 0 }.encode();
         let mut segment = sealed(&[]);
         segment.truncate(FIRST_BATCH as usize);
         segment.extend_from_slice(&header);
