@@ -32,15 +32,15 @@ fn entry(index: u64) -> Record {
 /// One thread appends for all callers, as the Raft thread does. Each caller appends again after its
 /// acknowledgement.
 fn append(log: &Log, callers: u64, first: u64, count: u64) {
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     let queue = |index| {
-        let told = told.clone();
-        log.append(vec![entry(index)], Box::new(move |result| drop(told.send(result))));
+        let sender = sender.clone();
+        log.append(vec![entry(index)], Box::new(move |result| drop(sender.send(result))));
     };
     let queued = first + callers.min(count);
     (first..queued).for_each(queue);
     for done in 0..count {
-        heard.recv().unwrap().unwrap();
+        receiver.recv().unwrap().unwrap();
         if queued + done < first + count {
             queue(queued + done);
         }

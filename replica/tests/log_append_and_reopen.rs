@@ -19,9 +19,9 @@ fn entry(term: u64, index: u64) -> Record {
 }
 
 fn append(log: &Log, records: Vec<Record>) {
-    let (told, heard) = mpsc::channel();
-    log.append(records, Box::new(move |result| told.send(result).unwrap()));
-    heard.recv().unwrap().unwrap();
+    let (sender, receiver) = mpsc::channel();
+    log.append(records, Box::new(move |result| sender.send(result).unwrap()));
+    receiver.recv().unwrap().unwrap();
 }
 
 fn start(disk: &Arc<dyn Disk>) -> (replica::log::Recovered, Log) {

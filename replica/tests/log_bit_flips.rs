@@ -8,7 +8,7 @@ mod log_support;
 use std::collections::BTreeMap;
 use std::thread;
 
-use log_support::{Bench, Model, cutting, entry, id, open_memory, segment, small, told, vote};
+use log_support::{Harness, Model, cutting, entry, id, model_of, open_memory, segment, small, vote};
 use replica::log::{CutKind, Disk, MemoryDisk, OpenError, Record};
 
 /// The result of opening the log after a flip.
@@ -37,25 +37,25 @@ struct Case {
 impl Case {
     fn three_segments() -> Case {
         let disk = MemoryDisk::new();
-        let mut bench = Bench::new(&disk, small());
-        bench.write(vec![vote(1, 1)]);
+        let mut harness = Harness::new(&disk, small());
+        harness.write(vec![vote(1, 1)]);
         let mut index = 0;
         while disk.read(&segment(3)).is_none_or(|bytes| bytes[800..].iter().all(|byte| *byte == 0)) {
-            bench.write(vec![entry(1, index), Record::Committed(id(1, index))]);
+            harness.write(vec![entry(1, index), Record::Committed(id(1, index))]);
             index += 1;
         }
-        bench.write(vec![vote(2, 3), Record::Truncate { after: Some(index) }]);
+        harness.write(vec![vote(2, 3), Record::Truncate { after: Some(index) }]);
         let end = |disk: &MemoryDisk| {
             let bytes = disk.read(&segment(3)).unwrap();
             bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1
         };
-        let (before_last, from) = (bench.state().clone(), end(&disk).next_multiple_of(64));
-        bench.write(vec![entry(2, index), entry(2, index + 1), entry(2, index + 2)]);
-        while bench.writer.prepare().unwrap() {}
+        let (before_last, from) = (harness.state().clone(), end(&disk).next_multiple_of(64));
+        harness.write(vec![entry(2, index), entry(2, index + 1), entry(2, index + 2)]);
+        while harness.writer.prepare().unwrap() {}
         let names = disk.list().unwrap();
         assert_eq!(names, (1..=4).map(segment).collect::<Vec<_>>(), "three segments and a spare");
         let last = (from, end(&disk));
-        Case { whole: bench.state().clone(), before_last, tail: segment(3), last, disk }
+        Case { whole: harness.state().clone(), before_last, tail: segment(3), last, disk }
     }
 
     fn flip(&self, file: &str, byte: usize, bit: u8) -> Class {
@@ -64,7 +64,7 @@ impl Case {
         let names = |at: &str, offset: u64| at.ends_with(file) && offset as usize <= byte;
         match open_memory(&disk, small()) {
             Ok((recovered, _)) => {
-                assert_eq!(told(&recovered), self.whole, "{file} byte {byte} bit {bit}: silent");
+                assert_eq!(model_of(&recovered), self.whole, "{file} byte {byte} bit {bit}: silent");
                 let Some(cut) = recovered.cut else { return Class::Harmless };
                 assert!(names(&cut.file, cut.offset) && cut.offset as usize >= self.last.1, "{cut}");
                 assert_eq!(cut.kind, CutKind::Torn, "{cut}");
@@ -87,7 +87,7 @@ impl Case {
     fn check_cut(&self, disk: &MemoryDisk, byte: usize) {
         let (recovered, _) = open_memory(disk, cutting()).expect("the log opens if cutting is allowed");
         let there = if byte < self.last.1.next_multiple_of(64) { &self.before_last } else { &self.whole };
-        assert_eq!(&told(&recovered), there, "byte {byte}");
+        assert_eq!(&model_of(&recovered), there, "byte {byte}");
         let cut = recovered.cut.expect("the cut is reported");
         assert_eq!(cut.from_index, there.next(), "{cut}");
         assert_eq!(cut.kind, CutKind::Unprovable, "{cut}");

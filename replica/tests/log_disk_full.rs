@@ -8,26 +8,26 @@ use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use log_support::{Bench, entry, open_memory, small, told};
+use log_support::{Harness, entry, model_of, open_memory, small};
 use replica::log::{Act, Disk, Folder, Log, MemoryDisk, Options, WriteOutcome};
 
 #[test]
 fn full_disk_is_reported_before_the_segment_fills() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
+    let mut harness = Harness::new(&disk, small());
     disk.set_room(Some(5000));
-    bench.write(vec![entry(1, 0)]);
-    let full = bench.writer.no_room().expect("the next segment cannot be made").clone();
+    harness.write(vec![entry(1, 0)]);
+    let full = harness.writer.no_room().expect("the next segment cannot be made").clone();
     for part in
         ["disk full", "segment-0000000000000002.log", "4096 B", "904 B are free", "still takes records"]
     {
         assert!(full.to_string().contains(part), "{full}");
     }
-    bench.write(vec![entry(1, 1)]);
+    harness.write(vec![entry(1, 1)]);
     disk.set_room(None);
-    bench.writer.retry_room();
-    while bench.writer.prepare().unwrap() {}
-    assert_eq!(bench.writer.no_room(), None);
+    harness.writer.retry_room();
+    while harness.writer.prepare().unwrap() {}
+    assert_eq!(harness.writer.no_room(), None);
 }
 
 #[test]
@@ -35,18 +35,18 @@ fn full_disk_is_detected_by_a_failed_write() {
     let kinds = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded, io::ErrorKind::ReadOnlyFilesystem];
     for kind in kinds {
         let disk = MemoryDisk::new();
-        let mut bench = Bench::new(&disk, small());
+        let mut harness = Harness::new(&disk, small());
         disk.on_act(Arc::new(move |act| match act {
             Act::Write { file: "spare.tmp", .. } => Err(kind.into()),
             _ => Ok(()),
         }));
-        bench.write(vec![entry(1, 0)]);
-        assert!(bench.writer.no_room().is_some(), "{kind}");
+        harness.write(vec![entry(1, 0)]);
+        assert!(harness.writer.no_room().is_some(), "{kind}");
         assert_eq!(disk.read("spare.tmp"), None, "the partial spare is removed");
         disk.calm();
-        bench.writer.retry_room();
-        while bench.writer.prepare().unwrap() {}
-        assert_eq!(bench.writer.no_room(), None, "{kind}");
+        harness.writer.retry_room();
+        while harness.writer.prepare().unwrap() {}
+        assert_eq!(harness.writer.no_room(), None, "{kind}");
     }
 }
 
@@ -60,50 +60,50 @@ fn real_folder_reports_free_space() {
 #[test]
 fn full_disk_delays_records_and_loses_none() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
+    let mut harness = Harness::new(&disk, small());
     disk.set_room(Some(5000));
     let mut index = 0;
     let waiting = loop {
-        bench.submit(vec![entry(1, index)]);
+        harness.submit(vec![entry(1, index)]);
         index += 1;
-        if bench.flush() == Ok(WriteOutcome::NoRoom) {
-            break bench.progress();
+        if harness.flush() == Ok(WriteOutcome::NoRoom) {
+            break harness.progress();
         }
     };
     assert_eq!(waiting.acknowledged, waiting.submitted - 1, "only the last job waits");
     let (recovered, _) = open_memory(&disk.fork(), small()).unwrap();
-    assert_eq!(told(&recovered), bench.states[waiting.acknowledged], "acknowledged records survive");
-    assert_eq!(bench.flush(), Ok(WriteOutcome::NoRoom), "a retry changes nothing");
+    assert_eq!(model_of(&recovered), harness.states[waiting.acknowledged], "acknowledged records survive");
+    assert_eq!(harness.flush(), Ok(WriteOutcome::NoRoom), "a retry changes nothing");
     disk.set_room(None);
-    assert_eq!(bench.flush(), Ok(WriteOutcome::Done(0)));
+    assert_eq!(harness.flush(), Ok(WriteOutcome::Done(0)));
     let (recovered, _) = open_memory(&disk, small()).unwrap();
-    assert_eq!(&told(&recovered), bench.state());
-    assert!(bench.refused.lock().unwrap().is_empty());
+    assert_eq!(&model_of(&recovered), harness.state());
+    assert!(harness.refused.lock().unwrap().is_empty());
 }
 
 #[test]
 fn batch_is_retried_after_no_space_within_a_segment() {
     // A copy-on-write file system can run out of space even when overwriting zeros.
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![entry(1, 0)]);
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![entry(1, 0)]);
     disk.on_act(Arc::new(|act| match act {
         Act::Write { file, .. } if file.starts_with("segment") => Err(io::ErrorKind::StorageFull.into()),
         _ => Ok(()),
     }));
-    bench.submit((1..9).map(|index| entry(1, index)).collect());
-    assert_eq!(bench.flush(), Ok(WriteOutcome::NoRoom));
+    harness.submit((1..9).map(|index| entry(1, index)).collect());
+    assert_eq!(harness.flush(), Ok(WriteOutcome::NoRoom));
     // The failed write may have left some bytes.
     disk.damage("segment-0000000000000001.log", |bytes| bytes[1100..1200].fill(0xEE));
     disk.calm();
-    bench.queue.clear();
-    bench.states.pop();
-    bench.progress.lock().unwrap().submitted -= 1;
-    bench.write(vec![entry(1, 1)]);
+    harness.queue.clear();
+    harness.states.pop();
+    harness.progress.lock().unwrap().submitted -= 1;
+    harness.write(vec![entry(1, 1)]);
     let (recovered, _) = open_memory(&disk, small()).unwrap();
     assert_eq!(
-        (&told(&recovered), recovered.cut),
-        (bench.state(), None),
+        (&model_of(&recovered), recovered.cut),
+        (harness.state(), None),
         "nothing is left behind the shorter batch"
     );
 }
@@ -115,12 +115,12 @@ fn full_log_resumes_and_can_be_stopped() {
     let log =
         Log::start(open_memory(&disk, options).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();
     disk.set_room(Some(5000));
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     let append = |index| {
-        let told = told.clone();
+        let sender = sender.clone();
         log.append(
             vec![entry(1, index)],
-            Box::new(move |result| told.send(result.map_err(|e| e.kind())).unwrap()),
+            Box::new(move |result| sender.send(result.map_err(|e| e.kind())).unwrap()),
         );
     };
     (0..100).for_each(append);
@@ -130,7 +130,7 @@ fn full_log_resumes_and_can_be_stopped() {
     }
     disk.set_room(None);
     for _ in 0..100 {
-        assert_eq!(heard.recv().unwrap(), Ok(()));
+        assert_eq!(receiver.recv().unwrap(), Ok(()));
     }
     disk.set_room(Some(0));
     (100..200).for_each(append);
@@ -138,7 +138,7 @@ fn full_log_resumes_and_can_be_stopped() {
         std::thread::yield_now();
     }
     log.stop();
-    let results: Vec<_> = heard.try_iter().collect();
+    let results: Vec<_> = receiver.try_iter().collect();
     assert_eq!(results.len(), 100, "every callback is called");
     let failed = results.iter().skip_while(|result| result.is_ok());
     assert!(

@@ -9,7 +9,7 @@ use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
-use log_support::{Bench, check_between, cutting, entry, history, open_memory, small, told};
+use log_support::{Harness, check_between, cutting, entry, history, model_of, open_memory, small};
 use replica::log::{Act, Fatal, Log, MemoryDisk, Step};
 
 /// Fails the `nth` operation that matches `which`, and counts the operations after it.
@@ -31,28 +31,28 @@ fn fail(disk: &MemoryDisk, nth: usize, which: fn(Act<'_>) -> bool) -> Arc<Atomic
 /// Writes the history until the failure. Returns false if the `nth` operation never happened.
 fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
+    let mut harness = Harness::new(&disk, small());
     let after = fail(&disk, nth, which);
     let mut fatal = None;
     for records in history() {
-        bench.submit(records);
-        if let Err(error) = bench.flush() {
+        harness.submit(records);
+        if let Err(error) = harness.flush() {
             fatal = Some(error);
             break;
         }
     }
     let Some(fatal) = fatal else { return false };
     assert!(fatal.to_string().contains("segment-") && fatal.to_string().contains("failed"), "{fatal}");
-    let before = bench.progress().acknowledged;
-    bench.submit(Vec::new());
-    assert_eq!(bench.flush(), Err(fatal), "the failure is permanent");
-    assert_eq!(bench.progress().acknowledged, before, "nothing is acknowledged after the failure");
+    let before = harness.progress().acknowledged;
+    harness.submit(Vec::new());
+    assert_eq!(harness.flush(), Err(fatal), "the failure is permanent");
+    assert_eq!(harness.progress().acknowledged, before, "nothing is acknowledged after the failure");
     assert_eq!(after.load(Ordering::SeqCst), 0, "nothing is done to the disk after the failure");
 
     let power_cuts = [disk.fork(), disk.power_cut(|_| false), disk.power_cut(|_| true)];
     for disk in power_cuts {
         let (recovered, _) = open_memory(&disk, cutting()).unwrap_or_else(|error| panic!("{nth}: {error}"));
-        check_between(&bench.states, bench.progress(), &told(&recovered), &format!("failure {nth}"));
+        check_between(&harness.states, harness.progress(), &model_of(&recovered), &format!("failure {nth}"));
     }
     true
 }
@@ -72,11 +72,11 @@ fn any_failed_write_stops_the_log() {
 #[test]
 fn open_rewrites_a_batch_that_is_only_in_the_cache() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![entry(1, 0)]);
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![entry(1, 0)]);
     fail(&disk, 0, |act| act == Act::Sync);
-    bench.submit(vec![entry(1, 1)]);
-    assert!(bench.flush().is_err());
+    harness.submit(vec![entry(1, 1)]);
+    assert!(harness.flush().is_err());
     // After a kill, entry 1 is in the cache and marked clean, but it is not on disk.
     let disk = disk.fork();
     let (recovered, _) = open_memory(&disk, small()).unwrap();
@@ -91,8 +91,8 @@ fn open_rewrites_a_batch_that_is_only_in_the_cache() {
 fn fatal_hook_runs_before_the_callbacks() {
     let disk = MemoryDisk::new();
     let writer = open_memory(&disk, small()).unwrap().1;
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let hook = told.clone();
+    let results = Arc::new(Mutex::new(Vec::new()));
+    let hook = results.clone();
     let on_fatal = move |error: &io::Error| {
         let fatal =
             error.get_ref().and_then(|inner| inner.downcast_ref::<Fatal>()).expect("a Fatal is inside");
@@ -101,9 +101,9 @@ fn fatal_hook_runs_before_the_callbacks() {
     let (log, mut pump) = Log::manual(writer, Box::new(on_fatal));
     fail(&disk, 0, |act| act == Act::Sync);
     let append = |name: &'static str, index| {
-        let told = told.clone();
+        let results = results.clone();
         let done =
-            move |result: io::Result<()>| told.lock().unwrap().push(format!("{name}: {}", result.is_ok()));
+            move |result: io::Result<()>| results.lock().unwrap().push(format!("{name}: {}", result.is_ok()));
         log.append(vec![entry(1, index)], Box::new(done));
     };
     append("first", 0);
@@ -114,7 +114,7 @@ fn fatal_hook_runs_before_the_callbacks() {
     assert_eq!(pump.step(), Step::Dead);
     assert!(log.fatal().is_some() && log.oldest_unsynced().is_none());
     assert_eq!(
-        *told.lock().unwrap(),
+        *results.lock().unwrap(),
         ["hook: syncing a batch", "first: false", "second: false", "late: false"]
     );
 }
@@ -137,23 +137,23 @@ fn stalled_disk_is_reported_and_does_not_block_append() {
         Ok(())
     }));
     let log = Log::start(writer, Box::new(|error| panic!("{error}"))).unwrap();
-    let (told, heard) = mpsc::channel();
+    let (results, receiver) = mpsc::channel();
     for index in 0..1000 {
-        let told = told.clone();
+        let results = results.clone();
         log.append(
             vec![entry(1, index)],
-            Box::new(move |result| told.send((index, result.is_ok())).unwrap()),
+            Box::new(move |result| results.send((index, result.is_ok())).unwrap()),
         );
         if index == 0 {
             stalled.recv().unwrap();
         }
     }
     assert!(log.oldest_unsynced().is_some(), "the watchdog sees its age");
-    assert!(heard.try_recv().is_err(), "nothing is acknowledged during the stall");
+    assert!(receiver.try_recv().is_err(), "nothing is acknowledged during the stall");
     drop(release);
-    let all: Vec<_> = heard.iter().take(1000).collect();
+    let all: Vec<_> = receiver.iter().take(1000).collect();
     assert!(
-        all.iter().enumerate().all(|(at, told)| *told == (at as u64, true)),
+        all.iter().enumerate().all(|(at, results)| *results == (at as u64, true)),
         "in the order of the appends"
     );
     log.stop();

@@ -10,7 +10,7 @@ use std::process::{Child, Command, ExitStatus, Stdio, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use log_support::{IDENTITY, Model, entry, id, told, vote};
+use log_support::{IDENTITY, Model, entry, id, model_of, vote};
 use replica::log::{Disk, Folder, Log, LogFile, Options, Record, open};
 
 const FOLDER: &str = "TENURE_TEST_LOG_VICTIM";
@@ -112,7 +112,7 @@ fn victim(folder: &Path) {
             exit(3);
         }
     };
-    let mut state = told(&recovered);
+    let mut state = model_of(&recovered);
     let on_fatal = |error: &io::Error| {
         eprintln!("{error}");
         exit(70);
@@ -134,12 +134,12 @@ fn victim(folder: &Path) {
         let records = job(&state);
         state.apply(&records);
         let (next, done, slots) = (state.next(), done.clone(), slots.clone());
-        let told = move |result: io::Result<()>| {
+        let results = move |result: io::Result<()>| {
             result.unwrap();
             let _ = done.send(next);
             let _ = slots.send(());
         };
-        log.append(records, Box::new(told));
+        log.append(records, Box::new(results));
     }
     drop(done);
     log.stop();
@@ -172,9 +172,9 @@ fn acknowledged(child: &mut Child, enough: u64) -> Option<u64> {
 }
 
 /// Checks that the log holds a prefix of the victim's jobs that includes all acknowledged ones.
-fn judge(folder: &Path, before: &Model, next_acknowledged: Option<u64>) -> Model {
+fn verify(folder: &Path, before: &Model, next_acknowledged: Option<u64>) -> Model {
     let (recovered, _) = open(Arc::new(Folder::open(folder).unwrap()), IDENTITY, options()).unwrap();
-    let found = told(&recovered);
+    let found = model_of(&recovered);
     let mut state = before.clone();
     let mut may = next_acknowledged.is_none();
     loop {
@@ -189,29 +189,29 @@ fn judge(folder: &Path, before: &Model, next_acknowledged: Option<u64>) -> Model
 }
 
 fn finish(mut child: Child) -> (ExitStatus, String) {
-    let mut said = String::new();
-    io::Read::read_to_string(child.stderr.as_mut().unwrap(), &mut said).unwrap();
-    (child.wait().unwrap(), said)
+    let mut message = String::new();
+    io::Read::read_to_string(child.stderr.as_mut().unwrap(), &mut message).unwrap();
+    (child.wait().unwrap(), message)
 }
 
 #[test]
 fn two_hundred_kills_lose_nothing_acknowledged() {
     let folder = tempfile::tempdir().unwrap();
     let mut state = Model::default();
-    let (mut chance, mut acknowledgements) = (0x2545_F491_4F6C_DD1D_u64, 0);
+    let (mut random, mut acknowledgements) = (0x2545_F491_4F6C_DD1D_u64, 0);
     for round in 0..ROUNDS {
         // Xorshift with a fixed seed, so that only timing differs between runs.
-        chance ^= chance << 13;
-        chance ^= chance >> 7;
-        chance ^= chance << 17;
+        random ^= random << 13;
+        random ^= random >> 7;
+        random ^= random << 17;
         let mut child = start(folder.path(), None);
-        let enough = 1 + chance % 120;
+        let enough = 1 + random % 120;
         let last = acknowledged(&mut child, enough);
         child.kill().unwrap();
-        let (status, said) = finish(child);
-        assert!(status.code().is_none(), "round {round}: it ended by itself: {status} {said}");
-        assert!(last.is_some(), "round {round}: nothing was acknowledged: {said}");
-        state = judge(folder.path(), &state, last);
+        let (status, message) = finish(child);
+        assert!(status.code().is_none(), "round {round}: it ended by itself: {status} {message}");
+        assert!(last.is_some(), "round {round}: nothing was acknowledged: {message}");
+        state = verify(folder.path(), &state, last);
         acknowledgements += enough;
     }
     println!("{ROUNDS} kills, {acknowledgements} acknowledgements read, next index {}", state.next());
@@ -225,12 +225,12 @@ fn a_failed_sync_ends_the_process() {
     for syncs in [5, 9, 20, 40, 100] {
         let mut child = start(folder.path(), Some(syncs));
         let last = acknowledged(&mut child, u64::MAX);
-        let (status, said) = finish(child);
-        assert_eq!(status.code(), Some(70), "{said}");
+        let (status, message) = finish(child);
+        assert_eq!(status.code(), Some(70), "{message}");
         for part in ["segment-", "failed: ", "the process ends"] {
-            assert!(said.contains(part), "{said:?} does not say {part:?}");
+            assert!(message.contains(part), "{message:?} does not say {part:?}");
         }
-        state = judge(folder.path(), &state, last);
+        state = verify(folder.path(), &state, last);
     }
     assert!(state.next() > 50, "{}", state.next());
 }

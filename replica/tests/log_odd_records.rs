@@ -6,21 +6,21 @@ mod log_support;
 use std::io::ErrorKind;
 use std::sync::{Arc, mpsc};
 
-use log_support::{Bench, entry, id, open_memory, small, told, vote};
+use log_support::{Harness, entry, id, model_of, open_memory, small, vote};
 use replica::log::{Log, MemoryDisk, Payload, Record, Vote};
 
 fn refused(before: Vec<Record>, bad: Vec<Record>) {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(before);
-    let state = bench.state().clone();
-    bench.submit(bad);
+    let mut harness = Harness::new(&disk, small());
+    harness.write(before);
+    let state = harness.state().clone();
+    harness.submit(bad);
     // A later job in the same batch still succeeds.
-    bench.submit(vec![vote(9, 1)]);
-    bench.flush().unwrap();
-    assert_eq!(*bench.refused.lock().unwrap(), [ErrorKind::InvalidInput]);
-    assert_eq!(bench.progress().acknowledged, 2);
-    let found = told(&open_memory(&disk, small()).unwrap().0);
+    harness.submit(vec![vote(9, 1)]);
+    harness.flush().unwrap();
+    assert_eq!(*harness.refused.lock().unwrap(), [ErrorKind::InvalidInput]);
+    assert_eq!(harness.progress().acknowledged, 2);
+    let found = model_of(&open_memory(&disk, small()).unwrap().0);
     assert_eq!((found.entries, found.committed), (state.entries, state.committed));
     assert_eq!(found.vote.map(|vote| vote.term), Some(9));
 }
@@ -55,22 +55,22 @@ fn truncating_committed_entries_is_rejected() {
 #[test]
 fn elected_leader_replaces_an_uncommitted_vote() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![vote(5, 1)]);
-    bench.write(vec![led(5, 2)]);
-    assert_eq!(&told(&open_memory(&disk, small()).unwrap().0), bench.state());
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![vote(5, 1)]);
+    harness.write(vec![led(5, 2)]);
+    assert_eq!(&model_of(&open_memory(&disk, small()).unwrap().0), harness.state());
 }
 
 #[test]
 fn an_entry_larger_than_a_segment_gets_a_segment_of_its_own() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
+    let mut harness = Harness::new(&disk, small());
     let large =
         |index, bytes| Record::Entry { id: id(1, index), payload: Arc::new(vec![index as u8 + 1; bytes]) };
-    bench.write(vec![large(0, 10)]);
-    bench.write(vec![large(1, 100_000)]);
-    bench.write(vec![large(2, 10), large(3, 4096), large(4, 3500)]);
-    bench.write(vec![large(5, 5000)]);
+    harness.write(vec![large(0, 10)]);
+    harness.write(vec![large(1, 100_000)]);
+    harness.write(vec![large(2, 10), large(3, 4096), large(4, 3500)]);
+    harness.write(vec![large(5, 5000)]);
     let entries = open_memory(&disk, small()).unwrap().0.entries;
     let found: Vec<_> = entries.iter().map(|entry| (entry.id.index, entry.payload.len())).collect();
     assert_eq!(found, [(0, 10), (1, 100_000), (2, 10), (3, 4096), (4, 3500), (5, 5000)]);
@@ -98,14 +98,14 @@ fn empty_append_keeps_its_order_and_stopped_log_rejects() {
     let disk = MemoryDisk::new();
     let log =
         Log::start(open_memory(&disk, small()).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();
-    let (told, heard) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     for (at, records) in [vec![entry(1, 0)], vec![], vec![entry(1, 1)]].into_iter().enumerate() {
-        let told = told.clone();
-        log.append(records, Box::new(move |result| told.send((at, result.is_ok())).unwrap()));
+        let sender = sender.clone();
+        log.append(records, Box::new(move |result| sender.send((at, result.is_ok())).unwrap()));
     }
-    assert_eq!(heard.iter().take(3).collect::<Vec<_>>(), [(0, true), (1, true), (2, true)]);
+    assert_eq!(receiver.iter().take(3).collect::<Vec<_>>(), [(0, true), (1, true), (2, true)]);
     log.stop();
-    log.append(vec![entry(1, 2)], Box::new(move |result| told.send((3, result.is_ok())).unwrap()));
-    assert_eq!(heard.recv(), Ok((3, false)));
+    log.append(vec![entry(1, 2)], Box::new(move |result| sender.send((3, result.is_ok())).unwrap()));
+    assert_eq!(receiver.recv(), Ok((3, false)));
     log.stop();
 }

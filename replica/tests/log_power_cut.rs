@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use log_support::{
-    Bench, Model, Progress, check_between, cutting, entry, id, open_memory, small, told, vote,
+    Harness, Model, Progress, check_between, cutting, entry, id, model_of, open_memory, small, vote,
 };
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
@@ -17,7 +17,7 @@ use replica::log::{MemoryDisk, OpenError, Record};
 
 /// A random action, which becomes valid records for the state at that point.
 #[derive(Clone, Debug)]
-enum Wish {
+enum Action {
     Entry,
     Entries(u64),
     Vote,
@@ -25,45 +25,45 @@ enum Wish {
     Truncate(u64),
     Purge(u64),
     /// A snapshot came from a leader that is ahead.
-    Leap(u64),
+    InstallSnapshot(u64),
     /// Writes all submitted jobs.
     Flush,
 }
 
-fn wishes() -> impl Strategy<Value = Vec<Wish>> {
-    let wish = prop_oneof![
-        6 => Just(Wish::Entry),
-        3 => (2..40_u64).prop_map(Wish::Entries),
-        1 => Just(Wish::Vote),
-        2 => (0..10_u64).prop_map(Wish::Commit),
-        1 => (0..10_u64).prop_map(Wish::Truncate),
-        1 => (0..60_u64).prop_map(Wish::Purge),
-        1 => (1..30_u64).prop_map(Wish::Leap),
-        6 => Just(Wish::Flush),
+fn actions() -> impl Strategy<Value = Vec<Action>> {
+    let action = prop_oneof![
+        6 => Just(Action::Entry),
+        3 => (2..40_u64).prop_map(Action::Entries),
+        1 => Just(Action::Vote),
+        2 => (0..10_u64).prop_map(Action::Commit),
+        1 => (0..10_u64).prop_map(Action::Truncate),
+        1 => (0..60_u64).prop_map(Action::Purge),
+        1 => (1..30_u64).prop_map(Action::InstallSnapshot),
+        6 => Just(Action::Flush),
     ];
-    prop::collection::vec(wish, 1..80)
+    prop::collection::vec(action, 1..80)
 }
 
-/// The records that perform `wish` in `state`.
-fn grant(wish: &Wish, state: &Model) -> Vec<Record> {
+/// The records that perform `action` in `state`.
+fn records_for(action: &Action, state: &Model) -> Vec<Record> {
     let next = state.next();
     let term = state.entries.last().or(state.purged.as_ref()).map_or(1, |id| id.term);
     let back = |steps: u64| state.entries.iter().rev().nth(steps as usize).copied();
-    match wish {
-        Wish::Flush => Vec::new(),
-        Wish::Entry => vec![entry(term, next)],
-        Wish::Entries(count) => (next..next + count).map(|index| entry(term, index)).collect(),
-        Wish::Vote => vec![vote(state.vote.map_or(1, |vote| vote.term + 1), 2)],
-        Wish::Commit(steps) => back(*steps).map(Record::Committed).into_iter().collect(),
-        Wish::Truncate(steps) => {
+    match action {
+        Action::Flush => Vec::new(),
+        Action::Entry => vec![entry(term, next)],
+        Action::Entries(count) => (next..next + count).map(|index| entry(term, index)).collect(),
+        Action::Vote => vec![vote(state.vote.map_or(1, |vote| vote.term + 1), 2)],
+        Action::Commit(steps) => back(*steps).map(Record::Committed).into_iter().collect(),
+        Action::Truncate(steps) => {
             let after =
                 back(*steps).filter(|id| state.committed.is_none_or(|committed| committed.index <= id.index));
             let records = after
                 .map(|id| vec![Record::Truncate { after: Some(id.index) }, entry(term + 1, id.index + 1)]);
             records.unwrap_or_default()
         }
-        Wish::Purge(steps) => back(*steps).map(|upto| Record::Purge { upto }).into_iter().collect(),
-        Wish::Leap(steps) => vec![Record::Purge { upto: id(term, next + steps) }],
+        Action::Purge(steps) => back(*steps).map(|upto| Record::Purge { upto }).into_iter().collect(),
+        Action::InstallSnapshot(steps) => vec![Record::Purge { upto: id(term, next + steps) }],
     }
 }
 
@@ -86,9 +86,9 @@ struct Survivor {
 
 /// Captures the disk as a power cut before operation number `moment` would leave it. The run itself
 /// continues.
-fn cut_power(disk: &MemoryDisk, bench: &Bench, moment: usize, seed: u64) -> Arc<Mutex<Option<Survivor>>> {
+fn cut_power(disk: &MemoryDisk, harness: &Harness, moment: usize, seed: u64) -> Arc<Mutex<Option<Survivor>>> {
     let survivor = Arc::new(Mutex::new(None));
-    let (kept, watched, progress) = (survivor.clone(), disk.clone(), bench.progress.clone());
+    let (kept, watched, progress) = (survivor.clone(), disk.clone(), harness.progress.clone());
     let acts = AtomicUsize::new(0);
     disk.on_act(Arc::new(move |_| {
         if acts.fetch_add(1, Ordering::SeqCst) == moment {
@@ -101,40 +101,40 @@ fn cut_power(disk: &MemoryDisk, bench: &Bench, moment: usize, seed: u64) -> Arc<
     survivor
 }
 
-fn run(bench: &mut Bench, wishes: &[Wish]) {
-    for wish in wishes {
-        let records = grant(wish, bench.state());
+fn run(harness: &mut Harness, actions: &[Action]) {
+    for action in actions {
+        let records = records_for(action, harness.state());
         if records.is_empty() {
-            bench.flush().expect("this disk does not fail");
+            harness.flush().expect("this disk does not fail");
         } else {
-            bench.submit(records);
+            harness.submit(records);
         }
     }
-    bench.flush().expect("this disk does not fail");
+    harness.flush().expect("this disk does not fail");
 }
 
 static REFUSED: AtomicU64 = AtomicU64::new(0);
 
 /// Runs one incarnation until the power cut or the last action. Returns the disk for the next one.
-fn live(disk: &MemoryDisk, wishes: &[Wish], moment: usize, seed: u64) -> MemoryDisk {
-    let mut bench = Bench::new(disk, cutting());
-    let survivor = cut_power(disk, &bench, moment, seed);
-    run(&mut bench, wishes);
+fn run_incarnation(disk: &MemoryDisk, actions: &[Action], moment: usize, seed: u64) -> MemoryDisk {
+    let mut harness = Harness::new(disk, cutting());
+    let survivor = cut_power(disk, &harness, moment, seed);
+    run(&mut harness, actions);
     disk.calm();
-    assert!(bench.refused.lock().unwrap().is_empty(), "all generated records are valid");
+    assert!(harness.refused.lock().unwrap().is_empty(), "all generated records are valid");
     let survivor = survivor.lock().unwrap().take();
     let Survivor { disk, progress } =
-        survivor.unwrap_or_else(|| Survivor { disk: disk.fork(), progress: bench.progress() });
+        survivor.unwrap_or_else(|| Survivor { disk: disk.fork(), progress: harness.progress() });
     // A single voter may refuse to open. If it opens, it must find the same state.
     let strict = match open_memory(&disk.fork(), small()) {
-        Ok((recovered, _)) => Some(told(&recovered)),
+        Ok((recovered, _)) => Some(model_of(&recovered)),
         Err(OpenError::UnprovableTail(_)) => None,
         Err(error) => panic!("a power cut is not damage: {error}"),
     };
     REFUSED.fetch_add(u64::from(strict.is_none()), Ordering::SeqCst);
     let (recovered, _) = open_memory(&disk.fork(), cutting()).unwrap_or_else(|error| panic!("{error}"));
-    let found = told(&recovered);
-    check_between(&bench.states, progress, &found, "after the power cut");
+    let found = model_of(&recovered);
+    check_between(&harness.states, progress, &found, "after the power cut");
     assert!(strict.is_none_or(|strict| strict == found));
     disk
 }
@@ -142,11 +142,11 @@ fn live(disk: &MemoryDisk, wishes: &[Wish], moment: usize, seed: u64) -> MemoryD
 #[test]
 fn power_cut_keeps_all_acknowledged_records() {
     let config = ProptestConfig { cases: 1500, failure_persistence: None, ..ProptestConfig::default() };
-    let lives = prop::collection::vec((wishes(), 0..200_usize, any::<u64>()), 1..4);
-    let ran = TestRunner::new(config).run(&lives, |lives| {
+    let incarnations = prop::collection::vec((actions(), 0..200_usize, any::<u64>()), 1..4);
+    let ran = TestRunner::new(config).run(&incarnations, |incarnations| {
         let mut disk = MemoryDisk::new();
-        for (wishes, moment, seed) in lives {
-            disk = live(&disk, &wishes, moment, seed);
+        for (actions, moment, seed) in incarnations {
+            disk = run_incarnation(&disk, &actions, moment, seed);
         }
         Ok(())
     });

@@ -4,19 +4,19 @@
 
 mod log_support;
 
-use log_support::{Bench, cutting, entry, id, open_memory, segment, told, vote};
+use log_support::{Harness, cutting, entry, id, model_of, open_memory, segment, vote};
 use replica::log::{Log, MemoryDisk, OpenError, Record};
 
 /// Flips every bit from `from` on, with cutting allowed. The log must refuse to open or keep all
 /// acknowledged records.
-fn flip_all(disk: &MemoryDisk, bench: &Bench, from: usize) -> (usize, usize) {
+fn flip_all(disk: &MemoryDisk, harness: &Harness, from: usize) -> (usize, usize) {
     let (mut refused, mut whole) = (0, 0);
     for (byte, bit) in (from..4096).flat_map(|byte| (0..8).map(move |bit| (byte, bit))) {
         let disk = disk.fork();
         disk.damage(&segment(1), |bytes| bytes[byte] ^= 1 << bit);
         match open_memory(&disk, cutting()) {
             Ok((recovered, _)) => {
-                assert_eq!(&told(&recovered), bench.state(), "byte {byte} bit {bit}");
+                assert_eq!(&model_of(&recovered), harness.state(), "byte {byte} bit {bit}");
                 whole += 1;
             }
             Err(OpenError::Damaged { .. }) => refused += 1,
@@ -36,11 +36,11 @@ fn votes_truncations_and_purges_are_sealed() {
     let records = [vote(5, 2), Record::Truncate { after: Some(1) }, Record::Purge { upto: id(1, 1) }];
     for record in records {
         let disk = MemoryDisk::new();
-        let mut bench = Bench::new(&disk, cutting());
-        bench.write((0..5).map(|index| entry(1, index)).collect());
+        let mut harness = Harness::new(&disk, cutting());
+        harness.write((0..5).map(|index| entry(1, index)).collect());
         let from = end(&disk);
-        bench.write(vec![record]);
-        let (refused, whole) = flip_all(&disk, &bench, from);
+        harness.write(vec![record]);
+        let (refused, whole) = flip_all(&disk, &harness, from);
         assert_eq!(refused, 128 * 8, "the batch and its padding; {whole} flips were harmless");
     }
 }
@@ -48,13 +48,13 @@ fn votes_truncations_and_purges_are_sealed() {
 #[test]
 fn orderly_stop_seals_the_log() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, cutting());
+    let mut harness = Harness::new(&disk, cutting());
     let from = end(&disk);
-    bench.write((0..5).map(|index| entry(1, index)).collect());
+    harness.write((0..5).map(|index| entry(1, index)).collect());
     let batch = end(&disk) - from;
     drop(open_memory(&disk, cutting()));
     let log =
         Log::start(open_memory(&disk, cutting()).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();
     log.stop();
-    assert_eq!(flip_all(&disk, &bench, from).0, batch * 8);
+    assert_eq!(flip_all(&disk, &harness, from).0, batch * 8);
 }

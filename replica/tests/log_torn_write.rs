@@ -6,7 +6,7 @@ mod log_support;
 
 use std::sync::{Arc, Mutex};
 
-use log_support::{Bench, Progress, check_between, entry, history, open_memory, small, told};
+use log_support::{Harness, Progress, check_between, entry, history, model_of, open_memory, small};
 use replica::log::{Act, CutKind, MemoryDisk};
 
 /// The disk right before a write, and the write.
@@ -18,9 +18,9 @@ struct Moment {
     bytes: Vec<u8>,
 }
 
-fn moments(bench: &mut Bench, disk: &MemoryDisk) -> Vec<Moment> {
+fn moments(harness: &mut Harness, disk: &MemoryDisk) -> Vec<Moment> {
     let moments = Arc::new(Mutex::new(Vec::new()));
-    let (seen, watched, progress) = (moments.clone(), disk.clone(), bench.progress.clone());
+    let (seen, watched, progress) = (moments.clone(), disk.clone(), harness.progress.clone());
     disk.on_act(Arc::new(move |act| {
         if let Act::Write { file, offset, bytes } = act {
             let (disk, progress) = (watched.fork(), *progress.lock().unwrap());
@@ -30,7 +30,7 @@ fn moments(bench: &mut Bench, disk: &MemoryDisk) -> Vec<Moment> {
         Ok(())
     }));
     for records in history() {
-        bench.write(records);
+        harness.write(records);
     }
     disk.calm();
     Arc::into_inner(moments).map_or_else(Vec::new, |moments| moments.into_inner().unwrap())
@@ -42,7 +42,7 @@ fn lengths(moment: &Moment) -> Vec<usize> {
     (0..=moment.bytes.len()).step_by(step).collect()
 }
 
-fn check(bench: &Bench, moment: &Moment, length: usize) -> bool {
+fn check(harness: &Harness, moment: &Moment, length: usize) -> bool {
     let disk = moment.disk.fork();
     let from = moment.offset as usize;
     disk.damage(&moment.file, |bytes| {
@@ -51,7 +51,7 @@ fn check(bench: &Bench, moment: &Moment, length: usize) -> bool {
     });
     let when = format!("{} byte {from} + {length}", moment.file);
     let (recovered, writer) = open_memory(&disk, small()).unwrap_or_else(|error| panic!("{when}: {error}"));
-    check_between(&bench.states, moment.progress, &told(&recovered), &when);
+    check_between(&harness.states, moment.progress, &model_of(&recovered), &when);
     let torn = recovered.cut.is_some();
     if let Some(cut) = &recovered.cut {
         assert_eq!((cut.kind, cut.offset), (CutKind::Torn, moment.offset), "{when}: {cut}");
@@ -59,11 +59,11 @@ fn check(bench: &Bench, moment: &Moment, length: usize) -> bool {
 
     // New records follow the cut, and the cut bytes do not reappear.
     drop(writer);
-    let mut again = Bench::new(&disk, small());
+    let mut again = Harness::new(&disk, small());
     let next = again.state().next();
     again.write(vec![entry(9, next)]);
     let (recovered, _) = open_memory(&disk, small()).unwrap_or_else(|error| panic!("{when}, again: {error}"));
-    assert_eq!(&told(&recovered), again.state(), "{when}, again");
+    assert_eq!(&model_of(&recovered), again.state(), "{when}, again");
     assert_eq!(recovered.cut, None, "{when}, again");
     torn
 }
@@ -71,13 +71,13 @@ fn check(bench: &Bench, moment: &Moment, length: usize) -> bool {
 #[test]
 fn every_write_may_stop_at_every_byte() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    let moments = moments(&mut bench, &disk);
+    let mut harness = Harness::new(&disk, small());
+    let moments = moments(&mut harness, &disk);
     let (mut tried, mut torn) = (0, 0);
     for moment in &moments {
         for length in lengths(moment) {
             tried += 1;
-            torn += usize::from(check(&bench, moment, length));
+            torn += usize::from(check(&harness, moment, length));
         }
     }
     println!("{} writes, {tried} places to stop, {torn} cuts", moments.len());

@@ -6,19 +6,19 @@ mod log_support;
 
 use std::sync::Arc;
 
-use log_support::{Bench, IDENTITY, entry, history, id, open_memory, segment, small, told, vote};
+use log_support::{Harness, IDENTITY, entry, history, id, model_of, open_memory, segment, small, vote};
 use replica::log::format::SegmentHeader;
 use replica::log::{Disk, Expect, Identity, MemoryDisk, OpenError, Options, Record, open};
 
-fn filled() -> (MemoryDisk, Bench) {
+fn filled() -> (MemoryDisk, Harness) {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![vote(1, 1)]);
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![vote(1, 1)]);
     for index in 0..120 {
-        bench.write(vec![entry(1, index)]);
+        harness.write(vec![entry(1, index)]);
     }
-    while bench.writer.prepare().unwrap() {}
-    (disk, bench)
+    while harness.writer.prepare().unwrap() {}
+    (disk, harness)
 }
 
 fn contents(disk: &MemoryDisk) -> Vec<(String, Option<Vec<u8>>)> {
@@ -45,8 +45,9 @@ fn foreign_log_is_rejected() {
     let (disk, _) = filled();
     let other = Identity { cluster: 8, ..IDENTITY };
     let error = refusal(&disk, other, small());
-    let said = ["segment-0000000000000001.log", "00000007 node 1", "00000008 node 1", "its own data folder"];
-    assert_says(&error, &said);
+    let message =
+        ["segment-0000000000000001.log", "00000007 node 1", "00000008 node 1", "its own data folder"];
+    assert_says(&error, &message);
     assert_says(&refusal(&disk, Identity { node: 2, ..IDENTITY }, small()), &["node 1", "node 2"]);
     assert_says(&refusal(&disk, Identity { group: 1, ..IDENTITY }, small()), &["belongs to", "group 1"]);
 }
@@ -58,13 +59,13 @@ fn newer_log_format_is_rejected() {
         let header = SegmentHeader::decode(bytes).unwrap();
         bytes[..64].copy_from_slice(&SegmentHeader { version: 9, ..header }.encode());
     });
-    let said = ["segment-0000000000000002.log", "version 9", "reads up to 1", "upgrade this program"];
-    assert_says(&refusal(&disk, IDENTITY, small()), &said);
+    let message = ["segment-0000000000000002.log", "version 9", "reads up to 1", "upgrade this program"];
+    assert_says(&refusal(&disk, IDENTITY, small()), &message);
 }
 
 #[test]
 fn missing_segment_is_detected() {
-    let (disk, bench) = filled();
+    let (disk, harness) = filled();
     let names = disk.list().unwrap();
     assert!(names.len() > 4, "{names:?}");
     for (at, name) in names.iter().enumerate() {
@@ -73,7 +74,7 @@ fn missing_segment_is_detected() {
         disk.sync_folder().unwrap();
         if at == names.len() - 1 {
             // The spare held nothing.
-            assert_eq!(&told(&open_memory(&disk, small()).unwrap().0), bench.state());
+            assert_eq!(&model_of(&open_memory(&disk, small()).unwrap().0), harness.state());
             continue;
         }
         let error = refusal(&disk, IDENTITY, small());
@@ -91,37 +92,37 @@ fn missing_log_is_detected() {
     let disk = MemoryDisk::new();
     let begun = Options { expect: Expect::Log, ..small() };
     assert_says(&refusal(&disk, IDENTITY, begun), &["no log here", "vote twice"]);
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![vote(1, 1)]);
-    assert_eq!(&told(&open_memory(&disk, begun).unwrap().0), bench.state());
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![vote(1, 1)]);
+    assert_eq!(&model_of(&open_memory(&disk, begun).unwrap().0), harness.state());
 }
 
 #[test]
 fn reappearing_purged_segment_is_removed() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
-    bench.write(vec![entry(1, 0)]);
+    let mut harness = Harness::new(&disk, small());
+    harness.write(vec![entry(1, 0)]);
     let first = disk.read(&segment(1)).unwrap();
     for index in 1..120 {
-        bench.write(vec![entry(1, index)]);
+        harness.write(vec![entry(1, index)]);
     }
-    bench.write(vec![Record::Purge { upto: id(1, 100) }]);
+    harness.write(vec![Record::Purge { upto: id(1, 100) }]);
     assert_eq!(disk.read(&segment(1)), None, "a purged segment is deleted");
     disk.put(&segment(1), first);
-    assert_eq!(&told(&open_memory(&disk, small()).unwrap().0), bench.state());
+    assert_eq!(&model_of(&open_memory(&disk, small()).unwrap().0), harness.state());
     assert_eq!(disk.read(&segment(1)), None, "below a gap, and purged");
 }
 
 #[test]
 fn truncated_segment_is_detected() {
-    let (disk, bench) = filled();
+    let (disk, harness) = filled();
     let names = disk.list().unwrap();
     for (at, name) in names.iter().enumerate() {
         for length in 0..4096 {
             let disk = disk.fork();
             disk.damage(name, |bytes| bytes.truncate(length));
             if at == names.len() - 1 {
-                assert_eq!(&told(&open_memory(&disk, small()).unwrap().0), bench.state(), "{length}");
+                assert_eq!(&model_of(&open_memory(&disk, small()).unwrap().0), harness.state(), "{length}");
                 continue;
             }
             match refusal(&disk, IDENTITY, small()) {
@@ -143,11 +144,11 @@ fn truncated_segment_is_detected() {
 #[test]
 fn older_copy_of_a_closed_segment_is_detected() {
     let disk = MemoryDisk::new();
-    let mut bench = Bench::new(&disk, small());
+    let mut harness = Harness::new(&disk, small());
     let mut older = Vec::new();
     for records in history() {
         older.push(contents(&disk));
-        bench.write(records);
+        harness.write(records);
     }
     let mut names = disk.list().unwrap();
     names.retain(|name| name.starts_with("segment-"));
@@ -165,7 +166,10 @@ fn older_copy_of_a_closed_segment_is_detected() {
             // Only an older copy of the tail may open, and it must look like a shorter log.
             Ok((recovered, _)) => {
                 as_shorter += 1;
-                assert!(name == names[newest] && bench.states.contains(&told(&recovered)), "{name} opened");
+                assert!(
+                    name == names[newest] && harness.states.contains(&model_of(&recovered)),
+                    "{name} opened"
+                );
             }
             Err(OpenError::Damaged { file, .. } | OpenError::MissingSegment { file, .. }) => {
                 assert!(names.iter().any(|name| file.ends_with(name)), "{file}");

@@ -33,12 +33,12 @@ pub struct Backup {
     pub(super) meta: SnapshotMeta,
     pub(super) table: Table,
     pub(super) bytes: u64,
-    pub(super) rest: Rest,
+    pub(super) options: RestoreOptions,
 }
 
 /// The operator's choices for a restore.
 #[derive(Debug, Default)]
-pub(super) struct Rest {
+pub(super) struct RestoreOptions {
     /// The first member's peer address in the new cluster. Empty if unknown.
     address: String,
     /// Whether a restore keeps the clients' credentials, whatever happens to the grants.
@@ -98,7 +98,7 @@ impl Backup {
         }
         let bytes = reader.length();
         let table = reader.table().map_err(BackupError::File)?;
-        Ok(Backup { owner, meta, table, bytes, rest: Rest::default() })
+        Ok(Backup { owner, meta, table, bytes, options: RestoreOptions::default() })
     }
 
     /// The id of the source cluster.
@@ -154,13 +154,13 @@ impl Backup {
 
     /// Sets the peer address of the new cluster's first member.
     pub fn reached_at(self, address: String) -> Backup {
-        Backup { rest: Rest { address, ..self.rest }, ..self }
+        Backup { options: RestoreOptions { address, ..self.options }, ..self }
     }
 
     /// Keeps the clients' credentials in the new cluster. Any that were revoked after the backup
     /// become valid again.
     pub fn keeping_credentials(self) -> Backup {
-        Backup { rest: Rest { keeps_credentials: true, ..self.rest }, ..self }
+        Backup { options: RestoreOptions { keeps_credentials: true, ..self.options }, ..self }
     }
 
     /// Writes a new cluster's initial state into the empty folders of `home`. `epoch` is the
@@ -174,7 +174,7 @@ impl Backup {
         };
         let (held, known) = (self.held(), self.table.settings().credentials.len());
         self.table.recover(epoch, how);
-        let credentials = if self.rest.keeps_credentials { Recovery::SoleSurvivor } else { how };
+        let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
         self.table.readdress(home.cluster, credentials);
         self.table.follow(self.owner.cluster, how);
         let restored = Restored {
@@ -185,7 +185,7 @@ impl Backup {
         };
         let alone = openraft::Membership::new(
             vec![BTreeSet::from([home.member])],
-            BTreeMap::from([(home.member, Peer::at(self.rest.address))]),
+            BTreeMap::from([(home.member, Peer::at(self.options.address))]),
         );
         let alone = alone.map_err(|error| BackupError::Write(error.to_string()))?;
         let meta =
@@ -213,8 +213,8 @@ fn begin_log(home: &Home, last: LogId) -> Result<(), BackupError> {
     let (term, index) = (last.leader_id.term, last.index);
     let vote = Vote { term: term + 1, node: home.member, committed: false };
     let records = vec![Record::Vote(vote), Record::Purge { upto: log::LogId { term, index } }];
-    let (told, done) = channel();
-    log.append(records, Box::new(move |result| drop(told.send(result))));
+    let (sender, done) = channel();
+    log.append(records, Box::new(move |result| drop(sender.send(result))));
     // This waits until the records are durable or have failed.
     log.stop();
     match done.try_recv() {

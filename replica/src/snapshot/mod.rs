@@ -53,7 +53,7 @@ const MAGIC: &[u8; 8] = b"TENUSNAP";
 /// The newest supported format version.
 const VERSION: u16 = 2;
 /// The version written if no member was ever removed, so that older programs can read it.
-const VERSION_NOBODY_REMOVED: u16 = 1;
+const VERSION_WITHOUT_REMOVALS: u16 = 1;
 /// The offset of the last entry's id in the header.
 const LAST_ENTRY_AT: u64 = 40;
 const CHUNK: u8 = b'C';
@@ -168,8 +168,8 @@ impl Snapshots {
         self.remove_where(|other| other.ends_with(".tmp"))
     }
 
-    fn remove_where(&self, goes: impl Fn(&str) -> bool) -> io::Result<()> {
-        for other in self.disk.list()?.iter().filter(|name| goes(name)) {
+    fn remove_where(&self, matches: impl Fn(&str) -> bool) -> io::Result<()> {
+        for other in self.disk.list()?.iter().filter(|name| matches(name)) {
             self.disk.remove(other)?;
         }
         Ok(())

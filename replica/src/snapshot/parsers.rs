@@ -33,8 +33,8 @@ pub fn sealed_snapshot(bytes: &[u8]) -> bool {
 
 /// Builds the file for [`sealed_snapshot`].
 pub(super) fn sealed(bytes: &[u8]) -> Vec<u8> {
-    let told = bytes.get(12..16).and_then(|told| told.try_into().ok()).map_or(0, u32::from_le_bytes);
-    let (header, mut rest) = bytes.split_at((told as usize).saturating_add(16).min(bytes.len()));
+    let length = bytes.get(12..16).and_then(|length| length.try_into().ok()).map_or(0, u32::from_le_bytes);
+    let (header, mut rest) = bytes.split_at((length as usize).saturating_add(16).min(bytes.len()));
     let mut sealed = header.to_vec();
     sealed.extend_from_slice(&crc32c::crc32c(header).to_le_bytes());
     let (mut chunks, mut checksums) = (0u32, 0);
@@ -55,15 +55,15 @@ pub(super) fn sealed(bytes: &[u8]) -> Vec<u8> {
     sealed
 }
 
-type Read = (Owner, Head, Table);
+type Contents = (Owner, Head, Table);
 
-pub(super) fn read(bytes: &[u8]) -> Option<Read> {
+pub(super) fn read(bytes: &[u8]) -> Option<Contents> {
     let mut reader = Reader::new("a file".to_owned(), Box::new(Bytes(bytes.to_vec()))).ok()?;
     let (owner, head) = reader.header().ok()?;
     Some((owner, head, reader.table().ok()?))
 }
 
-fn written((owner, head, table): &Read) -> Vec<u8> {
+fn written((owner, head, table): &Contents) -> Vec<u8> {
     pieces(*owner, head, &table.freeze()).flatten().collect()
 }
 

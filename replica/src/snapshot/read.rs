@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use lease::{DecodeError, Table};
 
 use super::{
-    CHUNK, Head, MAGIC, Owner, SnapshotError, SnapshotFile, TRAILER, VERSION, VERSION_NOBODY_REMOVED,
+    CHUNK, Head, MAGIC, Owner, SnapshotError, SnapshotFile, TRAILER, VERSION, VERSION_WITHOUT_REMOVALS,
 };
 use crate::log::LogFile;
 use crate::log::format::{u16_at, u32_at, u64_at, u128_at};
@@ -157,7 +157,7 @@ impl Reader {
         let length = u32_at(fixed, FIXED - 4) as usize;
         let (membership, rest) = rest.split_at_checked(length).ok_or_else(short)?;
         let removed = match version {
-            ..=VERSION_NOBODY_REMOVED => rest.is_empty().then(BTreeSet::new),
+            ..=VERSION_WITHOUT_REMOVALS => rest.is_empty().then(BTreeSet::new),
             _ => ids(rest),
         };
         let removed = removed.ok_or_else(|| self.damaged("the list of removed members is invalid"))?;

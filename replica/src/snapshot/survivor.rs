@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 
-use super::backup::{Backup, Home, Rest};
+use super::backup::{Backup, Home, RestoreOptions};
 use super::{Head, Owner, Snapshots};
 use crate::log::{self, Identity};
 use crate::raft::codec::decode_payload;
@@ -49,6 +49,6 @@ impl Backup {
             last_log_id = Some(id);
         }
         let meta = SnapshotMeta { last_log_id, last_membership };
-        Ok(Backup { owner, meta, table, bytes: 0, rest: Rest::default() })
+        Ok(Backup { owner, meta, table, bytes: 0, options: RestoreOptions::default() })
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use lease::Frozen;
 
 use super::{
-    CHUNK, Head, MAGIC, Owner, SnapshotFile, Snapshots, TRAILER, VERSION, VERSION_NOBODY_REMOVED, name_of,
+    CHUNK, Head, MAGIC, Owner, SnapshotFile, Snapshots, TRAILER, VERSION, VERSION_WITHOUT_REMOVALS, name_of,
 };
 use crate::log::LogFile;
 use crate::raft::codec::encode_membership;
@@ -22,25 +22,32 @@ impl Snapshots {
     /// Writes a snapshot and unlinks the older ones.
     pub(crate) fn write(&self, head: &Head, table: &Frozen) -> io::Result<SnapshotFile> {
         let name = name_of(&head.meta);
-        let aside = format!("{name}.tmp");
-        let written = self.write_aside(&name, &aside, head, table);
+        let temporary = format!("{name}.tmp");
+        let written = self.write_atomically(&name, &temporary, head, table);
         if written.is_err() {
             // Free the partial file's space, because the disk may be full.
-            let _ = self.disk.remove(&aside);
+            let _ = self.disk.remove(&temporary);
         }
         written
     }
 
-    fn write_aside(&self, name: &str, aside: &str, head: &Head, table: &Frozen) -> io::Result<SnapshotFile> {
-        if self.disk.list()?.iter().any(|other| other == aside) {
-            self.disk.remove(aside)?;
+    fn write_atomically(
+        &self,
+        name: &str,
+        temporary: &str,
+        head: &Head,
+        table: &Frozen,
+    ) -> io::Result<SnapshotFile> {
+        if self.disk.list()?.iter().any(|other| other == temporary) {
+            self.disk.remove(temporary)?;
         }
-        let mut writer = Writer { file: self.disk.create(aside)?, offset: 0, synced: 0, buffer: Vec::new() };
+        let mut writer =
+            Writer { file: self.disk.create(temporary)?, offset: 0, synced: 0, buffer: Vec::new() };
         for piece in pieces(self.owner, head, table) {
             writer.put(&piece)?;
         }
         writer.finish()?;
-        self.disk.rename(aside, name)?;
+        self.disk.rename(temporary, name)?;
         let file = SnapshotFile { disk: Arc::clone(&self.disk), name: name.to_owned() };
         lease::planted!(SnapshotNameNotSynced => return Ok(file));
         self.disk.sync_folder()?;
@@ -128,7 +135,7 @@ fn header(owner: Owner, Head { meta, removed }: &Head) -> Vec<u8> {
     rest.extend_from_slice(&(membership.len() as u32).to_le_bytes());
     rest.extend_from_slice(&membership);
     let version = match removed.is_empty() {
-        true => VERSION_NOBODY_REMOVED,
+        true => VERSION_WITHOUT_REMOVALS,
         false => {
             rest.extend_from_slice(&(removed.len() as u32).to_le_bytes());
             removed.iter().for_each(|id| rest.extend_from_slice(&id.to_le_bytes()));

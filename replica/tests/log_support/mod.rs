@@ -83,7 +83,7 @@ impl Model {
 }
 
 /// Converts recovered contents to a model, and verifies every payload.
-pub fn told(recovered: &Recovered) -> Model {
+pub fn model_of(recovered: &Recovered) -> Model {
     for entry in &recovered.entries {
         assert_eq!(entry.payload, payload(entry.id), "entry {} has the wrong payload", entry.id);
     }
@@ -103,7 +103,7 @@ pub struct Progress {
 }
 
 /// A manually stepped writer, with the expected states.
-pub struct Bench {
+pub struct Harness {
     pub writer: Writer,
     pub progress: Arc<Mutex<Progress>>,
     /// `states[n]` is the expected state after `n` jobs.
@@ -112,13 +112,13 @@ pub struct Bench {
     pub queue: VecDeque<Job>,
 }
 
-impl Bench {
-    pub fn new(disk: &MemoryDisk, options: Options) -> Bench {
+impl Harness {
+    pub fn new(disk: &MemoryDisk, options: Options) -> Harness {
         let (recovered, writer) = open_memory(disk, options).expect("a valid log opens");
-        Bench {
+        Harness {
             writer,
             progress: Arc::default(),
-            states: vec![told(&recovered)],
+            states: vec![model_of(&recovered)],
             refused: Arc::default(),
             queue: VecDeque::new(),
         }

@@ -14,13 +14,13 @@ use replica::log::{self, Disk, Folder, Identity, Log, LogId, MemoryDisk, Record,
 use replica::{Backup, Home, Options};
 
 use crate::common::*;
-use crate::folder::{Data, File, Truth, incarnation, is_written, place, place_in_log};
+use crate::folder::{Data, ExpectedState, File, incarnation, is_written, place, place_in_log};
 
 const SEGMENT: u64 = 4096;
 
 /// Builds a folder with a snapshot, three written segments and a spare. The member is restored from
 /// a backup, so that its log starts after its snapshot, and then runs twice.
-fn small(root: &Path) -> (Data, Truth) {
+fn small(root: &Path) -> (Data, ExpectedState) {
     let options = Options { segment_bytes: Some(SEGMENT), begun: true, ..options() };
     let data = Data { root: root.to_owned(), options };
     begin(&data, incarnation(restored()));
@@ -37,8 +37,8 @@ fn small(root: &Path) -> (Data, Truth) {
             member.stop().await;
         });
     }
-    let truth = Truth::of(&data, held);
-    (data, truth)
+    let expected = ExpectedState::of(&data, held);
+    (data, expected)
 }
 
 /// A snapshot with a few leases, and its last entry.
@@ -73,8 +73,8 @@ async fn restored() -> (File, LogId) {
 
 /// Creates the files of a restore, but with small segments.
 fn begin(data: &Data, ((name, bytes), last): (File, LogId)) {
-    for room in crate::folder::ROOMS {
-        std::fs::create_dir_all(data.root.join(room)).unwrap();
+    for subfolder in crate::folder::SUBFOLDERS {
+        std::fs::create_dir_all(data.root.join(subfolder)).unwrap();
     }
     data.put(&name, &bytes);
     let disk = Arc::new(Folder::open(&data.root.join("log")).unwrap());
@@ -83,9 +83,9 @@ fn begin(data: &Data, ((name, bytes), last): (File, LogId)) {
     let log =
         Log::start(log::open(disk, identity, small).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();
     let vote = Vote { term: last.term + 1, node: 1, committed: false };
-    let (told, done) = channel();
+    let (sender, done) = channel();
     let records = vec![Record::Vote(vote), Record::Purge { upto: last }];
-    log.append(records, Box::new(move |result| told.send(result).unwrap()));
+    log.append(records, Box::new(move |result| sender.send(result).unwrap()));
     done.recv().unwrap().unwrap();
     log.stop();
 }
@@ -114,7 +114,7 @@ fn damage(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
     }
 }
 
-fn mend(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
+fn undo(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
     let file = OpenOptions::new().write(true).open(data.root.join(name)).unwrap();
     match damage {
         Damage::Xor(_) => file.write_all_at(&bytes[at..=at], at as u64).unwrap(),
@@ -124,19 +124,19 @@ fn mend(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
 
 /// Opens a folder that is damaged at byte `at` of a file. For a damaged segment it reads only the
 /// log, which determines the table.
-fn judge(data: &Data, truth: &Truth, (name, _): &File, at: usize, how: Damage) -> Class {
+fn verify(data: &Data, expected: &ExpectedState, (name, _): &File, at: usize, how: Damage) -> Class {
     let what = || format!("{name} byte {at} {how:?}");
     let (path, byte) = match name.starts_with("log/") {
         true => match data.log() {
             Ok(found) => {
-                assert!(truth.is_log(&found), "{}: data was lost silently", what());
+                assert!(expected.is_log(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place_in_log(&error),
         },
         false => match data.state() {
             Ok(found) => {
-                assert!(truth.is_state(&found), "{}: data was lost silently", what());
+                assert!(expected.is_state(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place(&error),
@@ -148,12 +148,12 @@ fn judge(data: &Data, truth: &Truth, (name, _): &File, at: usize, how: Damage) -
 }
 
 /// Tries every damage of one file on a copy of the folder, and counts the results.
-fn sweep(data: &Data, truth: &Truth, file: &File) -> BTreeMap<Class, usize> {
+fn sweep(data: &Data, expected: &ExpectedState, file: &File) -> BTreeMap<Class, usize> {
     let mut classes = BTreeMap::new();
     for (at, how) in (0..file.1.len()).flat_map(|at| DAMAGES.map(|how| (at, how))) {
         damage(data, file, at, how);
-        *classes.entry(judge(data, truth, file, at, how)).or_default() += 1;
-        mend(data, file, at, how);
+        *classes.entry(verify(data, expected, file, at, how)).or_default() += 1;
+        undo(data, file, at, how);
     }
     assert!(data.files().contains(file), "{} is restored", file.0);
     classes
@@ -162,15 +162,15 @@ fn sweep(data: &Data, truth: &Truth, file: &File) -> BTreeMap<Class, usize> {
 #[test]
 fn every_damaged_byte_is_reported_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
-    let (data, truth) = small(&parent.path().join("data"));
+    let (data, expected) = small(&parent.path().join("data"));
     let files = data.files();
     let counts: Vec<BTreeMap<Class, usize>> = thread::scope(|scope| {
         let runs: Vec<_> = files
             .iter()
             .map(|file| {
                 let copy = data.copy(&parent.path().join(file.0.replace('/', "-")));
-                let truth = &truth;
-                scope.spawn(move || sweep(&copy, truth, file))
+                let expected = &expected;
+                scope.spawn(move || sweep(&copy, expected, file))
             })
             .collect();
         runs.into_iter().map(|run| run.join().unwrap()).collect()
@@ -196,15 +196,15 @@ fn every_damaged_byte_is_reported_or_harmless() {
 #[test]
 fn damaged_member_starts_intact_or_refuses_without_changes() {
     let parent = tempfile::tempdir().unwrap();
-    let (data, truth) = small(&parent.path().join("data"));
+    let (data, expected) = small(&parent.path().join("data"));
     let mut starts = BTreeMap::from([(Class::Refused, 0), (Class::Harmless, 0)]);
     for (number, file) in data.files().iter().enumerate() {
         for (step, how) in DAMAGES.iter().enumerate() {
             for at in (step * 7..file.1.len()).step_by(1_201) {
                 let copy = data.copy(&parent.path().join(format!("{number}-{step}-{at}")));
                 damage(&copy, file, at, *how);
-                let class = judge(&copy, &truth, file, at, *how);
-                let started = truth.started(&copy);
+                let class = verify(&copy, &expected, file, at, *how);
+                let started = expected.started(&copy);
                 assert_eq!(
                     started.is_ok(),
                     class == Class::Harmless,

@@ -12,13 +12,13 @@ use crate::common::*;
 
 /// Runs one incarnation of a member in its own runtime. Dropping the runtime waits for a snapshot
 /// in progress, so that it cannot interfere with the next incarnation.
-pub(crate) fn incarnation<T>(goes_on: impl Future<Output = T>) -> T {
+pub(crate) fn incarnation<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(goes_on)
+    runtime.block_on(future)
 }
 
 /// The subfolders of a data folder.
-pub(crate) const ROOMS: [&str; 2] = ["log", "snapshots"];
+pub(crate) const SUBFOLDERS: [&str; 2] = ["log", "snapshots"];
 
 /// A member's data folder and options.
 pub(crate) struct Data {
@@ -33,8 +33,8 @@ impl Data {
     /// Copies the folder to `root`.
     pub(crate) fn copy(&self, root: &Path) -> Data {
         let copy = Data { root: root.to_owned(), options: self.options.clone() };
-        for room in ROOMS {
-            fs::create_dir_all(root.join(room)).unwrap();
+        for subfolder in SUBFOLDERS {
+            fs::create_dir_all(root.join(subfolder)).unwrap();
         }
         self.files().iter().for_each(|(name, bytes)| copy.put(name, bytes));
         copy
@@ -51,10 +51,10 @@ impl Data {
     /// All files, sorted by name.
     pub(crate) fn files(&self) -> Vec<File> {
         let mut files = Vec::new();
-        for room in ROOMS {
-            for entry in fs::read_dir(self.root.join(room)).unwrap() {
+        for subfolder in SUBFOLDERS {
+            for entry in fs::read_dir(self.root.join(subfolder)).unwrap() {
                 let path = entry.unwrap().path();
-                let name = format!("{room}/{}", path.file_name().unwrap().to_str().unwrap());
+                let name = format!("{subfolder}/{}", path.file_name().unwrap().to_str().unwrap());
                 // A running member may have removed or renamed the file.
                 files.extend(fs::read(path).ok().map(|bytes| (name, bytes)));
             }
@@ -94,8 +94,8 @@ impl Data {
         }
     }
 
-    fn disk(&self, room: &str) -> Arc<dyn Disk> {
-        Arc::new(Folder::open(&self.root.join(room)).unwrap())
+    fn disk(&self, subfolder: &str) -> Arc<dyn Disk> {
+        Arc::new(Folder::open(&self.root.join(subfolder)).unwrap())
     }
 }
 
@@ -105,22 +105,22 @@ pub(crate) fn is_written(name: &str, bytes: &[u8]) -> bool {
 }
 
 /// The acknowledged state: the held names with their tokens, and the log.
-pub(crate) struct Truth {
+pub(crate) struct ExpectedState {
     held: Vec<(String, Token)>,
     log: Recovered,
     index: u64,
     revision: u64,
 }
 
-impl Truth {
-    pub(crate) fn of(data: &Data, held: Vec<(String, Token)>) -> Truth {
+impl ExpectedState {
+    pub(crate) fn of(data: &Data, held: Vec<(String, Token)>) -> ExpectedState {
         let (log, state) = (data.log().unwrap(), data.state().unwrap());
         assert_eq!(
             (log.cut.clone(), state.held()),
             (None, held.len() as u64),
             "a stopped member's log is whole"
         );
-        Truth { held, index: state.index(), revision: state.revision().0, log }
+        ExpectedState { held, index: state.index(), revision: state.revision().0, log }
     }
 
     /// Whether a log holds all that was written to it.

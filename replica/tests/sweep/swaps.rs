@@ -6,14 +6,14 @@ use std::path::Path;
 use replica::Options;
 
 use crate::common::*;
-use crate::folder::{Data, Truth, incarnation};
+use crate::folder::{Data, ExpectedState, incarnation};
 
 /// More entries than the log retains after a snapshot.
 const ENTRIES: usize = 550;
 
 /// Runs a member several times, so that it takes snapshots and purges segments. Copies its folder
 /// after each stop.
-fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
+fn grown(parent: &Path) -> (Data, Vec<Data>, ExpectedState) {
     let options = Options { segment_bytes: Some(8 * 1024), snapshot_log_bytes: 24 * 1024, ..options() };
     let mut data = Data { root: parent.join("data"), options };
     let (mut copies, mut held) = (Vec::new(), Vec::new());
@@ -45,30 +45,30 @@ fn grown(parent: &Path) -> (Data, Vec<Data>, Truth) {
         }
         copies.push(data.copy(&parent.join(format!("copy-{}", copies.len()))));
     }
-    let truth = Truth::of(&data, held);
-    (data, copies, truth)
+    let expected = ExpectedState::of(&data, held);
+    (data, copies, expected)
 }
 
 /// Returns the startup error, if any, which must name a path in the damaged subfolder. Panics on
 /// silent data loss.
-fn judge(data: &Data, truth: &Truth, name: &str, what: &str) -> Option<String> {
-    let error = truth.started(data).err()?;
-    let room = name.split('/').next().unwrap();
-    assert!(error.contains(data.root.join(room).to_str().unwrap()), "{what}: {error}");
+fn verify(data: &Data, expected: &ExpectedState, name: &str, what: &str) -> Option<String> {
+    let error = expected.started(data).err()?;
+    let subfolder = name.split('/').next().unwrap();
+    assert!(error.contains(data.root.join(subfolder).to_str().unwrap()), "{what}: {error}");
     Some(error)
 }
 
 #[test]
 fn missing_file_is_reported_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
-    let (data, _, truth) = grown(parent.path());
+    let (data, _, expected) = grown(parent.path());
     let mut files = data.files();
     files.retain(|(name, _)| name.starts_with("log/") || is_snapshot(name));
     let mut harmless = Vec::new();
     for (number, (name, _)) in files.iter().enumerate() {
         let copy = data.copy(&parent.path().join(format!("without-{number}")));
         copy.remove(name);
-        match judge(&copy, &truth, name, name) {
+        match verify(&copy, &expected, name, name) {
             None => harmless.push(name.as_str()),
             // The error cannot know the name of a missing snapshot.
             Some(error) => {
@@ -88,7 +88,7 @@ fn missing_file_is_reported_or_harmless() {
 #[test]
 fn older_file_is_rejected_or_harmless_except_the_tail() {
     let parent = tempfile::tempdir().unwrap();
-    let (data, copies, truth) = grown(parent.path());
+    let (data, copies, expected) = grown(parent.path());
     let files = data.files();
     let tail = data.tail();
     let mut classes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -102,11 +102,12 @@ fn older_file_is_rejected_or_harmless_except_the_tail() {
             mixed.put(&name, &bytes);
             let what = format!("{name} of copy {older}");
             if name == tail && mixed.log().is_ok() {
-                assert_is_an_earlier_end(&mixed, &truth, &what);
+                assert_is_an_earlier_end(&mixed, &expected, &what);
                 *classes.entry("an earlier end").or_default() += 1;
                 continue;
             }
-            let class = if judge(&mixed, &truth, &name, &what).is_some() { "refused" } else { "harmless" };
+            let class =
+                if verify(&mixed, &expected, &name, &what).is_some() { "refused" } else { "harmless" };
             *classes.entry(class).or_default() += 1;
             std::fs::remove_dir_all(&mixed.root).unwrap();
         }
@@ -117,15 +118,15 @@ fn older_file_is_rejected_or_harmless_except_the_tail() {
 
 /// The exception in docs/contract.md: an older copy of the tail segment is undetectable, because no
 /// other file records its length.
-fn assert_is_an_earlier_end(mixed: &Data, truth: &Truth, what: &str) {
+fn assert_is_an_earlier_end(mixed: &Data, expected: &ExpectedState, what: &str) {
     let found = mixed.log().unwrap_or_else(|error| panic!("{what}: {error}"));
-    assert!(truth.begins_with(&found), "{what}: the log is not a prefix of the original");
+    assert!(expected.begins_with(&found), "{what}: the log is not a prefix of the original");
 }
 
 #[test]
 fn older_snapshots_are_never_taken_for_the_newest() {
     let parent = tempfile::tempdir().unwrap();
-    let (data, copies, truth) = grown(parent.path());
+    let (data, copies, expected) = grown(parent.path());
     let newest = newest_snapshot(&data).unwrap();
     let older: BTreeMap<String, Vec<u8>> = copies
         .iter()
@@ -139,7 +140,7 @@ fn older_snapshots_are_never_taken_for_the_newest() {
         // The older snapshot has the newest one's name.
         let renamed = data.copy(&at("renamed"));
         renamed.put(&newest, bytes);
-        let error = judge(&renamed, &truth, &newest, name).expect("a wrong name is rejected");
+        let error = verify(&renamed, &expected, &newest, name).expect("a wrong name is rejected");
         let own = name.rsplit('/').next().unwrap();
         assert!(
             error.contains(&newest) && error.contains(&format!("its header is that of {own}")),
@@ -150,7 +151,7 @@ fn older_snapshots_are_never_taken_for_the_newest() {
         let replaced = data.copy(&at("replaced"));
         replaced.remove(&newest);
         replaced.put(name, bytes);
-        match judge(&replaced, &truth, name, name) {
+        match verify(&replaced, &expected, name, name) {
             Some(error) => {
                 assert!(error.contains(own) && error.contains("the entries between are lost"), "{error}");
                 gaps += 1;
@@ -160,7 +161,7 @@ fn older_snapshots_are_never_taken_for_the_newest() {
         // Both exist. The newest is used, and the older one is deleted.
         let beside = data.copy(&at("beside"));
         beside.put(name, bytes);
-        assert_eq!(judge(&beside, &truth, name, name), None);
+        assert_eq!(verify(&beside, &expected, name, name), None);
         assert!(beside.files().iter().all(|(other, _)| other != name), "{name} is still there");
     }
     println!("{} older snapshots: {gaps} refused, {harmless} harmless", older.len());
@@ -192,9 +193,9 @@ fn older_tail_segment_reads_as_a_shorter_log() {
         });
         data.options.begun = true;
     }
-    let truth = Truth::of(&data, held);
+    let expected = ExpectedState::of(&data, held);
     let tail = data.tail();
     let (name, bytes) = older.iter().find(|(name, _)| *name == tail).unwrap();
     data.put(name, bytes);
-    assert_is_an_earlier_end(&data, &truth, name);
+    assert_is_an_earlier_end(&data, &expected, name);
 }
