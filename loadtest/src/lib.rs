@@ -47,7 +47,6 @@ pub mod workload;
 
 pub use crew::{CHILD_FLAG, child};
 pub use embedded::TIED_FLAG;
-pub use input::duration;
 pub use lines::Style;
 pub use printer::LinesTo;
 pub use process::Usage;

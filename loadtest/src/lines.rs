@@ -11,7 +11,8 @@
 
 use std::time::Duration;
 
-use crate::duration::GoDuration;
+use input::duration::GoDuration;
+
 use crate::history::{Call, Event, Nanos, What};
 use crate::workload::{Pace, lease_of, millis};
 

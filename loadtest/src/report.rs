@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
+use input::duration::GoDuration;
 use serde::{Serialize, Serializer};
 
-use crate::duration::GoDuration;
 use crate::history::{Event, What};
 use crate::process::Usage;
 use crate::verdict::Verdict;

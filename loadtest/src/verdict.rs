@@ -24,7 +24,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::duration::GoDuration;
+use input::duration::GoDuration;
+
 use crate::history::{Event, Nanos, What};
 
 /// Maximum examples shown for each kind of violation.

@@ -12,11 +12,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use input::duration::GoDuration;
 use juju::agent::Login;
 use serde::{Deserialize, Serialize};
 
 use crate::credential::Credential;
-use crate::duration::GoDuration;
 use crate::history::Nanos;
 use crate::target::Contender;
 use crate::verdict::Tokens;
