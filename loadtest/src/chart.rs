@@ -1,220 +1,151 @@
-//! Line charts as SVG, for pages on light and on dark ground: the colours follow the reader's own.
-//!
-//! ```text
-//!     title
-//!     100 ┤                 ── plain     x is logarithmic, in decades;
-//!         │          ●──────●            y is linear, from zero
-//!      50 ┤   ●──────                    each point tells its values when it is pointed at
-//!         │
-//!       0 ┼───┬──────┬──────┬
-//!            1k     10k   100k   leases
-//! ```
-//!
-//! Small code of our own: a plotting library would bring fonts, or draw in colours that do not turn
-//! with the page.
+//! Line charts as SVG, with a logarithmic x axis and a linear y axis that starts at zero.
 
-use std::fmt::{self, Write};
+use std::error::Error;
+use std::fmt;
 
-/// The picture's size, and where in it the plane lies, in SVG's own units.
-const WIDTH: f64 = 640.0;
-const HEIGHT: f64 = 360.0;
-const LEFT: f64 = 72.0;
-const RIGHT: f64 = 616.0;
-const TOP: f64 = 64.0;
-const BOTTOM: f64 = 304.0;
-/// So many lines of the grid lie above zero at most.
-const STEPS_MAX: f64 = 6.0;
+use plotters::prelude::*;
 
-/// What is drawn.
+const FONT: (&str, u32) = ("sans-serif", 16);
+
+/// The colours of the series. Each is legible on both light and dark backgrounds.
+const COLORS: [RGBColor; 2] = [RGBColor(47, 129, 247), RGBColor(219, 109, 40)];
+
+/// Replaces black and white if the reader prefers a dark theme.
+const DARK_THEME: &str = "<style>@media (prefers-color-scheme: dark) { \
+    [fill='#FFFFFF'] { fill: #0d1117 } \
+    [fill='#000000'] { fill: #f0f6fc } \
+    [stroke='#000000'] { stroke: #f0f6fc } }</style>";
+
+/// A line chart. `Display` writes it as an SVG document.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Chart {
-    /// What the reader is to see in it.
+    /// The heading.
     pub title: String,
-    /// What stands below the horizontal axis, which is logarithmic.
-    pub x: String,
-    /// What stands beside the vertical axis, with its unit.
-    pub y: String,
-    /// The lines, four at most have colours of their own.
-    pub lines: Vec<Line>,
+    /// The label of the x axis.
+    pub x: &'static str,
+    /// The label of the y axis.
+    pub y: &'static str,
+    /// The lines to draw.
+    pub series: Vec<Series>,
 }
 
 /// One line of a chart.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Line {
-    /// What the legend calls it; nothing where there is one line alone.
-    pub name: String,
-    /// Its points, from the left to the right. What is not above zero in x has no place on the
-    /// axis, and is left out.
+pub struct Series {
+    /// The name in the legend. A chart with one series has no legend.
+    pub name: &'static str,
+    /// The points, from left to right.
     pub points: Vec<(f64, f64)>,
 }
 
-/// The chart as an SVG document.
-impl fmt::Display for Chart {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plane = Plane::around(&self.lines);
-        writeln!(
-            f,
-            r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" role="img" font-family="system-ui, sans-serif" font-size="13">"#
-        )?;
-        writeln!(f, "<title>{}</title>", escaped(&self.title))?;
-        f.write_str(include_str!("chart/style.svg"))?;
-        writeln!(f, r#"<rect class="ground" width="{WIDTH}" height="{HEIGHT}" rx="8"/>"#)?;
-        writeln!(
-            f,
-            r#"<text class="ink" x="{LEFT}" y="28" font-size="15" font-weight="600">{}</text>"#,
-            escaped(&self.title)
-        )?;
-        self.across(&plane, f)?;
-        self.up(&plane, f)?;
-        for (number, line) in self.lines.iter().enumerate() {
-            line.draw(number, &plane, f)?;
-        }
-        f.write_str("</svg>\n")
-    }
-}
-
-impl Chart {
-    /// The horizontal axis: a mark at each decade.
-    fn across(&self, plane: &Plane, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, r#"<path class="axis" d="M{LEFT} {BOTTOM}H{RIGHT}"/>"#)?;
-        for decade in plane.first..=plane.last {
-            let value = 10f64.powi(decade);
-            let x = plane.x(value);
-            writeln!(f, r#"<path class="axis" d="M{x:.1} {BOTTOM}v5"/>"#)?;
-            let y = BOTTOM + 20.0;
-            writeln!(
-                f,
-                r#"<text class="faint" x="{x:.1}" y="{y}" text-anchor="middle">{}</text>"#,
-                short(value)
-            )?;
-        }
-        let (middle, y) = (f64::midpoint(LEFT, RIGHT), BOTTOM + 42.0);
-        writeln!(
-            f,
-            r#"<text class="ink" x="{middle}" y="{y}" text-anchor="middle">{}</text>"#,
-            escaped(&self.x)
-        )
-    }
-
-    /// The vertical axis: a line at each step.
-    fn up(&self, plane: &Plane, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for step in 0..=plane.steps {
-            let value = f64::from(step) * plane.step;
-            let y = plane.y(value);
-            if step > 0 {
-                writeln!(f, r#"<path class="grid" d="M{LEFT} {y:.1}H{RIGHT}"/>"#)?;
-            }
-            let (x, base) = (LEFT - 8.0, y + 4.5);
-            writeln!(
-                f,
-                r#"<text class="faint" x="{x}" y="{base:.1}" text-anchor="end">{}</text>"#,
-                short(value)
-            )?;
-        }
-        let middle = f64::midpoint(TOP, BOTTOM);
-        writeln!(
-            f,
-            r#"<text class="ink" transform="translate(20 {middle}) rotate(-90)" text-anchor="middle">{}</text>"#,
-            escaped(&self.y)
-        )
-    }
-}
-
-impl Line {
-    fn draw(&self, number: usize, plane: &Plane, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let colour = number % 4;
-        let mut path = String::new();
-        for (x, y) in self.drawn() {
-            let start = if path.is_empty() { 'M' } else { 'L' };
-            write!(path, "{start}{:.1} {:.1}", plane.x(x), plane.y(y))?;
-        }
-        writeln!(f, r#"<path class="line c{colour}" d="{path}"/>"#)?;
-        for (x, y) in self.drawn() {
-            let (cx, cy) = (plane.x(x), plane.y(y));
-            writeln!(
-                f,
-                r#"<circle class="c{colour}" cx="{cx:.1}" cy="{cy:.1}" r="4"><title>{}: {}</title></circle>"#,
-                short(x),
-                short(y)
-            )?;
-        }
-        if self.name.is_empty() {
-            return Ok(());
-        }
-        let (x, y) = (LEFT + 130.0 * number as f64, TOP - 16.0);
-        writeln!(f, r#"<path class="line c{colour}" d="M{x} {:.1}h22"/>"#, y - 4.5)?;
-        writeln!(f, r#"<text class="ink" x="{}" y="{y}">{}</text>"#, x + 28.0, escaped(&self.name))
-    }
-
-    /// The points that have a place.
-    fn drawn(&self) -> impl Iterator<Item = (f64, f64)> {
+impl Series {
+    /// The points that the axes can represent.
+    fn visible(&self) -> impl Iterator<Item = (f64, f64)> {
         self.points.iter().copied().filter(|(x, y)| *x > 0.0 && y.is_finite())
     }
 }
 
-/// What the axes reach over.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Plane {
-    /// Powers of ten.
-    first: i32,
-    last: i32,
-    step: f64,
-    steps: u32,
-}
-
-impl Plane {
-    /// Whole decades, and whole steps from zero, that hold every point.
-    fn around(lines: &[Line]) -> Plane {
-        let points = || lines.iter().flat_map(Line::drawn);
-        let least = points().map(|(x, _)| x).fold(f64::INFINITY, f64::min);
-        let most = points().map(|(x, _)| x).fold(0.0, f64::max);
-        let highest = points().map(|(_, y)| y).fold(0.0, f64::max);
-        let (first, last) = match most > 0.0 {
-            true => (least.log10().floor() as i32, most.log10().ceil() as i32),
-            false => (0, 0),
-        };
-        let step = step_to(highest);
-        let steps = (highest / step).ceil().max(1.0) as u32;
-        Plane { first, last: last.max(first + 1), step, steps }
-    }
-
-    fn x(&self, value: f64) -> f64 {
-        let part = (value.log10() - f64::from(self.first)) / f64::from(self.last - self.first);
-        LEFT + part * (RIGHT - LEFT)
-    }
-
-    /// What is below zero lies on the axis.
-    fn y(&self, value: f64) -> f64 {
-        let part = value.max(0.0) / (self.step * f64::from(self.steps));
-        BOTTOM - part * (BOTTOM - TOP)
+impl fmt::Display for Chart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut svg = String::new();
+        // Drawing into a string does no I/O and loads no fonts, so no error is expected.
+        self.draw(&mut svg).map_err(|_| fmt::Error)?;
+        f.write_str(&svg.replace("</svg>", &format!("{DARK_THEME}\n</svg>")))
     }
 }
 
-/// 1, 2 or 5 times a power of ten: the least of which few enough reach up to `highest`.
-fn step_to(highest: f64) -> f64 {
-    if highest <= 0.0 {
-        return 1.0;
+impl Chart {
+    fn draw(&self, svg: &mut String) -> Result<(), Box<dyn Error>> {
+        let points = || self.series.iter().flat_map(Series::visible);
+        let left = points().map(|(x, _)| x).reduce(f64::min).unwrap_or(1.0);
+        let right = points().map(|(x, _)| x).fold(left * 10.0, f64::max);
+        let top = points().map(|(_, y)| y).fold(0.1, f64::max);
+
+        let area = SVGBackend::with_string(svg, (640, 360)).into_drawing_area();
+        area.fill(&WHITE)?;
+        // The ranges leave room for the labels of the points and for the legend.
+        let mut chart = ChartBuilder::on(&area)
+            .caption(&self.title, (FONT.0, 19))
+            .margin(16)
+            .x_label_area_size(44)
+            .y_label_area_size(60)
+            .build_cartesian_2d((left / 1.4..right * 1.4).log_scale(), 0.0..top * 1.45)?;
+        chart
+            .configure_mesh()
+            .disable_x_mesh()
+            .max_light_lines(0)
+            .label_style(FONT)
+            .x_desc(self.x)
+            .y_desc(self.y)
+            .x_label_formatter(&abbreviate)
+            .y_label_formatter(&abbreviate)
+            .draw()?;
+        for (series, color) in self.series.iter().zip(COLORS.iter().cycle()) {
+            let style = color.filled().stroke_width(2);
+            chart
+                .draw_series(LineSeries::new(series.visible(), style).point_size(4))?
+                .label(series.name)
+                .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
+            let label = |(x, y)| EmptyElement::at((x, y)) + Text::new(abbreviate(&y), (-14, -18), FONT);
+            chart.draw_series(series.visible().map(label))?;
+        }
+        if self.series.len() > 1 {
+            let mut legend = chart.configure_series_labels();
+            legend
+                .position(SeriesLabelPosition::UpperLeft)
+                .background_style(WHITE)
+                .label_font(FONT)
+                .draw()?;
+        }
+        Ok(area.present()?)
     }
-    let least = highest / STEPS_MAX;
-    let decade = 10f64.powf(least.log10().floor());
-    let steps = [1.0, 2.0, 5.0].map(|times| times * decade);
-    steps.into_iter().find(|step| *step >= least).unwrap_or(10.0 * decade)
 }
 
-/// A number as an axis has room for it.
-fn short(value: f64) -> String {
-    let (scaled, suffix) = match value.abs() {
-        size if size >= 1e6 => (value / 1e6, "M"),
-        size if size >= 1e3 => (value / 1e3, "k"),
-        _ => (value, ""),
+/// Formats 2500 as `2.5k`.
+fn abbreviate(value: &f64) -> String {
+    let (unit, suffix) = match value.abs().round() {
+        1e6.. => (1e6, "M"),
+        1e3.. => (1e3, "k"),
+        _ => (1.0, ""),
     };
-    let text = format!("{scaled:.2}");
-    format!("{}{suffix}", text.trim_end_matches('0').trim_end_matches('.'))
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    format!("{}{suffix}", (value / unit * 100.0).round() / 100.0)
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+
+    fn svg(points: &[(f64, f64)]) -> String {
+        let series = ["plain", "TLS"].map(|name| Series { name, points: points.to_vec() }).into();
+        Chart { title: "a < b & c".to_owned(), x: "leases", y: "ms", series }.to_string()
+    }
+
+    #[test]
+    fn numbers_are_abbreviated() {
+        let texts = [0.0, 0.25, 20.0, 1_000.0, 2_500.0, 100_000.0, 1e6].each_ref().map(abbreviate);
+        assert_eq!(texts, ["0", "0.25", "20", "1k", "2.5k", "100k", "1M"]);
+    }
+
+    #[test]
+    fn text_is_escaped_and_invalid_points_are_omitted() {
+        let svg = svg(&[(0.0, 1.0), (1_000.0, 2.0), (10_000.0, f64::NAN), (100_000.0, 4.0)]);
+        assert!(["a &lt; b &amp; c", "plain", "TLS"].iter().all(|text| svg.contains(text)), "{svg}");
+        assert_eq!(svg.matches("<circle").count(), 4, "{svg}");
+        assert!(!svg.contains("NaN") && !svg.contains("inf"), "{svg}");
+    }
+
+    #[test]
+    fn degenerate_data_is_drawn() {
+        for points in [&[][..], &[(300.0, 0.0)], &[(1.0, -3.0)]] {
+            assert_eq!(svg(points).matches("<circle").count(), 2 * points.len());
+        }
+    }
+
+    #[test]
+    fn dark_theme_selects_the_colours_in_use() {
+        let svg = svg(&[(1_000.0, 2.0)]);
+        for part in [DARK_THEME, "fill=\"#FFFFFF\"", "fill=\"#000000\"", "stroke=\"#000000\""] {
+            assert!(svg.contains(part), "{part}: {svg}");
+        }
+    }
+}

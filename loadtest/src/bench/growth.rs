@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use super::{At, Figure, Report, Setting, extend, memory};
 use crate::RunError;
-use crate::chart::{Chart, Line};
+use crate::chart::{Chart, Series};
 
 /// The smallest number of leases and of connections.
 const LEAST: usize = 1_000;
@@ -153,16 +153,8 @@ pub fn charts(report: &Report<Growth>) -> Vec<(&'static str, Chart)> {
         Some(Figure::Numbers(values)) => values.clone(),
         _ => Vec::new(),
     };
-    let line = |name: &str, x, y| Line {
-        name: name.to_owned(),
-        points: column(x).into_iter().zip(column(y)).collect(),
-    };
-    let chart = |title: &str, x: &str, y: &str, lines| Chart {
-        title: title.to_owned(),
-        x: x.to_owned(),
-        y: y.to_owned(),
-        lines,
-    };
+    let line = |name, x, y| Series { name, points: column(x).into_iter().zip(column(y)).collect() };
+    let chart = |title: &str, x, y, series| Chart { title: title.to_owned(), x, y, series };
     let holders = report.run.holders;
     let extends = format!("Extend latency, {holders} holders with one request in flight each");
     vec![
@@ -233,6 +225,6 @@ mod tests {
         let report = Report { bench: "growth", run, setting, results, ratio: None, checked: Vec::new() };
         let charts = charts(&report);
         let (_, cpu) = charts.iter().find(|(file, _)| *file == "growth-cpu.svg").unwrap();
-        assert_eq!(cpu.lines[0].points, [(1_000.0, 20.0), (10_000.0, 21.0)]);
+        assert_eq!(cpu.series[0].points, [(1_000.0, 20.0), (10_000.0, 21.0)]);
     }
 }
