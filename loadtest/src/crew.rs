@@ -14,27 +14,21 @@ use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::history::Event;
+use crate::RunError;
+use crate::history::{Event, Nanos};
 use crate::target::Contender;
 use crate::targets;
-use crate::worker::work;
+use crate::worker::{Message, work};
 use crate::workload::Share;
 
 /// The internal flag that runs `tenure claimer` as a worker.
 pub const CHILD_FLAG: &str = "--child";
-
-/// A message from a worker.
-pub(crate) enum Message {
-    /// A holder's event.
-    Saw(Event),
-    /// The worker has stopped or failed.
-    Ended(Result<(), String>),
-}
 
 /// The running workers.
 pub(crate) struct Crew {
@@ -66,6 +60,27 @@ impl Crew {
             crew.members.push(member);
         }
         Ok(crew)
+    }
+
+    /// Waits up to `timeout` for the next event.
+    ///
+    /// # Errors
+    /// A worker stopped early, or a call was invalid.
+    pub(crate) fn next_event(&self, timeout: Duration) -> Result<Option<Event>, RunError> {
+        let message = match self.inbox.recv_timeout(timeout) {
+            Ok(message) => message,
+            Err(RecvTimeoutError::Timeout) => return Ok(None),
+            Err(RecvTimeoutError::Disconnected) => Message::Ended(Ok(())),
+        };
+        message.into_event().map(Some)
+    }
+
+    /// The unread events of stopped workers, up to time `end`.
+    pub(crate) fn remaining_events(&self, end: Nanos) -> impl Iterator<Item = Event> {
+        self.inbox.try_iter().filter_map(move |message| match message {
+            Message::Saw(event) if event.at <= end => Some(event),
+            _ => None,
+        })
     }
 
     /// Stops all workers and waits for them. Their last messages remain in the inbox.

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use crate::RunError;
 use crate::clock;
-use crate::crew::{Crew, Message};
+use crate::crew::Crew;
 use crate::history::{Event, Nanos, What};
 use crate::lines::Writer;
 use crate::printer::{Printer, SECOND};
@@ -57,7 +56,7 @@ impl Recorder {
                 return Ok(now);
             }
             let until = until.map_or(next_second, |until| until.min(next_second));
-            self.receive(&crew.inbox, until.since(now).min(STOP_SEEN_WITHIN))?;
+            self.receive(crew, until.since(now).min(STOP_SEEN_WITHIN))?;
             self.printer.flush();
         }
     }
@@ -72,12 +71,8 @@ impl Recorder {
         end: Nanos,
         servers: Vec<crate::process::Usage>,
     ) -> Result<Report, RunError> {
-        for message in crew.inbox.try_iter() {
-            if let Message::Saw(event) = message
-                && event.at <= end
-            {
-                self.see(&event);
-            }
+        for event in crew.remaining_events(end) {
+            self.see(&event);
         }
         self.printer.finish();
         if !self.tally.reached {
@@ -96,19 +91,11 @@ impl Recorder {
         }
     }
 
-    fn receive(&mut self, inbox: &Receiver<Message>, patience: Duration) -> Result<(), RunError> {
-        let first = match inbox.recv_timeout(patience) {
-            Ok(message) => message,
-            Err(RecvTimeoutError::Timeout) => return Ok(()),
-            Err(RecvTimeoutError::Disconnected) => return Err(ended_early()),
-        };
-        for message in std::iter::once(first).chain(inbox.try_iter().take(BURST_MAX)) {
-            match message {
-                Message::Saw(Event { what: What::Wrong { why }, .. }) => return Err(RunError::Wrong(why)),
-                Message::Saw(event) => self.see(&event),
-                Message::Ended(Err(why)) => return Err(RunError::Broken(why)),
-                Message::Ended(Ok(())) => return Err(ended_early()),
-            }
+    fn receive(&mut self, crew: &Crew, patience: Duration) -> Result<(), RunError> {
+        let Some(first) = crew.next_event(patience)? else { return Ok(()) };
+        self.see(&first);
+        for message in crew.inbox.try_iter().take(BURST_MAX) {
+            self.see(&message.into_event()?);
         }
         Ok(())
     }
@@ -143,8 +130,4 @@ impl Recorder {
         self.held_over_time.push(((told.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
         self.printer.second(held, self.tally.lost, self.tally.errors + self.tally.timeouts);
     }
-}
-
-fn ended_early() -> RunError {
-    RunError::Broken("a worker process exited early; see its stderr".to_owned())
 }

@@ -27,6 +27,7 @@ use std::time::Duration;
 use input::duration::GoDuration;
 
 use crate::history::{Event, Nanos, What};
+use crate::workload::Tokens;
 
 /// Maximum examples shown for each kind of violation.
 const EXAMPLES_MAX: usize = 3;
@@ -49,16 +50,6 @@ enum Told {
     Ended,
     /// The belief ran out, or a newer response replaced it.
     Nothing,
-}
-
-/// Whether the protocol reports tokens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Tokens {
-    /// Tokens are reported and checked.
-    #[default]
-    Told,
-    /// Tokens in events are placeholders.
-    Untold,
 }
 
 /// Collects beliefs during a run, and checks them at its end.

@@ -12,8 +12,9 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::LocalSet;
 
+use crate::RunError;
 use crate::clock;
-use crate::crew::Message;
+use crate::history::{Event, What};
 use crate::holder::{Holder, Room};
 use crate::target::{Seat, Target};
 use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
@@ -90,5 +91,27 @@ pub(crate) fn raise_descriptors(holders: usize) -> io::Result<()> {
             "{holders} connections in one process need {needed} open files, and the limit is {hard}; \
              raise it with ulimit -n, or use more --processes"
         ))),
+    }
+}
+
+/// A message from a worker.
+pub(crate) enum Message {
+    /// A holder's event.
+    Saw(Event),
+    /// The worker has stopped or failed.
+    Ended(Result<(), String>),
+}
+
+impl Message {
+    /// Returns the event, or an error if this message must abort the run.
+    pub(crate) fn into_event(self) -> Result<Event, RunError> {
+        match self {
+            Message::Saw(Event { what: What::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
+            Message::Saw(event) => Ok(event),
+            Message::Ended(Err(why)) => Err(RunError::Broken(why)),
+            Message::Ended(Ok(())) => {
+                Err(RunError::Broken("a worker process exited early; see its stderr".into()))
+            }
+        }
     }
 }

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 use crate::credential::Credential;
 use crate::history::Nanos;
 use crate::target::Contender;
-use crate::verdict::Tokens;
 
 /// Maximum open files per process. Each holder needs one.
 pub const DESCRIPTORS_MAX: usize = 20_000;
@@ -275,6 +274,16 @@ pub fn millis(time: Duration) -> GoDuration {
 
 fn number(count: usize) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
+}
+
+/// Whether the protocol reports tokens.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Tokens {
+    /// Tokens are reported and checked.
+    #[default]
+    Told,
+    /// Tokens in events are placeholders.
+    Untold,
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use api::JujuNamespace;
@@ -33,11 +32,11 @@ use super::{At, Contender, Door, Figure, Place, Report, Times, beside, broken, o
 use crate::RunError;
 use crate::clock;
 use crate::credential::Credential;
-use crate::crew::{Crew, Message};
+use crate::crew::Crew;
 use crate::etcd::servers::Servers;
 use crate::history::{Event, Nanos, What};
-use crate::verdict::{Judge, Tokens};
-use crate::workload::{Pace, Trust, Workload, lease_of, make_holders};
+use crate::verdict::Judge;
+use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
 
 /// How long the processes have to start before the first holder connects.
 const START_IN: Duration = Duration::from_secs(1);
@@ -226,12 +225,8 @@ fn round(
     let held = held()?;
     let end = clock::now();
     crew.stop();
-    for message in crew.inbox.try_iter() {
-        if let Message::Saw(event) = message
-            && event.at <= end
-        {
-            seen.see(&event);
-        }
+    for event in crew.remaining_events(end) {
+        seen.see(&event);
     }
     let mut round = seen.round(contender, all_held, start, &held, end)?;
     if let (Some(before), Some(stormed), Some(steady)) = (before, stormed, steady) {
@@ -288,16 +283,8 @@ impl Seen {
     /// Processes the workers' events until `time`, or until `enough` returns true.
     fn until(&mut self, crew: &Crew, time: Nanos, enough: impl Fn(&Seen) -> bool) -> Result<(), RunError> {
         while !enough(self) && clock::now() < time {
-            match crew.inbox.recv_timeout(LOOK_EVERY.min(time.since(clock::now()))) {
-                Ok(Message::Saw(Event { what: What::Wrong { why }, .. })) => {
-                    return Err(RunError::Wrong(why));
-                }
-                Ok(Message::Saw(event)) => self.see(&event),
-                Ok(Message::Ended(Err(why))) => return Err(RunError::Broken(why)),
-                Err(RecvTimeoutError::Timeout) => {}
-                Ok(Message::Ended(Ok(()))) | Err(RecvTimeoutError::Disconnected) => {
-                    return Err(broken("a worker process exited early; see its stderr"));
-                }
+            if let Some(event) = crew.next_event(LOOK_EVERY.min(time.since(clock::now())))? {
+                self.see(&event);
             }
         }
         Ok(())

@@ -3,7 +3,8 @@ use std::time::Duration;
 use super::{Latencies, Quantiles, Report, Tally};
 use crate::history::{Call, Event, Nanos, What};
 use crate::process::Usage;
-use crate::verdict::{Tokens, Verdict};
+use crate::verdict::Verdict;
+use crate::workload::Tokens;
 
 fn verdict(reasons: &[&str]) -> Verdict {
     let reasons = reasons.iter().map(|reason| (*reason).to_owned()).collect();
