@@ -6,7 +6,7 @@ use std::io::{self, BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
 use tempfile::TempDir;
@@ -17,8 +17,6 @@ pub const TIED_FLAG: &str = "--until-stdin-ends";
 
 /// Time allowed for a graceful stop before the server is killed.
 const STOP_MAX: Duration = Duration::from_secs(5);
-/// Number of log lines shown if a server fails to start.
-const LOG_LINES_SHOWN: usize = 10;
 
 /// The protocol over which Tenure is measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -82,9 +80,7 @@ impl Embedded {
             Some(endpoint) => Ok(Embedded { child, endpoint, _folder: folder }),
             None => {
                 let status = child.wait()?;
-                let log = std::fs::read_to_string(&log)?;
-                let lines: Vec<&str> = log.lines().collect();
-                let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
+                let tail = crate::process::log_tail(&log);
                 Err(io::Error::other(format!(
                     "the embedded server exited before it listened ({status}):\n{tail}"
                 )))
@@ -100,14 +96,7 @@ impl Embedded {
 
 impl Drop for Embedded {
     fn drop(&mut self) {
-        drop(self.child.stdin.take());
-        let patience = Instant::now() + STOP_MAX;
-        while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < patience {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        // The data is temporary, so a kill is harmless.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        crate::process::stop(&mut self.child, STOP_MAX);
     }
 }
 

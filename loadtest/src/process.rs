@@ -1,4 +1,8 @@
-//! Reads the memory and CPU time of a process from `/proc`.
+//! Helpers for server processes: resource usage from `/proc`, shutdown and logs.
+
+use std::path::Path;
+use std::process::Child;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
@@ -37,6 +41,25 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
     let user: f64 = behind_name.next()?.parse().ok()?;
     let system: f64 = behind_name.next()?.parse().ok()?;
     Some((user + system) / TICKS_PER_SECOND)
+}
+
+/// Stops a server that exits when its stdin closes. Kills it after `timeout`, which is harmless
+/// because its data is temporary.
+pub(crate) fn stop(child: &mut Child, timeout: Duration) {
+    drop(child.stdin.take());
+    let deadline = Instant::now() + timeout;
+    while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let _ = child.kill();
+    let _ = child.wait();
+}
+
+/// The last ten lines of a log file, for an error message.
+pub(crate) fn log_tail(path: &Path) -> String {
+    let log = std::fs::read_to_string(path).unwrap_or_default();
+    let lines: Vec<&str> = log.lines().collect();
+    lines[lines.len().saturating_sub(10)..].join("\n")
 }
 
 #[cfg(test)]

@@ -212,14 +212,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        drop(self.child.stdin.take());
-        let patience = Instant::now() + STOP_MAX;
-        while matches!(self.child.try_wait(), Ok(None)) && Instant::now() < patience {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        // Its members end with it.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        crate::process::stop(&mut self.child, STOP_MAX);
     }
 }
 

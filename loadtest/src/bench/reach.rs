@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Bearer, Clock, Endpoint, HolderClock, Options, OwnFiles, Session, Tls, TlsFiles};
+use client::{Bearer, Clock, Endpoint, HolderClock, Options, Session, Tls};
 
 use super::broken;
 use crate::RunError;
 use crate::credential::Credential;
+use crate::targets::session::load_tls;
 use crate::workload::Trust;
 
 /// Endpoints and credentials, for this process and its children.
@@ -34,12 +35,7 @@ impl Reach {
         trust: Option<Trust>,
         token: Option<Credential>,
     ) -> Result<Reach, RunError> {
-        let files = |trust: &Trust| {
-            let own = trust.own.clone().map(|(cert, key)| OwnFiles { cert, key });
-            TlsFiles { ca: trust.ca.clone(), own }
-        };
-        let tls = trust.as_ref().map(|trust| Tls::load(files(trust))).transpose();
-        let tls = tls.map_err(|error| RunError::Wrong(error.to_string()))?;
+        let tls = trust.clone().map(load_tls).transpose().map_err(RunError::Wrong)?;
         let bearer = token.as_ref().map(Credential::bearer).transpose();
         let bearer = bearer.map_err(|error| RunError::Wrong(error.to_string()))?;
         Ok(Reach { endpoints, trust, token, tls, bearer, clock: Arc::new(HolderClock::start()?) })

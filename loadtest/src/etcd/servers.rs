@@ -17,8 +17,6 @@ use crate::RunError;
 /// Timeout for the cluster to start.
 const PATIENCE: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Number of log lines shown if a member fails to start.
-const LOG_LINES_SHOWN: usize = 10;
 
 /// Returns the version of the installed etcd.
 ///
@@ -113,9 +111,7 @@ impl Servers {
     }
 
     fn broken(&self, at: usize, why: &str) -> RunError {
-        let said = std::fs::read_to_string(self.log(at)).unwrap_or_default();
-        let lines: Vec<&str> = said.lines().collect();
-        let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
+        let tail = crate::process::log_tail(&self.log(at));
         RunError::Broken(format!("etcd {at} did not start: {why}; its log:\n{tail}"))
     }
 }

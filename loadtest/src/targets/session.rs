@@ -34,7 +34,7 @@ impl Sessions {
     pub fn new(share: &Share) -> Sessions {
         Sessions {
             endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
-            tls: share.trust.clone().map(load).transpose(),
+            tls: share.trust.clone().map(load_tls).transpose(),
             token: share
                 .token
                 .as_ref()
@@ -46,7 +46,8 @@ impl Sessions {
     }
 }
 
-fn load(trust: Trust) -> Result<Tls, String> {
+/// Loads the TLS files.
+pub(crate) fn load_tls(trust: Trust) -> Result<Tls, String> {
     let own = trust.own.map(|(cert, key)| OwnFiles { cert, key });
     Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
 }
