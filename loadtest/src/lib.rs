@@ -34,6 +34,7 @@ mod embedded;
 mod etcd;
 pub mod history;
 mod holder;
+pub mod latency;
 mod lines;
 mod printer;
 mod process;

@@ -21,10 +21,11 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout_at};
 
+use super::Figure;
 use super::cost::Cost;
-use super::rounds::Round;
-use super::{Figure, Times};
+use super::rounds::{Round, percentile_names};
 use crate::RunError;
+use crate::latency::Latencies;
 
 /// How long the loop runs before it is measured.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -108,16 +109,13 @@ pub(super) async fn claim_all<H: Holder>(
 }
 
 /// Latencies of successful requests, and the number of operations in them.
+#[derive(Default)]
 struct Answered {
-    times: Times,
+    times: Latencies,
     done: u64,
 }
 
 impl Answered {
-    fn none() -> Result<Answered, RunError> {
-        Ok(Answered { times: Times::new()?, done: 0 })
-    }
-
     fn take(&mut self, time: Duration, done: usize) {
         self.times.record(time);
         self.done += done as u64;
@@ -182,7 +180,7 @@ async fn run<H: Holder>(
     let mut stretch = Stretch { begun: Instant::now(), before: Cost::of(pids) };
     let from = stretch.begun + WARM_UP;
     let until = from + lasts;
-    let (warming, answered) = (Answered::none()?, Answered::none()?);
+    let (warming, answered) = (Answered::default(), Answered::default());
     let tally = Tally { warming, answered, errors: 0, why: None, from, until };
     let tally = Rc::new(RefCell::new(tally));
     let mut loops = JoinSet::new();
@@ -233,7 +231,7 @@ impl Tally {
         }
         let mut round = Round { errors: self.errors, why: self.why.clone(), ..Round::default() };
         round.add("ops_per_s", Figure::Number(*done as f64 / (ended - stretch.begun).as_secs_f64()));
-        round.add_times("", times);
+        round.add_percentiles(percentile_names!(""), times);
         if let (Some(before), Some(after)) = (&stretch.before, after) {
             let micros = after.cpu_since(before).as_secs_f64() * 1e6;
             round.add("server_cpu_us_per_op", Figure::Number(micros / *done as f64));

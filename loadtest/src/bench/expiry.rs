@@ -33,8 +33,9 @@ use tokio::time::{sleep, timeout};
 
 use super::granted::granted;
 use super::reach::Reach;
-use super::{At, Place, Report, Times, broken};
+use super::{At, Figure, Place, Report, broken};
 use crate::RunError;
+use crate::latency::Latencies;
 
 /// Leases per holder session, and waits per waiter session.
 const SESSION_LEASES: usize = 1_000;
@@ -75,7 +76,8 @@ impl fmt::Display for Expiry {
 pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>, RunError> {
     let place = Place::find(at, program, expiry.members)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let (mut first_to_last, mut last_told, mut lateness) = (Times::new()?, Times::new()?, Times::new()?);
+    let (mut first_to_last, mut last_told, mut lateness) =
+        (Latencies::default(), Latencies::default(), Latencies::default());
     runtime.block_on(async {
         let crowd = Crowd::gather(expiry.leases, &place.reach).await?;
         for run in 0..expiry.runs {
@@ -90,9 +92,9 @@ pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>
         Ok::<_, RunError>(())
     })?;
     let figures = BTreeMap::from([
-        ("first_to_last_ms", first_to_last.figure()),
-        ("last_told_ms", last_told.figure()),
-        ("lateness_ms", lateness.figure()),
+        ("first_to_last_ms", Figure::percentiles(&first_to_last)),
+        ("last_told_ms", Figure::percentiles(&last_told)),
+        ("lateness_ms", Figure::percentiles(&lateness)),
     ]);
     Ok(Report {
         bench: "expiry",

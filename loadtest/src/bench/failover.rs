@@ -40,8 +40,9 @@ use super::cluster::Cluster;
 use super::crowd::{Crowd, HOME_AFTER};
 use super::granted::granted;
 use super::reach::Reach;
-use super::{At, Figure, Report, Setting, Times, Whose, broken};
+use super::{At, Figure, Report, Setting, Whose, broken};
 use crate::RunError;
+use crate::latency::Latencies;
 
 /// Leases per session.
 const SESSION_LEASES: usize = 100;
@@ -115,7 +116,7 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
     let mut cluster = Cluster::start(program, failover.members, at)?;
     let reach = cluster.reach().clone();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let (mut gap, mut late) = (Times::new()?, Times::new()?);
+    let (mut gap, mut late) = (Latencies::default(), Latencies::default());
     let (lost, granted, connections, elections) = runtime.block_on(async {
         let fleet = Fleet::claim(failover.leases, &reach).await?;
         let mut crowd =
@@ -160,13 +161,13 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
         checked.push("the unextended lease was never free before its deadline".to_owned());
     }
     let mut figures = BTreeMap::from([
-        ("gap_ms", gap.figure()),
+        ("gap_ms", Figure::percentiles(&gap)),
         ("lost", Figure::Count(lost)),
         ("connections", Figure::Count(connections)),
         ("elections", Figure::Count(elections)),
     ]);
     if failover.fault == Fault::Kill {
-        figures.insert("late_ms", late.figure());
+        figures.insert("late_ms", Figure::percentiles(&late));
     }
     Ok(Report {
         bench: "failover",

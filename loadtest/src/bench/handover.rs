@@ -33,8 +33,9 @@ use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::reach::Reach;
-use super::{At, Place, Report, Times, broken};
+use super::{At, Figure, Place, Report, broken};
 use crate::RunError;
+use crate::latency::Latencies;
 
 /// Waiters per session.
 const SESSION_WAITERS: usize = 100;
@@ -84,7 +85,7 @@ pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Han
         Ok::<_, RunError>(times)
     })?;
     let figures = [("release_to_grant_ms", &grant), ("release_to_confirmed_ms", &confirmed)];
-    let figures = figures.into_iter().map(|(name, times)| (name, times.figure())).collect();
+    let figures = figures.into_iter().map(|(name, times)| (name, Figure::percentiles(times))).collect();
     Ok(Report {
         bench: "handover",
         run: handover,
@@ -154,8 +155,8 @@ impl Line {
         Ok(line)
     }
 
-    async fn measure(&mut self, handover: Handover) -> Result<(Times, Times), RunError> {
-        let (mut grant, mut confirmed) = (Times::new()?, Times::new()?);
+    async fn measure(&mut self, handover: Handover) -> Result<(Latencies, Latencies), RunError> {
+        let (mut grant, mut confirmed) = (Latencies::default(), Latencies::default());
         for run in 0..handover.runs + WARM_UP {
             tokio::time::sleep(PAUSE).await;
             let (granted_after, confirmed_after) = self.hand_over().await?;

@@ -35,8 +35,9 @@ use super::cluster::Cluster;
 use super::cost::Cost;
 use super::granted::granted;
 use super::reach::Reach;
-use super::{At, Figure, Report, Setting, Times, Whose, broken};
+use super::{At, Figure, Report, Setting, Whose, broken};
 use crate::RunError;
+use crate::latency::Latencies;
 
 /// Number of sessions that hold the bulk of the leases, and steps per frame.
 const SESSIONS: usize = 8;
@@ -145,9 +146,10 @@ fn per_second(count: usize, time: Duration) -> Figure {
     Figure::Number(count as f64 / time.as_secs_f64())
 }
 
-fn add(figures: &mut Figured, names: [&'static str; 3], times: &Times) {
-    for (name, quantile) in names.into_iter().zip([0.5, 0.99, 1.0]) {
-        figures.insert(name, Figure::Number(times.millis_at(quantile)));
+fn add(figures: &mut Figured, names: [&'static str; 3], times: &Latencies) {
+    let q = times.quantiles();
+    for (name, millis) in names.into_iter().zip([q.p50, q.p99, q.max]) {
+        figures.insert(name, Figure::Number(millis));
     }
 }
 
@@ -194,7 +196,7 @@ impl Fleet {
     async fn beside<T>(
         &self,
         work: impl Future<Output = Result<T, RunError>>,
-    ) -> Result<(T, Times), RunError> {
+    ) -> Result<(T, Latencies), RunError> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
         for owner in &self.others {
@@ -202,7 +204,7 @@ impl Fleet {
         }
         let done = work.await;
         stop.store(true, Ordering::Release);
-        let mut times = Times::new()?;
+        let mut times = Latencies::default();
         while let Some(took) = tasks.join_next().await {
             took.map_err(broken)??.into_iter().for_each(|time| times.record(time));
         }

@@ -12,16 +12,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
 use client::{Claim, Endpoint};
-use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use crate::RunError;
 use crate::credential::Credential;
 pub use crate::embedded::Door;
 use crate::embedded::Embedded;
+use crate::latency::{Latencies, Quantiles};
 pub use crate::target::Contender;
 use crate::workload::Trust;
 use cluster::Cluster;
@@ -240,8 +239,15 @@ impl<P: fmt::Display> fmt::Display for Report<P> {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub enum Figure {
-    /// A latency distribution.
-    Times(Figures),
+    /// A latency distribution, in milliseconds.
+    Percentiles {
+        /// The median.
+        p50: f64,
+        /// The 99th percentile.
+        p99: f64,
+        /// The maximum.
+        max: f64,
+    },
     /// A count.
     Count(u64),
     /// One count per server.
@@ -262,10 +268,15 @@ fn each_rounded<S: serde::Serializer>(numbers: &[f64], serializer: S) -> Result<
 }
 
 impl Figure {
+    pub(crate) fn percentiles(latencies: &Latencies) -> Figure {
+        let Quantiles { p50, p99, max, .. } = latencies.quantiles();
+        Figure::Percentiles { p50, p99, max }
+    }
+
     /// The value used for medians and ratios.
     pub(crate) fn size(&self) -> f64 {
         match self {
-            Figure::Times(times) => times.p50,
+            Figure::Percentiles { p50, .. } => *p50,
             Figure::Count(count) => *count as f64,
             Figure::Counts(counts) => counts.iter().sum::<u64>() as f64,
             Figure::Number(number) => *number,
@@ -277,7 +288,7 @@ impl Figure {
 impl fmt::Display for Figure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Figure::Times(times) => times.fmt(f),
+            Figure::Percentiles { p50, p99, max } => write!(f, "p50 {p50:.3}  p99 {p99:.3}  max {max:.3}"),
             Figure::Count(count) => count.fmt(f),
             Figure::Counts(counts) => {
                 f.write_str(&counts.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
@@ -287,59 +298,6 @@ impl fmt::Display for Figure {
                 &numbers.iter().map(|number| format!("{number:.3}")).collect::<Vec<_>>().join("  "),
             ),
         }
-    }
-}
-
-/// Latency percentiles, in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Figures {
-    /// The median.
-    pub p50: f64,
-    /// The 99th percentile.
-    pub p99: f64,
-    /// The maximum.
-    pub max: f64,
-}
-
-impl fmt::Display for Figures {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "p50 {:.3}  p99 {:.3}  max {:.3}", self.p50, self.p99, self.max)
-    }
-}
-
-/// A histogram of latencies.
-pub(crate) struct Times(Histogram<u64>);
-
-impl Times {
-    pub(crate) fn new() -> Result<Times, RunError> {
-        // Three significant digits, up to a minute.
-        let minute = 60 * 1_000_000_000;
-        let times = Histogram::new_with_bounds(1, minute, 3);
-        times.map(Times).map_err(|error| RunError::Broken(error.to_string()))
-    }
-
-    pub(crate) fn record(&mut self, time: Duration) {
-        self.0.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
-    }
-
-    /// Merges `other` into this histogram.
-    pub(crate) fn add(&mut self, other: &Times) {
-        // This fails only if the bounds differ, and they are constant.
-        let added = self.0.add(&other.0);
-        debug_assert!(added.is_ok(), "{added:?}");
-    }
-
-    /// The latency at `quantile`, in milliseconds.
-    pub(crate) fn millis_at(&self, quantile: f64) -> f64 {
-        self.0.value_at_quantile(quantile).min(self.0.max()) as f64 / 1e6
-    }
-
-    pub(crate) fn figures(&self) -> Figures {
-        Figures { p50: self.millis_at(0.5), p99: self.millis_at(0.99), max: self.millis_at(1.0) }
-    }
-
-    pub(crate) fn figure(&self) -> Figure {
-        Figure::Times(self.figures())
     }
 }
 
@@ -393,16 +351,18 @@ pub(crate) fn broken(error: impl fmt::Display) -> RunError {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]
     fn percentiles_are_in_milliseconds() {
-        let mut times = Times::new().unwrap();
+        let mut times = Latencies::default();
         (1..=100).for_each(|ms| times.record(Duration::from_millis(ms)));
-        let Figures { p50, p99, max } = times.figures();
+        let Figure::Percentiles { p50, p99, max } = Figure::percentiles(&times) else { panic!() };
         assert!((p50 - 50.0).abs() < 0.1 && (p99 - 99.0).abs() < 0.1 && (max - 100.0).abs() < 0.1);
         assert_eq!(
-            serde_json::to_string(&Figures { p50: 1.0, p99: 2.0, max: 3.5 }).unwrap(),
+            serde_json::to_string(&Figure::Percentiles { p50: 1.0, p99: 2.0, max: 3.5 }).unwrap(),
             r#"{"p50":1.0,"p99":2.0,"max":3.5}"#
         );
     }

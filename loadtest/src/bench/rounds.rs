@@ -9,10 +9,24 @@
 
 use std::collections::BTreeMap;
 
+use super::Figure;
 use super::cost::Cost;
-use super::{Figure, Times};
 use crate::RunError;
+use crate::latency::Latencies;
 use crate::target::Contender;
+
+/// The names of the four reported percentiles of one kind of request.
+macro_rules! percentile_names {
+    ($kind:literal) => {
+        [
+            concat!($kind, "p50_ms"),
+            concat!($kind, "p99_ms"),
+            concat!($kind, "p999_ms"),
+            concat!($kind, "max_ms"),
+        ]
+    };
+}
+pub(super) use percentile_names;
 
 /// The results of one round.
 #[derive(Clone, Debug, Default)]
@@ -33,15 +47,11 @@ impl Round {
         self.figures.insert(name, figure);
     }
 
-    /// The usual quantiles, of times of this kind: `""`, `"claim"` or `"extend"`.
-    pub(super) fn add_times(&mut self, kind: &str, times: &Times) {
-        let names = match kind {
-            "claim" => ["claim_p50_ms", "claim_p99_ms", "claim_p999_ms", "claim_max_ms"],
-            "extend" => ["extend_p50_ms", "extend_p99_ms", "extend_p999_ms", "extend_max_ms"],
-            _ => ["p50_ms", "p99_ms", "p999_ms", "max_ms"],
-        };
-        for (name, quantile) in names.into_iter().zip([0.5, 0.99, 0.999, 1.0]) {
-            self.add(name, Figure::Number(times.millis_at(quantile)));
+    /// Adds four percentiles, with names from `percentile_names!`.
+    pub(super) fn add_percentiles(&mut self, names: [&'static str; 4], times: &Latencies) {
+        let q = times.quantiles();
+        for (name, millis) in names.into_iter().zip([q.p50, q.p99, q.p999, q.max]) {
+            self.add(name, Figure::Number(millis));
         }
     }
 

@@ -26,15 +26,16 @@ use super::agents;
 use super::closed_loop::Service;
 use super::cost::Cost;
 use super::etcd::Etcd;
-use super::rounds::{Round, alternate};
+use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Contender, Door, Figure, Place, Report, Times, beside, broken, on_one_thread, services};
+use super::{At, Contender, Door, Figure, Place, Report, beside, broken, on_one_thread, services};
 use crate::RunError;
 use crate::clock;
 use crate::credential::Credential;
 use crate::crew::Crew;
 use crate::etcd::servers::Servers;
 use crate::history::{Event, Nanos, What};
+use crate::latency::Latencies;
 use crate::verdict::Judge;
 use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
 
@@ -199,7 +200,7 @@ fn round(
     let start = clock::now().plus(START_IN);
     let mut shares = workload.split(workload.processes_default(), start)?;
     shares.iter_mut().for_each(|share| share.service = contender);
-    let mut seen = Seen::new(&workload)?;
+    let mut seen = Seen::new(&workload);
     let before = Cost::of(&pids);
     let mut crew = Crew::start(shares, program)?;
     let patience = start.plus(PATIENCE);
@@ -252,16 +253,16 @@ struct Seen {
     all_held: Option<Nanos>,
     steady: bool,
     connections: u64,
-    claims: Times,
-    extends: Times,
+    claims: Latencies,
+    extends: Latencies,
     lost: u64,
     errors: u64,
     why: Option<String>,
 }
 
 impl Seen {
-    fn new(workload: &Workload) -> Result<Seen, RunError> {
-        Ok(Seen {
+    fn new(workload: &Workload) -> Seen {
+        Seen {
             judge: Judge::new(&workload.holders, workload.tokens()),
             holders: workload.holders.clone(),
             leases: workload.leases(),
@@ -272,12 +273,12 @@ impl Seen {
             all_held: None,
             steady: false,
             connections: 0,
-            claims: Times::new()?,
-            extends: Times::new()?,
+            claims: Latencies::default(),
+            extends: Latencies::default(),
             lost: 0,
             errors: 0,
             why: None,
-        })
+        }
     }
 
     /// Processes the workers' events until `time`, or until `enough` returns true.
@@ -360,8 +361,8 @@ impl Seen {
         }
         round.add("all_held_s", Figure::Number(all_held.since(start).as_secs_f64()));
         round.add("connections", Figure::Count(self.connections));
-        round.add_times("claim", &self.claims);
-        round.add_times("extend", &self.extends);
+        round.add_percentiles(percentile_names!("claim_"), &self.claims);
+        round.add_percentiles(percentile_names!("extend_"), &self.extends);
         Ok(round)
     }
 }
@@ -384,7 +385,7 @@ mod tests {
         let namespace = api::NAMESPACE_DEFAULT.to_owned();
         let endpoints = Vec::new();
         let workload = Workload { endpoints, trust: None, token: None, juju: None, namespace, holders, pace };
-        let mut seen = Seen::new(&workload).unwrap();
+        let mut seen = Seen::new(&workload);
         let claimed = |holder, at, token| Event {
             at: Nanos(at),
             holder,

@@ -20,7 +20,8 @@ use tokio::time::{Instant as Tick, sleep, sleep_until};
 use self::wire::{Answered, Wire};
 use crate::RunError;
 use crate::bench::reach::Reach;
-use crate::bench::{Times, broken, on_one_thread};
+use crate::bench::{broken, on_one_thread};
+use crate::latency::Latencies;
 
 /// Two threads, so that one core does not limit the offered load.
 const THREADS: usize = 2;
@@ -49,6 +50,7 @@ pub(super) struct Flood {
 }
 
 /// The outcomes of the offered claims.
+#[derive(Default)]
 pub(super) struct Offered {
     tokens: Vec<u64>,
     /// Claims rejected as `overloaded`.
@@ -62,29 +64,13 @@ pub(super) struct Offered {
     /// Claims with any other error.
     pub(super) failed: u64,
     pub(super) why: Option<String>,
-    pub(super) claims: Times,
-    pub(super) refusals: Times,
+    pub(super) claims: Latencies,
+    pub(super) refusals: Latencies,
     sent: u64,
     lasted: Duration,
 }
 
 impl Offered {
-    fn none() -> Result<Offered, RunError> {
-        Ok(Offered {
-            tokens: Vec::new(),
-            overloaded: 0,
-            too_late: 0,
-            without_when: 0,
-            timed_out: 0,
-            failed: 0,
-            why: None,
-            claims: Times::new()?,
-            refusals: Times::new()?,
-            sent: 0,
-            lasted: Duration::ZERO,
-        })
-    }
-
     /// Number of granted claims.
     pub(super) fn done(&self) -> u64 {
         self.tokens.len() as u64
@@ -176,7 +162,7 @@ impl Flood {
     pub(super) fn offer(&self, per_s: f64, lasts: Duration) -> Result<Offered, RunError> {
         let each = per_s / THREADS as f64;
         let parts = self.on_threads(|wires| offer(wires, (each, self.frame), lasts))?;
-        Ok(parts.into_iter().fold(Offered::none()?, Offered::add))
+        Ok(parts.into_iter().fold(Offered::default(), Offered::add))
     }
 
     /// Runs `what` on each thread, with that thread's share of the connections.
@@ -211,7 +197,7 @@ impl Flood {
 }
 
 async fn offer(wires: Vec<Wire>, (per_s, frame): (f64, usize), lasts: Duration) -> Result<Offered, RunError> {
-    let offered = Rc::new(RefCell::new(Offered::none()?));
+    let offered = Rc::new(RefCell::new(Offered::default()));
     let mut calls = JoinSet::new();
     let begun = Instant::now();
     let mut sent = 0_u64;
@@ -236,7 +222,7 @@ async fn offer(wires: Vec<Wire>, (per_s, frame): (f64, usize), lasts: Duration) 
     }
     let lasted = begun.elapsed();
     while calls.join_next().await.is_some() {}
-    let mut offered = offered.replace(Offered::none()?);
+    let mut offered = offered.replace(Offered::default());
     (offered.sent, offered.lasted) = (sent * frame as u64, lasted);
     Ok(offered)
 }

@@ -31,10 +31,11 @@ use self::flood::{Flood, Offered};
 use self::keepers::{Extended, Keepers};
 use super::closed_loop::Service;
 use super::cost::Cost;
-use super::rounds::Round;
+use super::rounds::{Round, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Figure, Place, Report, Times, broken, check_holders, on_one_thread};
+use super::{At, Figure, Place, Report, broken, check_holders, on_one_thread};
 use crate::RunError;
+use crate::latency::Latencies;
 use crate::target::Contender;
 
 /// The offered load, as a multiple of the saturation rate.
@@ -113,9 +114,9 @@ pub fn measure(overload: Overload, at: &At, program: &Path) -> Result<Report<Ove
         ..Round::default()
     };
     round.add("saturates_at_per_s", Figure::Number(saturates_at));
-    add_extends(&mut round, NAMES_BEFORE, &kept.extends, before)?;
-    add_extends(&mut round, NAMES_DURING, &kept.extends, during)?;
-    add_extends(&mut round, NAMES_AFTER, &kept.extends, after)?;
+    round.add_percentiles(percentile_names!("before_"), &latencies(&kept.extends, before));
+    round.add_percentiles(percentile_names!("extend_"), &latencies(&kept.extends, during));
+    round.add_percentiles(percentile_names!("after_"), &latencies(&kept.extends, after));
     add_offered(&mut round, &offered);
     if let (Some(cost), Some(flooded)) = (cost, flooded) {
         round.add("server_cpu_s", Figure::Number(flooded.cpu_since(&cost).as_secs_f64()));
@@ -160,25 +161,12 @@ fn quiet() -> (Instant, Instant) {
     (begun, Instant::now())
 }
 
-type Names = [&'static str; 4];
-const NAMES_BEFORE: Names = ["before_p50_ms", "before_p99_ms", "before_p999_ms", "before_max_ms"];
-const NAMES_DURING: Names = ["extend_p50_ms", "extend_p99_ms", "extend_p999_ms", "extend_max_ms"];
-const NAMES_AFTER: Names = ["after_p50_ms", "after_p99_ms", "after_p999_ms", "after_max_ms"];
-const NAMES_REFUSED: Names = ["refusal_p50_ms", "refusal_p99_ms", "refusal_p999_ms", "refusal_max_ms"];
-const NAMES_DONE: Names = ["claim_p50_ms", "claim_p99_ms", "claim_p999_ms", "claim_max_ms"];
-
-/// Reports the latencies of the extends that were due in an interval.
-fn add_extends(
-    round: &mut Round,
-    names: Names,
-    extends: &[Extended],
-    (from, until): (Instant, Instant),
-) -> Result<(), RunError> {
-    let mut times = Times::new()?;
+/// The latencies of the extends that were due in an interval.
+fn latencies(extends: &[Extended], (from, until): (Instant, Instant)) -> Latencies {
+    let mut times = Latencies::default();
     let due = extends.iter().filter(|extended| from <= extended.due && extended.due < until);
     due.for_each(|extended| times.record(extended.took));
-    add_times(round, names, &times);
-    Ok(())
+    times
 }
 
 fn add_offered(round: &mut Round, offered: &Offered) {
@@ -188,12 +176,6 @@ fn add_offered(round: &mut Round, offered: &Offered) {
     round.add("claims_timed_out", Figure::Count(offered.timed_out));
     round.add("refused_too_late", Figure::Count(offered.too_late));
     round.add("refused_without_when", Figure::Count(offered.without_when));
-    add_times(round, NAMES_REFUSED, &offered.refusals);
-    add_times(round, NAMES_DONE, &offered.claims);
-}
-
-fn add_times(round: &mut Round, names: Names, times: &Times) {
-    for (name, quantile) in names.into_iter().zip([0.5, 0.99, 0.999, 1.0]) {
-        round.add(name, Figure::Number(times.millis_at(quantile)));
-    }
+    round.add_percentiles(percentile_names!("refusal_"), &offered.refusals);
+    round.add_percentiles(percentile_names!("claim_"), &offered.claims);
 }
