@@ -24,15 +24,15 @@ use std::path::Path;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use api::{Reply, What};
+use api::What;
 use client::{Claim, Session, Step};
 use serde::Serialize;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::granted::granted;
 use super::reach::Reach;
+use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
 use super::{At, Figure, Place, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
@@ -147,7 +147,7 @@ impl Crowd {
                 .map(|number| Claim { ttl: within, ..Claim::new(format!("{prefix}{number}"), "holder") });
             let claims: Vec<Claim> = claims.collect();
             grants.push(granted(holder, claims.iter().cloned().map(Step::Claim).collect()).await?);
-            claims.iter().for_each(|claim| drop(told.spawn(told_free(waiter.clone(), claim.clone()))));
+            claims.iter().for_each(|claim| drop(told.spawn(wait_until_free(waiter.clone(), claim.clone()))));
         }
         // Later than every current deadline, because an extend never shortens a grant.
         let deadline = Instant::now() + within;
@@ -155,13 +155,11 @@ impl Crowd {
             let ttl = deadline.saturating_duration_since(Instant::now());
             granted(holder, grants.into_iter().map(|grant| Step::Extend(grant, ttl)).collect()).await?;
         }
-        let mut last_told = deadline;
+        let mut last_told = Duration::ZERO;
         while let Some(at) = told.join_next().await {
-            let at = at.map_err(broken)??;
-            check_not_early(at, deadline, within)?;
-            last_told = last_told.max(at);
+            last_told = last_told.max(lateness(at.map_err(broken)??, deadline, within)?);
         }
-        Ok(End { first_to_last: ends.first_to_last().await?, last_told: last_told - deadline })
+        Ok(End { first_to_last: ends.first_to_last().await?, last_told })
     }
 
     /// Makes leases expire one at a time, and returns how late each was.
@@ -173,15 +171,12 @@ impl Crowd {
             let claim = Claim { ttl: ALONE_TTL, ..Claim::new(name, "holder") };
             let asked = Instant::now();
             holder.claim(claim.clone()).await.into_result().map_err(broken)?;
-            let told_free = told_free(waiter.clone(), claim);
-            told.spawn(async move { told_free.await.map(|at| (asked + ALONE_TTL, at)) });
+            told.spawn(expiry_lateness(waiter.clone(), claim, asked + ALONE_TTL));
             sleep(ALONE_EVERY).await;
         }
         let mut late = Vec::new();
         while let Some(ended) = told.join_next().await {
-            let (deadline, at) = ended.map_err(broken)??;
-            check_not_early(at, deadline, ALONE_TTL)?;
-            late.push(at.saturating_duration_since(deadline));
+            late.push(ended.map_err(broken)??);
         }
         Ok(late)
     }
@@ -191,22 +186,6 @@ impl Crowd {
             holder.close().await;
             waiter.close().await;
         }
-    }
-}
-
-/// When a wait for the claim's lease is answered.
-async fn told_free(session: Session, claim: Claim) -> Result<Instant, RunError> {
-    match session.call(super::wait(&claim), PATIENCE).await {
-        Ok(Reply::Free(_)) => Ok(Instant::now()),
-        other => Err(RunError::Broken(format!("a wait was answered {other:?}"))),
-    }
-}
-
-/// Allows for a rate error of 1% in each of the two clocks.
-fn check_not_early(at: Instant, deadline: Instant, ttl: Duration) -> Result<(), RunError> {
-    match deadline.checked_duration_since(at + ttl / 50) {
-        Some(early) => Err(RunError::Broken(format!("a lease was free {early:?} before its deadline"))),
-        None => Ok(()),
     }
 }
 

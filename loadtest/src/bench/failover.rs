@@ -30,7 +30,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use api::Reply;
 use client::{Claim, Grant, Options, Outcome, Session, Step};
 use serde::Serialize;
 use tokio::task::JoinHandle;
@@ -38,8 +37,8 @@ use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
 use super::crowd::{Crowd, HOME_AFTER};
-use super::granted::granted;
 use super::reach::Reach;
+use super::requests::{expiry_lateness, granted};
 use super::{At, Figure, Report, Setting, Whose, broken};
 use crate::RunError;
 use crate::latency::Latencies;
@@ -58,8 +57,6 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const QUIET: Duration = Duration::from_secs(3);
 /// Delay between two waves of reconnects.
 const BETWEEN_WAVES: Duration = Duration::from_secs(5);
-/// Allowed drift between the clocks of server and holder: 2% of the ttl.
-const RATE_ERROR: Duration = Duration::from_millis(20);
 
 /// The parameters of the benchmark.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -129,10 +126,10 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
                     sleep(QUIET).await;
                     let leader = tokio::task::block_in_place(|| cluster.leader())?;
                     fleet.go_on();
-                    let short = Short::claim(&fleet, run).await?;
+                    let short = fleet.start_expiry(run).await?;
                     let killed = cluster.kill(&leader)?;
                     gap.record(fleet.recover(killed).await?);
-                    late.record(short.late().await?);
+                    late.record(short.await.map_err(broken)??);
                     tokio::task::block_in_place(|| cluster.until_back())?;
                 }
                 Fault::Reconnect => {
@@ -243,6 +240,17 @@ impl Fleet {
         Ok(Fleet { beats })
     }
 
+    /// Claims a lease that is never extended. The returned task measures how late it expires.
+    async fn start_expiry(&self, run: u32) -> Result<JoinHandle<Result<Duration, RunError>>, RunError> {
+        let [holder, .., waiter] = self.beats.as_slice() else {
+            return Err(RunError::Wrong("at least two sessions are needed: use more --leases".into()));
+        };
+        let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
+        let deadline = Instant::now() + SHORT;
+        holder.session.claim(claim.clone()).await.into_result().map_err(broken)?;
+        Ok(tokio::spawn(expiry_lateness(waiter.session.clone(), claim, deadline)))
+    }
+
     /// Forgets the gaps so far.
     fn go_on(&self) {
         self.beats.iter().for_each(|beat| beat.seen.pulse().gap = Duration::ZERO);
@@ -313,43 +321,5 @@ async fn extend_in_turn(session: Session, grants: Vec<Grant>, seen: Arc<Seen>) {
             return;
         }
         sleep(PAUSE).await;
-    }
-}
-
-/// A lease that is never extended, and a wait for it.
-struct Short {
-    /// When the holder's belief ends.
-    deadline: Instant,
-    told: JoinHandle<Result<Instant, RunError>>,
-}
-
-impl Short {
-    async fn claim(fleet: &Fleet, run: u32) -> Result<Short, RunError> {
-        let [holder, .., waiter] = fleet.beats.as_slice() else {
-            return Err(RunError::Wrong("at least two sessions are needed: use more --leases".into()));
-        };
-        let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
-        let asked = Instant::now();
-        holder.session.claim(claim.clone()).await.into_result().map_err(broken)?;
-        let (session, wait) = (waiter.session.clone(), super::wait(&claim));
-        let told = tokio::spawn(async move {
-            match session.call(wait, PATIENCE).await {
-                Ok(Reply::Free(_)) => Ok(Instant::now()),
-                other => Err(RunError::Broken(format!("a wait was answered {other:?}"))),
-            }
-        });
-        Ok(Short { deadline: asked + SHORT, told })
-    }
-
-    /// Returns the time from the deadline until the waiter was notified.
-    async fn late(self) -> Result<Duration, RunError> {
-        let told = self.told.await.map_err(std::io::Error::from)??;
-        if told + RATE_ERROR < self.deadline {
-            return Err(RunError::Broken(format!(
-                "a lease was free {:?} before its deadline",
-                self.deadline - told
-            )));
-        }
-        Ok(told.saturating_duration_since(self.deadline))
     }
 }

@@ -170,15 +170,8 @@ impl Line {
 
     /// Releases the lease. Returns the times until the next grant and until its confirmation.
     async fn hand_over(&mut self) -> Result<(Duration, Duration), RunError> {
+        let (session, release) = self.release();
         let (holder, token) = self.holder;
-        let Member { session, instance } = self.members[holder].clone();
-        let release = Call::Release(api::Release {
-            namespace: api::NAMESPACE_DEFAULT.to_owned(),
-            name: self.lease.clone(),
-            token,
-            instance: Some(instance),
-            deadline_ms: None,
-        });
         let released_at = Instant::now();
         let (released, woken) = tokio::join!(session.call(release, PATIENCE), self.next_woken());
         if !matches!(released, Ok(Reply::Released(_))) {
@@ -207,6 +200,15 @@ impl Line {
             }
             Err(_) => Ok((at - released_at, confirmed_after)),
         }
+    }
+
+    /// The current holder's session, and the call that releases its grant.
+    fn release(&self) -> (Session, Call) {
+        let (holder, token) = self.holder;
+        let Member { session, instance } = self.members[holder].clone();
+        let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.lease.clone());
+        let release = api::Release { namespace, name, token, instance: Some(instance), deadline_ms: None };
+        (session, Call::Release(release))
     }
 
     async fn confirm(&self, number: usize, token: u64) -> Result<(), RunError> {
@@ -288,15 +290,7 @@ impl Line {
         for number in 0..self.sessions.len() {
             self.see(number).await?;
         }
-        let (holder, token) = self.holder;
-        let Member { session, instance } = self.members[holder].clone();
-        let release = Call::Release(api::Release {
-            namespace: api::NAMESPACE_DEFAULT.to_owned(),
-            name: self.lease,
-            token,
-            instance: Some(instance),
-            deadline_ms: None,
-        });
+        let (session, release) = self.release();
         let released = session.call(release, PATIENCE).await;
         for session in self.sessions {
             session.close().await;

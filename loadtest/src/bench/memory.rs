@@ -20,7 +20,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use client::{Claim, Session, Step};
+use client::{Claim, Session};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -28,8 +28,8 @@ use tokio::time::sleep;
 
 use super::agents::Agents;
 use super::cost::Cost;
-use super::granted::granted;
 use super::reach::Reach;
+use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{AT_ONCE, At, Door, Figure, Place, Report, broken, check_holders, on_one_thread};
 use crate::RunError;
 
@@ -110,8 +110,7 @@ async fn look(memory: Memory, place: &Place) -> Result<BTreeMap<&'static str, Fi
     }
     let full = rss(place).await?;
     crowd.check().await?;
-    let count = api::Count { namespace: Some(api::NAMESPACE_DEFAULT.to_owned()), ..api::Count::default() };
-    let counted = owner.count(count).await.into_result().map_err(broken)?.held;
+    let counted = count_held(&owner).await?;
     let granted = (memory.leases + WARM_UP + 1) as u64;
     if counted != granted {
         return Err(RunError::Broken(format!(
@@ -174,7 +173,7 @@ impl Waiters {
             stream::iter(numbers).map(|number| reach.session(number, WITHIN)).buffer_unordered(AT_ONCE);
         let came: Vec<Session> = come.try_collect().await?;
         for session in &came {
-            let (session, wait) = (session.clone(), super::wait(&self.wanted));
+            let (session, wait) = (session.clone(), wait(&self.wanted));
             self.waits.spawn(async move { format!("{:?}", session.call(wait, TTL).await) });
         }
         self.sessions.extend(came);
@@ -195,14 +194,7 @@ impl Waiters {
 /// Opens a session and claims `count` leases on it.
 async fn claim(reach: &Reach, group: &str, count: usize) -> Result<Session, RunError> {
     let session = reach.session(0, WITHIN).await?;
-    for first in (0..count).step_by(FRAME_STEPS) {
-        let numbers = first..count.min(first + FRAME_STEPS);
-        let claims = numbers.map(|number| {
-            let (name, holder) = (format!("{group:0>12}{number:020}"), format!("{number:032}"));
-            Step::Claim(Claim { ttl: TTL, ..Claim::new(name, holder) })
-        });
-        granted(&session, claims.collect()).await?;
-    }
+    claim_all(&session, padded_claims(group, count, TTL), FRAME_STEPS).await?;
     Ok(session)
 }
 

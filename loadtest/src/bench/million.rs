@@ -33,8 +33,8 @@ use tokio::time::sleep;
 
 use super::cluster::Cluster;
 use super::cost::Cost;
-use super::granted::granted;
 use super::reach::Reach;
+use super::requests::{claim_all, count_held, granted, padded_claims};
 use super::{At, Figure, Report, Setting, Whose, broken};
 use crate::RunError;
 use crate::latency::Latencies;
@@ -254,13 +254,11 @@ impl Fleet {
 
     /// Asks the service how many bulk leases are held.
     async fn counted(&self) -> Result<u64, RunError> {
-        let all = api::Count { namespace: Some(api::NAMESPACE_DEFAULT.to_owned()), ..api::Count::default() };
-        let held = self.many[0].session.count(all).await.into_result().map_err(broken)?.held;
-        Ok(held - (OTHERS * OTHERS_LEASES) as u64)
+        Ok(count_held(&self.many[0].session).await? - (OTHERS * OTHERS_LEASES) as u64)
     }
 }
 
-/// Claims so many leases with names and holders of 32 bytes, a frame at a time.
+/// Claims `count` leases with names and holders of 32 bytes, a frame at a time.
 async fn claim(
     session: Session,
     group: String,
@@ -268,14 +266,7 @@ async fn claim(
     frame: usize,
     ttl: Duration,
 ) -> Result<Owner, RunError> {
-    let mut grants = Vec::with_capacity(count);
-    for first in (0..count).step_by(frame) {
-        let claims = (first..count.min(first + frame)).map(|number| {
-            let (name, holder) = (format!("{group:0>12}{number:020}"), format!("{number:032}"));
-            Step::Claim(Claim { ttl, ..Claim::new(name, holder) })
-        });
-        grants.extend(granted(&session, claims.collect()).await?);
-    }
+    let grants = claim_all(&session, padded_claims(&group, count, ttl), frame).await?;
     Ok(Owner { session, grants: Arc::new(grants) })
 }
 

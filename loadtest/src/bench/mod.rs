@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
-use client::{Claim, Endpoint};
+use client::Endpoint;
 use serde::Serialize;
 
 use crate::RunError;
@@ -37,7 +37,6 @@ mod etcd;
 pub mod expiry;
 pub mod extend;
 pub mod failover;
-mod granted;
 pub mod growth;
 pub mod handover;
 mod in_turn;
@@ -45,6 +44,7 @@ pub mod memory;
 pub mod million;
 pub mod overload;
 mod reach;
+mod requests;
 mod rounds;
 pub mod storm;
 mod tenure;
@@ -299,15 +299,6 @@ impl fmt::Display for Figure {
             ),
         }
     }
-}
-
-/// Builds a wait for the lease that `claim` names.
-pub(crate) fn wait(claim: &Claim) -> api::Call {
-    api::Call::Wait(api::Wait {
-        namespace: claim.namespace.clone(),
-        name: claim.name.clone(),
-        ..api::Wait::default()
-    })
 }
 
 /// The services to measure.

@@ -7,8 +7,8 @@ use api::{Held, List};
 use client::{Claim, Failure, Grant, Session, Step, Stepped};
 
 use super::closed_loop::{Holder, Service, Trouble};
-use super::granted::granted;
 use super::reach::Reach;
+use super::requests::claim_all;
 use super::{Place, broken};
 use crate::RunError;
 
@@ -116,10 +116,9 @@ impl Holder for OneSession {
     }
 
     async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
-        for names in names.chunks(FRAME_STEPS) {
-            let steps = names.iter().map(|name| Step::Claim(self.asked(name.clone())));
-            self.grants.extend(granted(&self.session, steps.collect()).await?);
-        }
+        let claims = names.into_iter().map(|name| self.asked(name));
+        let grants = claim_all(&self.session, claims, FRAME_STEPS).await?;
+        self.grants.extend(grants);
         Ok(())
     }
 

@@ -7,15 +7,15 @@ use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use client::{Claim, Failure, Grant, Session, Step};
+use client::{Claim, Failure, Grant, Session};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout_at;
 
 use super::Overload;
 use crate::RunError;
-use crate::bench::granted::granted;
 use crate::bench::reach::Reach;
+use crate::bench::requests::claim_all;
 use crate::bench::{broken, on_one_thread};
 
 /// Steps per frame for the initial claims.
@@ -91,7 +91,8 @@ async fn keep(
         let names =
             (number..overload.leases).step_by(overload.holders).map(|lease| format!("{prefix}{lease}"));
         let extends = session.with_deadline(ttl);
-        for grant in claim_all(&session, names.collect(), ttl).await? {
+        let claims = names.map(|name| Claim { ttl, ..Claim::new(name, "keeper") });
+        for grant in claim_all(&session, claims, FRAME_STEPS).await? {
             loops.spawn_local(extend(extends.clone(), grant, ttl, Rc::clone(&kept), stop.clone()));
         }
         sessions.push(session);
@@ -105,15 +106,6 @@ async fn keep(
     // Do not release the leases: the final check reads them. They expire at their ttl.
     drop(sessions);
     Ok(kept.take())
-}
-
-async fn claim_all(session: &Session, names: Vec<String>, ttl: Duration) -> Result<Vec<Grant>, RunError> {
-    let mut grants = Vec::new();
-    for names in names.chunks(FRAME_STEPS) {
-        let claims = names.iter().map(|name| Claim { ttl, ..Claim::new(name.clone(), "keeper") });
-        grants.extend(granted(session, claims.map(Step::Claim).collect()).await?);
-    }
-    Ok(grants)
 }
 
 /// Extends one lease until stopped. The schedule counts from when each extend was due, not from its
