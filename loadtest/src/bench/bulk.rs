@@ -9,16 +9,15 @@
 //! frame. The benchmark checks that each outcome has the requested token, and at the end that the
 //! service lists each lease under that token.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
 use serde::Serialize;
 
-use super::closed_loop::{self, Act, Holder, Service, Trouble};
-use super::rounds::{Round, alternate};
-use super::tenure::{OneSession, Tenure};
+use super::extend::Extend;
+use super::in_turn::Alike;
+use super::rounds::alternate;
+use super::tenure::Tenure;
 use super::{At, Contender, Place, Report, check_holders, on_one_thread};
 use crate::RunError;
 
@@ -52,11 +51,13 @@ impl fmt::Display for Bulk {
 /// A check failed, or the benchmark could not run.
 pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunError> {
     check_holders(bulk.holders)?;
+    let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
+    let extend = Extend { leases, holders, seconds, runs, members, vs: None };
     let mut setting = None;
-    let rounds = alternate(bulk.runs, &[Contender::Tenure], |_| {
-        let place = Place::find(at, program, bulk.members)?;
+    let rounds = alternate(runs, &[Contender::Tenure], |_| {
+        let place = Place::find(at, program, members)?;
         setting.get_or_insert_with(|| place.setting());
-        on_one_thread(round(bulk, Framed { tenure: Tenure::at(&place), frame: bulk.frame }, &place.pids()))
+        on_one_thread(extend.round(&Tenure::at(&place).with_frame(frame), &place.pids()))
     })?;
     Ok(Report {
         bench: "bulk",
@@ -66,61 +67,4 @@ pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunE
         checked: rounds.checked("each extend returned its own token"),
         results: rounds.results,
     })
-}
-
-async fn round(bulk: Bulk, service: Framed, pids: &[u32]) -> Result<Round, RunError> {
-    let prefix = super::prefix("bulk");
-    let mut holders = closed_loop::connect(&service, bulk.holders).await?;
-    closed_loop::claim_all(&mut holders, bulk.leases, &prefix).await?;
-    let lasts = Duration::from_secs(bulk.seconds);
-    closed_loop::round(&service, holders, Act::Extend, &prefix, lasts, pids).await
-}
-
-/// Tenure, with a bulk frame for each request.
-struct Framed {
-    tenure: Tenure,
-    frame: usize,
-}
-
-impl Service for Framed {
-    type Holder = OneFramed;
-
-    async fn connect(&self, number: usize) -> Result<OneFramed, RunError> {
-        Ok(OneFramed { session: self.tenure.connect(number).await?, frame: self.frame })
-    }
-
-    async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
-        self.tenure.held(prefix).await
-    }
-}
-
-struct OneFramed {
-    session: OneSession,
-    frame: usize,
-}
-
-impl Holder for OneFramed {
-    async fn claim(&mut self, name: String) -> Result<(), Trouble> {
-        self.session.claim(name).await
-    }
-
-    async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
-        self.session.claim_all(names).await
-    }
-
-    fn turns(&self) -> usize {
-        self.session.turns().div_ceil(self.frame)
-    }
-
-    async fn extend(&mut self, turn: usize) -> Result<usize, Trouble> {
-        self.session.extend_many(turn * self.frame, self.frame).await
-    }
-
-    fn believes(&self) -> Vec<(String, u64)> {
-        self.session.believes()
-    }
-
-    async fn leave(self) {
-        self.session.leave().await;
-    }
 }

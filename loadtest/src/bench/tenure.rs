@@ -26,12 +26,18 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(super) struct Tenure {
     reach: Reach,
     is_left_tidy: bool,
+    /// If set, each extend request is a bulk frame of this many leases.
+    frame: Option<usize>,
 }
 
 impl Tenure {
     /// On external servers, holders release their leases at the end.
     pub(super) fn at(place: &Place) -> Tenure {
-        Tenure { reach: place.reach.clone(), is_left_tidy: place.is_theirs() }
+        Tenure { reach: place.reach.clone(), is_left_tidy: place.is_theirs(), frame: None }
+    }
+
+    pub(super) fn with_frame(self, frame: usize) -> Tenure {
+        Tenure { frame: Some(frame), ..self }
     }
 
     /// Lists the held leases under `prefix` in a namespace.
@@ -69,7 +75,13 @@ impl Service for Tenure {
     async fn connect(&self, number: usize) -> Result<OneSession, RunError> {
         let session = self.reach.session(number, PATIENCE).await?;
         let holder = format!("holder-{number}");
-        Ok(OneSession { session, holder, grants: Vec::new(), is_left_tidy: self.is_left_tidy })
+        Ok(OneSession {
+            session,
+            holder,
+            grants: Vec::new(),
+            is_left_tidy: self.is_left_tidy,
+            frame: self.frame,
+        })
     }
 
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
@@ -84,6 +96,8 @@ pub(super) struct OneSession {
     holder: String,
     grants: Vec<Grant>,
     is_left_tidy: bool,
+    /// If set, each extend request is a bulk frame of this many leases.
+    frame: Option<usize>,
 }
 
 impl OneSession {
@@ -92,7 +106,7 @@ impl OneSession {
     }
 
     /// Extends up to `count` leases in one frame, starting at index `first`.
-    pub(super) async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, Trouble> {
+    async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, Trouble> {
         let grants = &self.grants[first..self.grants.len().min(first + count)];
         let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
         let done = self.session.bulk(steps).await.map_err(trouble)?;
@@ -123,10 +137,13 @@ impl Holder for OneSession {
     }
 
     fn turns(&self) -> usize {
-        self.grants.len()
+        self.grants.len().div_ceil(self.frame.unwrap_or(1))
     }
 
     async fn extend(&mut self, turn: usize) -> Result<usize, Trouble> {
+        if let Some(frame) = self.frame {
+            return self.extend_many(turn * frame, frame).await;
+        }
         let grant = &self.grants[turn];
         let extended = self.session.extend(grant, TTL).await.into_result().map_err(trouble)?;
         check_token(grant, &extended).map(|()| 1)
