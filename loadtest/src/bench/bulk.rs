@@ -59,12 +59,6 @@ pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunE
         setting.get_or_insert_with(|| place.setting());
         on_one_thread(extend.round(&Tenure::at(&place).with_frame(frame), &place.pids()))
     })?;
-    Ok(Report {
-        bench: "bulk",
-        run: bulk,
-        setting: setting.unwrap_or_else(super::Setting::unknown),
-        ratio: None,
-        checked: rounds.checked("each extend returned its own token"),
-        results: rounds.results,
-    })
+    let setting = setting.unwrap_or_else(super::Setting::unknown);
+    Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
 }

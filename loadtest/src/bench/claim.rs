@@ -51,14 +51,8 @@ pub fn measure(claim: Claim, at: &At, program: &Path) -> Result<Report<Claim>, R
     check_holders(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);
     let (rounds, setting) = in_turn(claim, turns, at, program)?;
-    Ok(Report {
-        bench: "claim",
-        run: claim,
-        setting,
-        ratio: rounds.more_than(claim.vs, "ops_per_s"),
-        checked: rounds.checked("each claim was granted"),
-        results: rounds.results,
-    })
+    let ratio = rounds.more_than(claim.vs, "ops_per_s");
+    Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
 }
 
 impl Alike for Claim {

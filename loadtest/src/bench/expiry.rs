@@ -96,18 +96,12 @@ pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>
         ("last_told_ms", Figure::percentiles(&last_told)),
         ("lateness_ms", Figure::percentiles(&lateness)),
     ]);
-    Ok(Report {
-        bench: "expiry",
-        run: expiry,
-        setting: place.setting(),
-        results: BTreeMap::from([("tenure", figures)]),
-        ratio: None,
-        checked: vec![
-            format!("each of {} leases ended once, and by expiry", expiry.leases * expiry.runs as usize),
-            "each wait was answered once".to_owned(),
-            "nothing was free before its holder's deadline".to_owned(),
-        ],
-    })
+    let checked = vec![
+        format!("each of {} leases ended once, and by expiry", expiry.leases * expiry.runs as usize),
+        "each wait was answered once".to_owned(),
+        "nothing was free before its holder's deadline".to_owned(),
+    ];
+    Ok(Report::new("expiry", expiry, place.setting(), figures, checked))
 }
 
 /// Pairs of sessions. One holds leases, and the other waits for them.

@@ -58,14 +58,8 @@ pub fn measure(extend: Extend, at: &At, program: &Path) -> Result<Report<Extend>
     }
     let turns = (extend.runs, extend.members, extend.vs);
     let (rounds, setting) = in_turn(extend, turns, at, program)?;
-    Ok(Report {
-        bench: "extend",
-        run: extend,
-        setting,
-        ratio: rounds.more_than(extend.vs, "ops_per_s"),
-        checked: rounds.checked("each extend returned its own token"),
-        results: rounds.results,
-    })
+    let ratio = rounds.more_than(extend.vs, "ops_per_s");
+    Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
 }
 
 impl Alike for Extend {

@@ -39,7 +39,7 @@ use super::cluster::Cluster;
 use super::crowd::{Crowd, HOME_AFTER};
 use super::reach::Reach;
 use super::requests::{expiry_lateness, granted};
-use super::{At, Figure, Report, Setting, Whose, broken};
+use super::{At, Figure, Report, Setting, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -166,14 +166,7 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
     if failover.fault == Fault::Kill {
         figures.insert("late_ms", Figure::percentiles(&late));
     }
-    Ok(Report {
-        bench: "failover",
-        run: failover,
-        setting: Setting::of(&reach.endpoints, Whose::Ours),
-        results: BTreeMap::from([("tenure", figures)]),
-        ratio: None,
-        checked,
-    })
+    Ok(Report::new("failover", failover, Setting::of(&reach.endpoints), figures, checked))
 }
 
 fn lease(number: usize) -> String {

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::{At, Figure, Report, Setting, extend, memory};
+use super::{At, Figure, Figures, Report, Setting, extend, memory};
 use crate::RunError;
 use crate::chart::{Chart, Series};
 
@@ -87,7 +87,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         }
     }
     checked.push("each wait was pending and each lease was held when memory was sampled".to_owned());
-    Ok(Report { bench: "growth", run: growth, setting, results: table.results(), ratio: None, checked })
+    Ok(Report::new("growth", growth, setting, table.figures(), checked))
 }
 
 /// A geometric series with factor `times` that ends with `most`.
@@ -141,9 +141,8 @@ impl Table {
         self.0.entry(name).or_default().push(value);
     }
 
-    fn results(self) -> BTreeMap<&'static str, BTreeMap<&'static str, Figure>> {
-        let figures = self.0.into_iter().map(|(name, values)| (name, Figure::Numbers(values))).collect();
-        BTreeMap::from([("tenure", figures)])
+    fn figures(self) -> Figures {
+        self.0.into_iter().map(|(name, values)| (name, Figure::Numbers(values))).collect()
     }
 }
 
@@ -221,8 +220,7 @@ mod tests {
         }
         let run = Growth { leases: 10_000, holders: 512, connections: 1_000, seconds: 1, runs: 1 };
         let setting = Setting::unknown();
-        let results = table.results();
-        let report = Report { bench: "growth", run, setting, results, ratio: None, checked: Vec::new() };
+        let report = Report::new("growth", run, setting, table.figures(), Vec::new());
         let charts = charts(&report);
         let (_, cpu) = charts.iter().find(|(file, _)| *file == "growth-cpu.svg").unwrap();
         assert_eq!(cpu.series[0].points, [(1_000.0, 20.0), (10_000.0, 21.0)]);

@@ -86,18 +86,12 @@ pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Han
     })?;
     let figures = [("release_to_grant_ms", &grant), ("release_to_confirmed_ms", &confirmed)];
     let figures = figures.into_iter().map(|(name, times)| (name, Figure::percentiles(times))).collect();
-    Ok(Report {
-        bench: "handover",
-        run: handover,
-        setting: place.setting(),
-        results: BTreeMap::from([("tenure", figures)]),
-        ratio: None,
-        checked: vec![
-            format!("each of {} releases woke exactly one waiter", handover.runs + WARM_UP),
-            "each grant came from the queue".to_owned(),
-            "tokens rose".to_owned(),
-        ],
-    })
+    let checked = vec![
+        format!("each of {} releases woke exactly one waiter", handover.runs + WARM_UP),
+        "each grant came from the queue".to_owned(),
+        "tokens rose".to_owned(),
+    ];
+    Ok(Report::new("handover", handover, place.setting(), figures, checked))
 }
 
 /// A client that alternates between waiting and holding.

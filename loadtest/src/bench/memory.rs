@@ -30,7 +30,7 @@ use super::agents::Agents;
 use super::cost::Cost;
 use super::reach::Reach;
 use super::requests::{claim_all, count_held, padded_claims, wait};
-use super::{AT_ONCE, At, Door, Figure, Place, Report, broken, check_holders, on_one_thread};
+use super::{AT_ONCE, At, Door, Figure, Figures, Place, Report, broken, check_holders, on_one_thread};
 use crate::RunError;
 
 /// Number of connections and of leases created before the first sample.
@@ -76,20 +76,12 @@ pub fn measure(memory: Memory, at: &At, program: &Path) -> Result<Report<Memory>
         Door::Session => format!("each of {connections} waits was still pending at the end"),
         Door::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
-    Ok(Report {
-        bench: "memory",
-        run: memory,
-        setting: place.setting(),
-        results: BTreeMap::from([("tenure", figures)]),
-        ratio: None,
-        checked: vec![
-            stood,
-            format!("{} leases are held according to the service", memory.leases + WARM_UP + 1),
-        ],
-    })
+    let checked =
+        vec![stood, format!("{} leases are held according to the service", memory.leases + WARM_UP + 1)];
+    Ok(Report::new("memory", memory, place.setting(), figures, checked))
 }
 
-async fn look(memory: Memory, place: &Place) -> Result<BTreeMap<&'static str, Figure>, RunError> {
+async fn look(memory: Memory, place: &Place) -> Result<Figures, RunError> {
     let reach = &place.reach;
     let prefix = super::prefix("memory");
     let owner = reach.session(0, WITHIN).await?;

@@ -18,7 +18,7 @@
 //! The benchmark checks that every member took a snapshot, and that no probe's extend was refused.
 //! The service must count all leases before the deadline, and only the probes' leases after it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -35,7 +35,7 @@ use super::cluster::Cluster;
 use super::cost::Cost;
 use super::reach::Reach;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{At, Figure, Report, Setting, Whose, broken};
+use super::{At, Figure, Figures, Report, Setting, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -83,31 +83,20 @@ impl fmt::Display for Million {
 /// A check failed, or the benchmark could not run.
 pub fn measure(million: Million, at: &At, program: &Path) -> Result<Report<Million>, RunError> {
     let mut cluster = Cluster::start(program, million.members, at)?;
-    let setting = Setting::of(&cluster.reach().endpoints, Whose::Ours);
+    let setting = Setting::of(&cluster.reach().endpoints);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let figures = runtime.block_on(run(million, &mut cluster))?;
-    Ok(Report {
-        bench: "million",
-        run: million,
-        setting,
-        results: BTreeMap::from([("tenure", figures)]),
-        ratio: None,
-        checked: vec![
-            format!("each member took at least {SNAPSHOTS_EACH} snapshot while the probes extended"),
-            "no extend of a probe was refused".to_owned(),
-            format!(
-                "the service counted all {} leases before their deadline, and none after it",
-                million.leases
-            ),
-        ],
-    })
+    let checked = vec![
+        format!("each member took at least {SNAPSHOTS_EACH} snapshot while the probes extended"),
+        "no extend of a probe was refused".to_owned(),
+        format!("the service counted all {} leases before their deadline, and none after it", million.leases),
+    ];
+    Ok(Report::new("million", million, setting, figures, checked))
 }
 
-type Figured = BTreeMap<&'static str, Figure>;
-
-async fn run(million: Million, cluster: &mut Cluster) -> Result<Figured, RunError> {
+async fn run(million: Million, cluster: &mut Cluster) -> Result<Figures, RunError> {
     let reach = cluster.reach().clone();
-    let mut figures = Figured::new();
+    let mut figures = Figures::new();
     let within = ALL_WITHIN + EACH_WITHIN * million.leases as u32;
     let began = Instant::now();
     let fleet = Fleet::claim(million.leases, within, &reach).await?;
@@ -146,7 +135,7 @@ fn per_second(count: usize, time: Duration) -> Figure {
     Figure::Number(count as f64 / time.as_secs_f64())
 }
 
-fn add(figures: &mut Figured, names: [&'static str; 3], times: &Latencies) {
+fn add(figures: &mut Figures, names: [&'static str; 3], times: &Latencies) {
     let q = times.quantiles();
     for (name, millis) in names.into_iter().zip([q.p50, q.p99, q.max]) {
         figures.insert(name, Figure::Number(millis));

@@ -15,7 +15,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Delay before retrying a step with an unknown outcome.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Runs claims and extends, which are safe to retry, and returns their grants in order. An overloaded service may reject some steps of a frame, and the client leaves their retry to its caller.
+/// Runs claims and extends, which are safe to retry, and returns their grants in order. An
+/// overloaded service may reject some steps of a frame, and the client leaves their retry to its
+/// caller.
 ///
 /// # Errors
 /// A step was refused, or did not succeed within a minute.

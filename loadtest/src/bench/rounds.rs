@@ -9,8 +9,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Figure;
 use super::cost::Cost;
+use super::{Figure, Figures, Report, Setting};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
@@ -31,7 +31,7 @@ pub(super) use percentile_names;
 /// The results of one round.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
-    pub(super) figures: BTreeMap<&'static str, Figure>,
+    pub(super) figures: Figures,
     /// Number of leases that their holders lost.
     pub(super) lost: u64,
     /// Calls and connections that failed.
@@ -65,7 +65,7 @@ impl Round {
 /// All rounds of all services.
 pub(super) struct Rounds {
     /// The results of each service: sums for losses and errors, and medians for the rest.
-    pub(super) results: BTreeMap<&'static str, BTreeMap<&'static str, Figure>>,
+    pub(super) results: BTreeMap<&'static str, Figures>,
     /// The first cause of a loss or error for each service.
     pub(super) troubles: Vec<String>,
     /// Number of leases checked in all of Tenure's rounds.
@@ -95,7 +95,7 @@ pub(super) fn alternate(
     Ok(Rounds { results, troubles, looked_at })
 }
 
-fn together(rounds: &[Round]) -> BTreeMap<&'static str, Figure> {
+fn together(rounds: &[Round]) -> Figures {
     let names = rounds.first().into_iter().flat_map(|round| round.figures.keys());
     let mut figures: BTreeMap<_, _> = names
         .filter_map(|name| {
@@ -123,8 +123,9 @@ impl Rounds {
         (theirs > 0.0).then(|| ours / theirs)
     }
 
-    /// The report's list of checks: `first`, the final check against the service, and any failures.
-    pub(super) fn checked(&self, first: &str) -> Vec<String> {
+    /// Builds the report, without a ratio. Its checks are `first`, the final check against the
+    /// service, and any failures.
+    pub(super) fn report<P>(self, bench: &'static str, run: P, setting: Setting, first: &str) -> Report<P> {
         let count = |name: &str| self.results.get(name)?.get("lost").map(Figure::size);
         let lost = count(Contender::Tenure.name()).unwrap_or_default();
         let asked = format!(
@@ -132,8 +133,8 @@ impl Rounds {
             self.looked_at
         );
         let mut checked = vec![first.to_owned(), asked];
-        checked.extend(self.troubles.iter().cloned());
-        checked
+        checked.extend(self.troubles);
+        Report { bench, run, setting, results: self.results, ratio: None, checked }
     }
 
     /// The other service's result divided by Tenure's. Use it where lower is better.

@@ -128,23 +128,19 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
             round(storm, service, arena, held, program)
         }
     })?;
-    Ok(Report {
-        bench: "storm",
-        run: storm,
-        setting: setting.unwrap_or_else(super::Setting::unknown).beside(other),
-        ratio: rounds.less_than(storm.vs, "all_held_s"),
-        checked: rounds.checked(match at.door {
-            Door::Session => {
-                "no two holders believed in one lease at once, tokens increased, and every Tenure member \
+    let setting = setting.unwrap_or_else(super::Setting::unknown).beside(other);
+    let check = match at.door {
+        Door::Session => {
+            "no two holders believed in one lease at once, tokens increased, and every Tenure member \
                  was ready at the end"
-            }
-            Door::Juju => {
-                "no two holders believed in one lease at once, and every member was ready at the end; the \
+        }
+        Door::Juju => {
+            "no two holders believed in one lease at once, and every member was ready at the end; the \
                  Juju protocol has no tokens"
-            }
-        }),
-        results: rounds.results,
-    })
+        }
+    };
+    let ratio = rounds.less_than(storm.vs, "all_held_s");
+    Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 
 /// The servers of one round.

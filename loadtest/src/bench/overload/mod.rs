@@ -138,20 +138,11 @@ fn report(
             offered.done()
         )));
     }
-    let name = Contender::Tenure.name();
-    let mut round = Some(round);
-    let rounds = super::rounds::alternate(1, &[Contender::Tenure], |_| Ok(round.take().unwrap_or_default()))?;
-    let mut checked = rounds.checked("each extend returned its own grant");
-    checked.push(format!("{distinct} claims were granted, each with a distinct token"));
-    debug_assert!(rounds.results.contains_key(name), "one round was made");
-    Ok(Report {
-        bench: "overload",
-        run: overload,
-        setting: place.setting(),
-        ratio: None,
-        checked,
-        results: rounds.results,
-    })
+    let rounds = super::rounds::alternate(1, &[Contender::Tenure], |_| Ok(round.clone()))?;
+    let mut report =
+        rounds.report("overload", overload, place.setting(), "each extend returned its own grant");
+    report.checked.push(format!("{distinct} claims were granted, each with a distinct token"));
+    Ok(report)
 }
 
 /// Waits while only the holders run, and returns that interval.

@@ -1,0 +1,208 @@
+//! The report of a benchmark, as JSON or text.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use client::Endpoint;
+use serde::Serialize;
+
+use crate::embedded::Door;
+use crate::latency::{Latencies, Quantiles};
+
+/// The results of one service, by name.
+pub type Figures = BTreeMap<&'static str, Figure>;
+
+/// The environment of a benchmark, which a reader needs to interpret its results.
+#[derive(Clone, Debug, Serialize)]
+pub struct Setting {
+    version: &'static str,
+    build: &'static str,
+    processors: usize,
+    pub(super) own_node: bool,
+    tls: bool,
+    #[serde(rename = "door")]
+    pub(super) door: Door,
+    endpoints: Vec<String>,
+    /// The version of the service that Tenure was compared with.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    beside: Option<String>,
+}
+
+impl Setting {
+    /// Describes this build and machine, with temporary servers at `endpoints`.
+    pub(crate) fn of(endpoints: &[Endpoint]) -> Setting {
+        Setting {
+            version: env!("CARGO_PKG_VERSION"),
+            build: if cfg!(debug_assertions) { "debug" } else { "release" },
+            processors: std::thread::available_parallelism().map_or(0, usize::from),
+            own_node: true,
+            tls: endpoints.iter().any(Endpoint::is_tls),
+            door: Door::Session,
+            endpoints: endpoints.iter().map(ToString::to_string).collect(),
+            beside: None,
+        }
+    }
+
+    /// A placeholder for a run without rounds.
+    pub(crate) fn unknown() -> Setting {
+        Setting::of(&[])
+    }
+
+    /// Adds the version of the compared service.
+    pub(crate) fn beside(self, other: Option<String>) -> Setting {
+        Setting { beside: other, ..self }
+    }
+}
+
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = match (self.own_node, self.endpoints.len()) {
+            (false, _) => self.endpoints.join(", "),
+            (true, 1) => "a temporary server".to_owned(),
+            (true, members) => format!("a temporary cluster of {members}"),
+        };
+        let door = match self.door {
+            Door::Session => "",
+            Door::Juju => ", Juju protocol",
+        };
+        let tls = if self.tls && self.own_node { ", TLS" } else { "" };
+        write!(
+            f,
+            "{node}{door}{tls}; tenure {}, {} build, {} processors",
+            self.version, self.build, self.processors
+        )?;
+        self.beside.as_ref().map_or(Ok(()), |other| write!(f, "; compared with {other}"))
+    }
+}
+
+/// The results of a benchmark with parameters `P`.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report<P> {
+    /// The benchmark's name.
+    pub bench: &'static str,
+    /// Its parameters.
+    pub run: P,
+    /// Its environment.
+    pub setting: Setting,
+    /// The results, by service and then by name.
+    pub results: BTreeMap<&'static str, Figures>,
+    /// The factor by which Tenure beats the compared service in the main result, if there is a
+    /// comparison.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ratio: Option<f64>,
+    /// The correctness checks that were made.
+    pub checked: Vec<String>,
+}
+
+impl<P> Report<P> {
+    /// A report on Tenure alone.
+    pub(super) fn new(
+        bench: &'static str,
+        run: P,
+        setting: Setting,
+        figures: Figures,
+        checked: Vec<String>,
+    ) -> Self {
+        Report { bench, run, setting, results: [("tenure", figures)].into(), ratio: None, checked }
+    }
+}
+
+impl<P: fmt::Display> fmt::Display for Report<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}: {}; {}", self.bench, self.run, self.setting)?;
+        for (service, figures) in &self.results {
+            for (name, figure) in figures {
+                writeln!(f, "  {service}  {name:23}  {figure}")?;
+            }
+        }
+        if let Some(ratio) = self.ratio {
+            writeln!(f, "  ratio  {ratio:.2}")?;
+        }
+        write!(f, "  checked: {}", self.checked.join("; "))
+    }
+}
+
+/// One result of a benchmark.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(untagged)]
+pub enum Figure {
+    /// A latency distribution, in milliseconds.
+    Percentiles {
+        /// The median.
+        p50: f64,
+        /// The 99th percentile.
+        p99: f64,
+        /// The maximum.
+        max: f64,
+    },
+    /// A count.
+    Count(u64),
+    /// One count per server.
+    Counts(Vec<u64>),
+    /// A quantity. The result's name gives the unit.
+    Number(#[serde(serialize_with = "rounded")] f64),
+    /// One quantity per size. The result's name gives the unit.
+    Numbers(#[serde(serialize_with = "each_rounded")] Vec<f64>),
+}
+
+/// Rounds to three decimals. Further digits are noise.
+fn rounded<S: serde::Serializer>(number: &f64, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_f64((number * 1_000.0).round() / 1_000.0)
+}
+
+fn each_rounded<S: serde::Serializer>(numbers: &[f64], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(numbers.iter().map(|number| (number * 1_000.0).round() / 1_000.0))
+}
+
+impl Figure {
+    pub(crate) fn percentiles(latencies: &Latencies) -> Figure {
+        let Quantiles { p50, p99, max, .. } = latencies.quantiles();
+        Figure::Percentiles { p50, p99, max }
+    }
+
+    /// The value used for medians and ratios.
+    pub(crate) fn size(&self) -> f64 {
+        match self {
+            Figure::Percentiles { p50, .. } => *p50,
+            Figure::Count(count) => *count as f64,
+            Figure::Counts(counts) => counts.iter().sum::<u64>() as f64,
+            Figure::Number(number) => *number,
+            Figure::Numbers(numbers) => numbers.iter().sum(),
+        }
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Figure::Percentiles { p50, p99, max } => write!(f, "p50 {p50:.3}  p99 {p99:.3}  max {max:.3}"),
+            Figure::Count(count) => count.fmt(f),
+            Figure::Counts(counts) => {
+                f.write_str(&counts.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+            }
+            Figure::Number(number) => write!(f, "{number:.3}"),
+            Figure::Numbers(numbers) => f.write_str(
+                &numbers.iter().map(|number| format!("{number:.3}")).collect::<Vec<_>>().join("  "),
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn percentiles_are_in_milliseconds() {
+        let mut times = Latencies::default();
+        (1..=100).for_each(|ms| times.record(Duration::from_millis(ms)));
+        let Figure::Percentiles { p50, p99, max } = Figure::percentiles(&times) else { panic!() };
+        assert!((p50 - 50.0).abs() < 0.1 && (p99 - 99.0).abs() < 0.1 && (max - 100.0).abs() < 0.1);
+        assert_eq!(
+            serde_json::to_string(&Figure::Percentiles { p50: 1.0, p99: 2.0, max: 3.5 }).unwrap(),
+            r#"{"p50":1.0,"p99":2.0,"max":3.5}"#
+        );
+    }
+}
