@@ -16,7 +16,6 @@ pub(crate) struct Rate {
 
 impl Rate {
     /// A refill rate of `tokens` per second, and at least one.
-    #[cfg(test)]
     pub(crate) const fn per_second(tokens: u32, burst: u32) -> Rate {
         let tokens = if tokens == 0 { 1 } else { tokens as u64 };
         Rate { interval: Duration::from_nanos(1_000_000_000 / tokens), burst }
@@ -35,7 +34,6 @@ impl TokenBucket {
     pub(crate) const FULL: TokenBucket = TokenBucket { full_at: None };
 
     /// Whether the bucket is full. A full bucket can be discarded, because a new one is equivalent.
-    #[cfg(test)]
     pub(crate) fn is_full(&self, now: Instant) -> bool {
         self.full_at.is_none_or(|full_at| full_at <= now)
     }

@@ -53,7 +53,7 @@ impl AccessControl {
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
-            unknown_tokens: UnknownTokenLimiter::new(Instant::now()),
+            unknown_tokens: UnknownTokenLimiter::default(),
             sampler: AuditSampler::new(Instant::now()),
             left_out: AtomicU64::new(0),
         }

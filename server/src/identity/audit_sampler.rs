@@ -17,16 +17,15 @@ use std::time::{Duration, Instant};
 use lease::Role;
 
 use super::Principal;
-use super::bucket::{Bucket, Rate};
+use crate::rate_limit::{Rate, TokenBucket};
 
 /// The limit on entries for one principal and outcome.
-const PRINCIPAL_RATE: Rate = Rate { a_second: 1, burst: 100 };
+const PRINCIPAL_RATE: Rate = Rate::per_second(1, 100);
 /// The limit for all principals together.
-const MEMBER_RATE: Rate = Rate { a_second: 100, burst: 2_000 };
+const MEMBER_RATE: Rate = Rate::per_second(100, 2_000);
 /// Maximum number of tracked pairs of principal and outcome. Further pairs share one anonymous
 /// bucket.
 const KNOWN_MAX: usize = 4_096;
-const FULL_AFTER: Duration = Duration::from_secs((PRINCIPAL_RATE.burst / PRINCIPAL_RATE.a_second) as u64);
 /// Minimum interval between scans for idle entries.
 const EVICT_EVERY: Duration = Duration::from_secs(1);
 /// Interval between summaries.
@@ -48,7 +47,7 @@ struct Counts {
     known: BTreeMap<Key, Count>,
     /// Shared by the principals that do not fit into `known`.
     others: Count,
-    all: Bucket,
+    all: TokenBucket,
     summarized_at: Instant,
     /// The time of the last scan for idle entries.
     evicted_at: Option<Instant>,
@@ -62,9 +61,9 @@ struct Key {
     outcome: &'static str,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Count {
-    lines: Bucket,
+    lines: TokenBucket,
     left_out: u64,
 }
 
@@ -81,8 +80,8 @@ impl AuditSampler {
     pub(super) fn new(now: Instant) -> AuditSampler {
         AuditSampler(Mutex::new(Counts {
             known: BTreeMap::new(),
-            others: Count::new(now),
-            all: Bucket::full(MEMBER_RATE, now),
+            others: Count::default(),
+            all: TokenBucket::FULL,
             summarized_at: now,
             evicted_at: None,
         }))
@@ -99,7 +98,7 @@ impl AuditSampler {
         };
         counts.evict_idle(&key, now);
         let count = match counts.known.len() < KNOWN_MAX || counts.known.contains_key(&key) {
-            true => counts.known.entry(key).or_insert_with(|| Count::new(now)),
+            true => counts.known.entry(key).or_default(),
             false => &mut counts.others,
         };
         let may = count.lines.take(PRINCIPAL_RATE, now).is_ok() && counts.all.take(MEMBER_RATE, now).is_ok();
@@ -142,15 +141,8 @@ impl Counts {
         let is_time = self.evicted_at.is_none_or(|at| now.saturating_duration_since(at) >= EVICT_EVERY);
         if is_time && self.known.len() >= KNOWN_MAX && !self.known.contains_key(key) {
             self.evicted_at = Some(now);
-            let is_recent = |at| now.saturating_duration_since(at) < FULL_AFTER;
-            self.known.retain(|_, count| count.left_out > 0 || is_recent(count.lines.at()));
+            self.known.retain(|_, count| count.left_out > 0 || !count.lines.is_full(now));
         }
-    }
-}
-
-impl Count {
-    fn new(now: Instant) -> Count {
-        Count { lines: Bucket::full(PRINCIPAL_RATE, now), left_out: 0 }
     }
 }
 
@@ -198,7 +190,7 @@ mod tests {
         assert_eq!(summaries.len(), SUMMARIES_MAX + 1);
         assert_eq!(summaries.iter().map(|it| it.count).sum::<u64>() as usize, many - lines);
         let newcomer = unit("b/0");
-        assert_eq!(written(&sampler, &newcomer, 1, now + FULL_AFTER), 1);
+        assert_eq!(written(&sampler, &newcomer, 1, now + Duration::from_secs(100)), 1);
         assert_eq!(sampler.counts().known.len(), 1, "idle principals are removed");
     }
 }

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use lease::CredentialId;
 
-use super::bucket::{Bucket, Rate};
+use crate::rate_limit::{Rate, TokenBucket};
 
 /// The burst, in seconds at the configured rate.
 const BURST_SECONDS: u32 = 5;
 
 /// One token bucket for each rate-limited credential that has claimed.
 #[derive(Debug, Default)]
-pub(crate) struct Quotas(Mutex<BTreeMap<CredentialId, Bucket>>);
+pub(crate) struct Quotas(Mutex<BTreeMap<CredentialId, TokenBucket>>);
 
 impl Quotas {
     /// Counts one claim of credential `id` against its rate.
@@ -22,16 +22,14 @@ impl Quotas {
     /// # Errors
     /// The rate is exceeded. The error is the time until the next claim is allowed.
     pub(crate) fn take(&self, id: CredentialId, per_second: u32, now: Instant) -> Result<(), Duration> {
-        let rate = Rate { a_second: per_second, burst: per_second.saturating_mul(BURST_SECONDS) };
+        let rate = Rate::per_second(per_second, per_second.saturating_mul(BURST_SECONDS));
         let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !buckets.contains_key(&id) && buckets.len() >= lease::CREDENTIALS_MAX {
-            buckets.retain(|_, bucket| now.saturating_duration_since(bucket.at()) < FULL_AFTER);
+            buckets.retain(|_, bucket| !bucket.is_full(now));
         }
-        buckets.entry(id).or_insert(Bucket::full(rate, now)).take(rate, now)
+        buckets.entry(id).or_default().take(rate, now)
     }
 }
-
-const FULL_AFTER: Duration = Duration::from_secs(BURST_SECONDS as u64);
 
 #[cfg(test)]
 mod tests {

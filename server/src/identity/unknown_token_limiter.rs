@@ -17,34 +17,33 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::bucket::{Bucket, Rate};
+use crate::rate_limit::{Rate, TokenBucket};
 
 /// The limit of one source, for lookups and for audit entries.
-const SOURCE_RATE: Rate = Rate { a_second: 10, burst: 100 };
+const SOURCE_RATE: Rate = Rate::per_second(10, 100);
 /// The limit of all sources together. It is far below a member's read capacity.
-const MEMBER_RATE: Rate = Rate { a_second: 100, burst: 400 };
+const MEMBER_RATE: Rate = Rate::per_second(100, 400);
 /// Maximum number of tracked sources. Further sources share one bucket.
 const SOURCES_MAX: usize = 4_096;
-const FULL_AFTER: Duration = Duration::from_secs((SOURCE_RATE.burst / SOURCE_RATE.a_second) as u64);
 
 const _: () =
     assert!(SOURCE_RATE.burst * 4 <= MEMBER_RATE.burst, "one source must not exhaust the member's limit");
 
 /// The rate limits for unauthenticated clients.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct UnknownTokenLimiter(Mutex<Buckets>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Buckets {
     sources: BTreeMap<IpAddr, BucketPair>,
     others: BucketPair,
     all: BucketPair,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug, Default)]
 struct BucketPair {
-    reads: Bucket,
-    lines: Bucket,
+    reads: TokenBucket,
+    lines: TokenBucket,
 }
 
 /// The rate limit for looking up unknown tokens is exceeded.
@@ -66,17 +65,12 @@ impl fmt::Display for LookupRateExceeded {
             f,
             "too many unknown tokens: the limit is {} lookups a second {scope}. Retry later; known \
              tokens are not limited",
-            rate.a_second
+            Duration::from_secs(1).div_duration_f64(rate.interval)
         )
     }
 }
 
 impl UnknownTokenLimiter {
-    pub(crate) fn new(now: Instant) -> UnknownTokenLimiter {
-        let [others, all] = [SOURCE_RATE, MEMBER_RATE].map(|rate| BucketPair::full(rate, now));
-        UnknownTokenLimiter(Mutex::new(Buckets { sources: BTreeMap::new(), others, all }))
-    }
-
     /// Counts the lookup of an unknown token.
     ///
     /// # Errors
@@ -108,22 +102,12 @@ impl Buckets {
     fn of(&mut self, peer: Option<SocketAddr>, now: Instant) -> &mut BucketPair {
         let Some(source) = peer.map(source_of) else { return &mut self.others };
         if !self.sources.contains_key(&source) && self.sources.len() >= SOURCES_MAX {
-            self.sources.retain(|_, pair| now.saturating_duration_since(pair.at()) < FULL_AFTER);
+            self.sources.retain(|_, pair| !(pair.reads.is_full(now) && pair.lines.is_full(now)));
             if self.sources.len() >= SOURCES_MAX {
                 return &mut self.others;
             }
         }
-        self.sources.entry(source).or_insert_with(|| BucketPair::full(SOURCE_RATE, now))
-    }
-}
-
-impl BucketPair {
-    fn full(rate: Rate, now: Instant) -> BucketPair {
-        BucketPair { reads: Bucket::full(rate, now), lines: Bucket::full(rate, now) }
-    }
-
-    fn at(&self) -> Instant {
-        self.reads.at().max(self.lines.at())
+        self.sources.entry(source).or_default()
     }
 }
 
@@ -150,7 +134,7 @@ mod tests {
     #[test]
     fn each_source_gets_its_burst_and_then_its_rate() {
         let now = Instant::now();
-        let limiter = UnknownTokenLimiter::new(now);
+        let limiter = UnknownTokenLimiter::default();
         assert_eq!(reads(&limiter, "10.0.0.1", now), 100);
         let refused = limiter.may_read(peer("::ffff:10.0.0.1"), now).unwrap_err();
         assert_eq!(refused, LookupRateExceeded { again: Duration::from_millis(100), of_source: true });
@@ -162,7 +146,7 @@ mod tests {
     #[test]
     fn member_limit_applies_across_sources() {
         let now = Instant::now();
-        let limiter = UnknownTokenLimiter::new(now);
+        let limiter = UnknownTokenLimiter::default();
         let all: usize = (1..=10).map(|last| reads(&limiter, &format!("10.0.0.{last}"), now)).sum();
         assert_eq!(all, 400);
         assert!(!limiter.may_read(peer("10.0.1.1"), now).unwrap_err().of_source);
@@ -173,7 +157,7 @@ mod tests {
     #[test]
     fn a_network_of_64_bits_is_one_source() {
         let now = Instant::now();
-        let limiter = UnknownTokenLimiter::new(now);
+        let limiter = UnknownTokenLimiter::default();
         let each = (0..200).filter(|at| limiter.may_read(peer(&format!("2001:db8::{at:x}")), now).is_ok());
         assert_eq!(each.count(), 100);
         assert!(limiter.may_read(peer("2001:db8:0:1::1"), now).is_ok());
@@ -182,12 +166,12 @@ mod tests {
     #[test]
     fn source_table_is_bounded_and_evicts_idle_sources() {
         let now = Instant::now();
-        let limiter = UnknownTokenLimiter::new(now);
+        let limiter = UnknownTokenLimiter::default();
         let address = |at: usize| peer(&format!("10.{}.{}.1", at / 256, at % 256));
         (0..2 * SOURCES_MAX).for_each(|at| _ = limiter.may_write(address(at), now));
         assert_eq!(limiter.buckets().sources.len(), SOURCES_MAX);
         assert!(!limiter.may_write(address(3 * SOURCES_MAX), now), "further sources share one bucket");
-        assert!(limiter.may_write(address(3 * SOURCES_MAX), now + FULL_AFTER));
+        assert!(limiter.may_write(address(3 * SOURCES_MAX), now + Duration::from_secs(10)));
         assert_eq!(limiter.buckets().sources.len(), 1);
     }
 }
