@@ -21,7 +21,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use replica::FrozenState;
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use super::RouterState;
 use super::identify::Asking;
@@ -29,7 +29,7 @@ use super::listen::stopped;
 use super::reply::problem;
 use crate::admission::Permit;
 use crate::identity::{AuditOutcome, Caller, Scope, Verb};
-use crate::service::{Service, unanswered};
+use crate::service::unanswered;
 
 /// Timeout for the read barrier, slightly longer than the barrier's own deadline.
 const FROZEN_WITHIN: Duration = Duration::from_millis(5_500);
@@ -83,16 +83,10 @@ pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking)
 /// Takes a backup permit and waits for a read barrier.
 async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
     let place = protocols.service.enter_backup()?;
-    let (sender, passed) = oneshot::channel();
-    protocols.service.barrier(move |passed| {
-        // The client may have disconnected.
-        let _ = sender.send(passed);
-    });
-    match tokio::time::timeout(FROZEN_WITHIN, passed).await {
-        Ok(Ok(Ok(()))) => Ok(place),
-        Ok(Ok(Err(why))) => Err(Service::backup_unavailable(why)),
-        Ok(Err(_)) | Err(_) => Err(unanswered(false)),
-    }
+    tokio::time::timeout(FROZEN_WITHIN, protocols.service.barrier())
+        .await
+        .map_err(|_| unanswered(false))??;
+    Ok(place)
 }
 
 /// The client can no longer receive the backup.

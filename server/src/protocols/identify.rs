@@ -21,7 +21,6 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use tokio::sync::oneshot;
 
 use super::RouterState;
 use super::reply::problem;
@@ -81,11 +80,10 @@ pub(super) async fn identify(
     let peer = arrived.as_ref().map(|arrived| arrived.peer);
     let presented = arrived.and_then(|arrived| arrived.presented);
     // Public paths skip authentication, so that they never cause a read barrier.
-    let known = match is_public(request.uri().path()) {
-        true => return next.run(request).await,
-        false => known(&protocols.service, request.headers(), peer, presented.as_deref()).await,
-    };
-    match known {
+    if is_public(request.uri().path()) {
+        return next.run(request).await;
+    }
+    match known(&protocols.service, request.headers(), peer, presented.as_deref()).await {
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
             // This second check registers the credential's expiry with the cache.
@@ -175,14 +173,13 @@ pub(super) async fn by_token(
         }
         // Read the flag first: a token installed by now is visible after the barrier.
         let waits = service.waits_for_first_token();
-        let (sender, passed) = oneshot::channel();
-        service.barrier(move |passed| _ = sender.send(passed.is_ok()));
-        let passed = matches!(passed.await, Ok(true));
-        match () {
-            () if passed && !waits => return service.authenticate(token).map_err(Stranger::Unknown),
-            () if Instant::now() > until || !waits => return Err(Stranger::NotYet),
-            () => tokio::time::sleep(FIRST_TOKEN_POLL).await,
+        if service.barrier().await.is_ok() && !waits {
+            return service.authenticate(token).map_err(Stranger::Unknown);
         }
+        if Instant::now() > until || !waits {
+            return Err(Stranger::NotYet);
+        }
+        tokio::time::sleep(FIRST_TOKEN_POLL).await;
     }
 }
 

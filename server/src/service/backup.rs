@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api::Problem;
 use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::{FrozenState, Read, Unavailable};
+use tokio::sync::oneshot;
 
-use super::{Service, responses, stopping};
+use super::{Service, responses, stopping, unanswered};
 use crate::admission::Permit;
 
 /// Maximum concurrent backups. Each keeps a whole table in memory, in addition to later changes.
@@ -27,23 +28,25 @@ impl Service {
         })
     }
 
-    /// A read barrier. Calls back once the local state includes everything acknowledged before this
-    /// call, or with the reason for failure.
-    pub(crate) fn barrier(&self, sink: impl FnOnce(Result<(), Unavailable>) + Send + 'static) {
+    /// A read barrier: waits until the local state includes everything acknowledged before this call.
+    ///
+    /// # Errors
+    /// This member cannot serve linearizable reads now.
+    pub(crate) async fn barrier(&self) -> Result<(), Problem> {
+        let (sender, passed) = oneshot::channel();
         self.backend.read(Read {
             stale: false,
             deadline: DEADLINE_DEFAULT,
-            reply: Box::new(move |table| sink(table.map(|_| ()))),
+            reply: Box::new(move |table| _ = sender.send(table.map(|_| ()))),
         });
+        passed
+            .await
+            .map_err(|_| unanswered(false))?
+            .map_err(|why| responses::unavailable(why, rand::random()))
     }
 
     /// Freezes the local state. Call [`Service::barrier`] first to ensure that it is current.
     pub(crate) fn freeze(&self) -> FrozenState {
         self.backend.freeze()
-    }
-
-    /// The error for a backup that failed at its read barrier.
-    pub(crate) fn backup_unavailable(why: Unavailable) -> Problem {
-        responses::unavailable(why, rand::random())
     }
 }

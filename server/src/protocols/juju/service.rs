@@ -56,12 +56,6 @@ impl JujuService {
         }
         (caller, role)
     }
-
-    async fn barrier(&self) -> bool {
-        let (sender, passed) = oneshot::channel();
-        self.service.barrier(move |passed| _ = sender.send(passed.is_ok()));
-        matches!(passed.await, Ok(true))
-    }
 }
 
 impl apiserver::Service for JujuService {
@@ -131,7 +125,7 @@ impl apiserver::Service for JujuService {
         let claim = ByName { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
         for attempt in 0..TRIES {
             // The change that overtook the previous attempt is visible only after a read barrier.
-            if attempt > 0 && !self.barrier().await {
+            if attempt > 0 && self.service.barrier().await.is_err() {
                 break;
             }
             match self.call(caller, self.service.by_name(caller, &claim)).await {

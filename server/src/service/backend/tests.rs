@@ -74,9 +74,7 @@ async fn blocked_reads_report_the_full_disk() {
             other => panic!("{other:?}"),
         }
     }
-    let (sender, passed) = oneshot::channel();
-    service.barrier(move |passed| _ = sender.send(passed));
-    assert_eq!(passed.await.unwrap(), Err(Unavailable::DiskFull), "a backup fails too");
+    assert_eq!(service.barrier().await.unwrap_err().code, Code::DiskFull, "a backup fails too");
     log.set_room(None);
     member.stop().await;
 }
