@@ -252,7 +252,8 @@ async fn answer_when_due(
     }
 }
 
-struct CancelGuard(Waiting);
+/// Cancels a wait or an acquire when the future that awaits it is dropped.
+pub(super) struct CancelGuard(pub(super) Waiting);
 
 impl Drop for CancelGuard {
     fn drop(&mut self) {

@@ -13,11 +13,11 @@ use tokio::sync::{Notify, oneshot};
 
 use super::throttle::{Passed, Turnstile};
 use crate::identity::{Caller, Principal, Scope, Source, Unknown, Verb, authorize};
-use crate::protocols::http::asked;
+use crate::protocols::http::{CancelGuard, asked};
 use crate::protocols::identify::{Stranger, by_token};
 use crate::protocols::session::{Going, Place, Told};
 use crate::protocols::{Registry, RouterState};
-use crate::service::{ByName, Service, Waiting, stopping, unanswered};
+use crate::service::{ByName, Service, stopping, unanswered};
 
 /// Attempts per claim. A claim is retried if it was based on stale local state.
 const TRIES: usize = 3;
@@ -140,8 +140,8 @@ impl apiserver::Service for JujuService {
 
     async fn wait(&self, caller: &Arc<Caller>, wait: Wait) -> Reply {
         let (sender, result) = oneshot::channel();
-        let _guard = match self.service.wait(caller, &wait, move |done| drop(sender.send(done))) {
-            Ok((waiting, _)) => GivenUp(waiting),
+        let _guard = match self.service.wait(caller, &wait, sender) {
+            Ok((waiting, _)) => CancelGuard(waiting),
             Err(problem) => return Reply::Error(problem),
         };
         let result = tokio::select! {
@@ -168,15 +168,6 @@ impl apiserver::Service for JujuService {
 /// Whether the leader refused the call because this member's view of the lease was stale.
 fn is_overtaken(problem: &Problem) -> bool {
     matches!(problem.code, Code::Lost | Code::StaleToken | Code::NotYours | Code::Late)
-}
-
-/// Cancels a wait when dropped.
-struct GivenUp(Waiting);
-
-impl Drop for GivenUp {
-    fn drop(&mut self) {
-        self.0.cancel();
-    }
 }
 
 /// Asks a connection to close. It wakes the task and ends the pending waits.
