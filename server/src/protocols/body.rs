@@ -8,12 +8,12 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
+use input::message::clean;
 use lease::FRAME_BYTES_MAX;
 use serde::de::DeserializeOwned;
 
 use super::json;
 use super::reply::{problem, problem_as};
-use crate::service::clean;
 
 /// Timeout for receiving a body. Without it, a slow sender could hold a connection indefinitely.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);

@@ -12,6 +12,7 @@ use axum::extract::{Path, Query, Request, State};
 use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::Response;
+use input::message::clean;
 use lease::WAIT_DEFAULT;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -24,8 +25,7 @@ use super::listen::stopped;
 use super::reply::{problem, problem_as, reply};
 use crate::identity::Caller;
 use crate::service::{
-    Done, Service, TURN_SLACK, Waiting, bounds, clean, response_timeout, stopping, unanswered,
-    unauthenticated,
+    Done, Service, TURN_SLACK, Waiting, bounds, response_timeout, stopping, unanswered, unauthenticated,
 };
 
 /// Claim a free lease. If this holder and instance already hold it, extend it.

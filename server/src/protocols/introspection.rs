@@ -13,6 +13,7 @@ use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
+use input::message::clean;
 use juju::introspection::{Engine, LeasesPage, RevokeForm, Wanted};
 use lease::LEASES_APPS_MAX;
 
@@ -21,7 +22,6 @@ use super::http::asked;
 use super::identify::Asking;
 use super::reply::problem;
 use crate::identity::{Scope, Verb};
-use crate::service::clean;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const NUMBERS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");

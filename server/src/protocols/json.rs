@@ -2,11 +2,12 @@
 //! remedy.
 
 use api::{Code, Problem};
+use input::message::clean;
 use lease::FRAME_DEPTH_MAX;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::service::{bounds, clean};
+use crate::service::bounds;
 
 /// Reads a `T` from `bytes`.
 ///

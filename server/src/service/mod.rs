@@ -23,7 +23,6 @@ mod call_result;
 mod check;
 mod convert;
 mod deferred;
-mod echo;
 #[cfg(test)]
 pub(crate) mod fake;
 mod hello;
@@ -62,7 +61,7 @@ use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::ByName;
 pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
-pub(crate) use echo::{Echo, clean};
+pub(crate) use lease::Quoted as Echo; // TEMP-ALIAS
 use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
 use prepare::Draft;

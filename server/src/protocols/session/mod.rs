@@ -29,6 +29,7 @@ use axum::extract::State;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::response::Response;
+use input::message::clean;
 
 pub(crate) use outbox::Going;
 pub(crate) use registry::Registry;
@@ -39,7 +40,6 @@ use super::identify::Asking;
 use super::listen::Permit;
 use super::reply::problem;
 use super::websocket;
-use crate::service::clean;
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.
