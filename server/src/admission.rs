@@ -20,7 +20,7 @@ pub(crate) struct Gate {
 pub(crate) struct Permit {
     gate: Arc<Gate>,
     /// Whether this is an overflow permit, issued beyond the limit.
-    is_extra: bool,
+    is_overflow: bool,
 }
 
 impl Gate {
@@ -35,14 +35,14 @@ impl Gate {
     }
 
     /// Takes one of `extra` overflow permits beyond the limit.
-    pub(crate) fn enter_extra(self: &Arc<Self>, extra: usize) -> Option<Arc<Permit>> {
+    pub(crate) fn enter_overflow(self: &Arc<Self>, extra: usize) -> Option<Arc<Permit>> {
         self.enter_below(self.limit.saturating_add(extra), true)
     }
 
-    fn enter_below(self: &Arc<Self>, limit: usize, is_extra: bool) -> Option<Arc<Permit>> {
+    fn enter_below(self: &Arc<Self>, limit: usize, is_overflow: bool) -> Option<Arc<Permit>> {
         let room = |inside| (inside < limit).then_some(inside + 1);
         self.inside.fetch_update(Ordering::AcqRel, Ordering::Acquire, room).ok()?;
-        Some(Arc::new(Permit { gate: Arc::clone(self), is_extra }))
+        Some(Arc::new(Permit { gate: Arc::clone(self), is_overflow }))
     }
 
     /// The maximum number of regular permits.
@@ -71,7 +71,7 @@ impl Gate {
 impl Permit {
     /// The exceeded limit, if this is an overflow permit.
     pub(crate) fn beyond(&self) -> Option<usize> {
-        self.is_extra.then_some(self.gate.limit)
+        self.is_overflow.then_some(self.gate.limit)
     }
 }
 
@@ -134,9 +134,9 @@ mod tests {
         let gate = Gate::new(1);
         let first = gate.enter().unwrap();
         assert_eq!(first.beyond(), None);
-        let extra = gate.enter_extra(1).unwrap();
+        let extra = gate.enter_overflow(1).unwrap();
         assert_eq!(extra.beyond(), Some(1));
-        assert!(gate.enter_extra(1).is_none() && gate.enter().is_none());
+        assert!(gate.enter_overflow(1).is_none() && gate.enter().is_none());
         drop((first, extra));
         assert!(gate.enter().is_some());
     }

@@ -16,9 +16,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::connection_admission::ConnectionAdmission;
-use super::extra::{self, EXTRA, full, log_rejection};
 use super::handshake::{TlsConnection, send_and_close};
 use super::identify::{Arrived, ClientCertificate};
+use super::overflow::{self, OVERFLOW_MAX, full, log_rejection};
 use super::reply::raw_problem;
 use crate::admission::Gate;
 pub(crate) use crate::admission::Permit;
@@ -72,7 +72,7 @@ pub(crate) async fn accept(
                 let Some(permit) = connection_admission
                     .gate
                     .enter()
-                    .or_else(|| connection_admission.gate.enter_extra(EXTRA))
+                    .or_else(|| connection_admission.gate.enter_overflow(OVERFLOW_MAX))
                 else {
                     reject(
                         stream,
@@ -161,12 +161,12 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     service: Connection,
     mut stop: watch::Receiver<bool>,
 ) {
-    let is_extra = service.permit.beyond().is_some();
+    let is_overflow = service.permit.beyond().is_some();
     let mut connection = Box::pin(http.serve_connection_with_upgrades(TokioIo::new(stream), service));
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,
         // Pending requests are still answered.
-        () = tokio::time::sleep(extra::WITHIN), if is_extra => {
+        () = tokio::time::sleep(overflow::WITHIN), if is_overflow => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }

@@ -4,7 +4,6 @@
 mod backup;
 mod body;
 pub(crate) mod connection_admission;
-mod extra;
 pub(crate) mod handshake;
 pub(crate) mod health;
 mod http;
@@ -16,6 +15,7 @@ pub(crate) mod listen;
 mod members;
 mod openapi;
 pub(crate) mod origin;
+mod overflow;
 mod reply;
 pub(crate) mod session;
 #[cfg(test)]
@@ -97,7 +97,7 @@ pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
         .layer(from_fn_with_state(protocols.clone(), identify::identify))
         // Merged after the authentication layer, because Juju's clients log in after connecting.
         .merge(juju)
-        .layer(from_fn_with_state(protocols.clone(), extra::guard))
+        .layer(from_fn_with_state(protocols.clone(), overflow::guard))
         .layer(DefaultBodyLimit::max(lease::FRAME_BYTES_MAX))
         .layer(from_fn_with_state(names, origin::guard))
         .with_state(protocols)

@@ -33,7 +33,7 @@ use crate::log::Limited;
 use crate::service::retry_after_ms;
 
 /// Maximum number of overflow connections.
-pub(super) const EXTRA: usize = 32;
+pub(super) const OVERFLOW_MAX: usize = 32;
 /// How long an overflow connection stays open without a pending request. An operator's session
 /// stays open.
 pub(super) const WITHIN: Duration = Duration::from_secs(2);
