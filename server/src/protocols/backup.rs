@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 use super::RouterState;
-use super::identify::Asking;
+use super::authentication::RequestContext;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::admission::Permit;
@@ -53,8 +53,8 @@ enum Chunk {
         (status = 503, description = "`overloaded` while another backup is running, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking) -> Response {
-    let permit = match protocols.service.permit(&asking.caller, Verb::Backup, Scope::Cluster) {
+pub(super) async fn backup(State(protocols): State<RouterState>, context: RequestContext) -> Response {
+    let permit = match protocols.service.permit(&context.caller, Verb::Backup, Scope::Cluster) {
         Ok(permit) => permit,
         Err(error) => return problem(error),
     };
@@ -72,7 +72,7 @@ pub(super) async fn backup(State(protocols): State<RouterState>, asking: Asking)
         // Freezing holds the state's lock, so it must not run on a client thread.
         let frozen = protocols.service.freeze();
         give(&frozen, (cluster, member), |sent| {
-            here.block_on(send(&protocols, &asking.caller, &pieces, sent))
+            here.block_on(send(&protocols, &context.caller, &pieces, sent))
         });
         drop(place);
     });

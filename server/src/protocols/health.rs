@@ -10,7 +10,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RouterState;
-use super::identify::authenticate_locally;
+use super::authentication::authenticate_locally;
 use crate::identity::{Scope, Verb, authorize};
 
 /// The process is alive.

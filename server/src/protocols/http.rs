@@ -19,8 +19,8 @@ use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 
 use super::RouterState;
+use super::authentication::RequestContext;
 use super::body::Body;
-use super::identify::Asking;
 use super::listen::stopped;
 use super::reply::{problem, problem_as, reply};
 use crate::identity::Caller;
@@ -43,8 +43,8 @@ use crate::service::{
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn claim(asking: Asking, Body(claim): Body<Claim>) -> Response {
-    answer(&asking, Call::Claim(claim)).await
+pub(super) async fn claim(context: RequestContext, Body(claim): Body<Claim>) -> Response {
+    answer(&context, Call::Claim(claim)).await
 }
 
 /// Move a grant's deadline to at least its ttl from now.
@@ -62,8 +62,8 @@ pub(super) async fn claim(asking: Asking, Body(claim): Body<Claim>) -> Response 
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn extend(asking: Asking, Body(extend): Body<Extend>) -> Response {
-    answer(&asking, Call::Extend(extend)).await
+pub(super) async fn extend(context: RequestContext, Body(extend): Body<Extend>) -> Response {
+    answer(&context, Call::Extend(extend)).await
 }
 
 /// End a grant, so that the next holder can claim the lease.
@@ -81,8 +81,8 @@ pub(super) async fn extend(asking: Asking, Body(extend): Body<Extend>) -> Respon
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn release(asking: Asking, Body(release): Body<Release>) -> Response {
-    answer(&asking, Call::Release(release)).await
+pub(super) async fn release(context: RequestContext, Body(release): Body<Release>) -> Response {
+    answer(&context, Call::Release(release)).await
 }
 
 /// Query parameters of a read.
@@ -113,7 +113,7 @@ pub(super) struct ReadOptions {
     )
 )]
 pub(super) async fn get(
-    asking: Asking,
+    context: RequestContext,
     path: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Response {
@@ -122,14 +122,14 @@ pub(super) async fn get(
         Err(error) => return problem(error),
     };
     match path {
-        Ok(Path((namespace, name))) => answer(&asking, Call::Get(Get { namespace, name, stale })).await,
+        Ok(Path((namespace, name))) => answer(&context, Call::Get(Get { namespace, name, stale })).await,
         Err(rejection) => problem(Problem::new(Code::BadRequest, clean(&rejection.body_text()))),
     }
 }
 
 /// Handles a path without a name, so that the error reports the empty name.
-pub(super) async fn get_unnamed(asking: Asking, Path(namespace): Path<String>) -> Response {
-    answer(&asking, Call::Get(Get { namespace, ..Get::default() })).await
+pub(super) async fn get_unnamed(context: RequestContext, Path(namespace): Path<String>) -> Response {
+    answer(&context, Call::Get(Get { namespace, ..Get::default() })).await
 }
 
 /// List leases one page at a time, ordered by namespace and name.
@@ -143,8 +143,8 @@ pub(super) async fn get_unnamed(asking: Asking, Path(namespace): Path<String>) -
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
-    answer_query(&asking, &uri, Call::List).await
+pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::List).await
 }
 
 /// Count the held leases.
@@ -158,8 +158,8 @@ pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
-    answer_query(&asking, &uri, Call::Count).await
+pub(super) async fn count(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::Count).await
 }
 
 /// Wait until a lease is free, or until `timeout_ms` has passed.
@@ -174,11 +174,15 @@ pub(super) async fn count(asking: Asking, uri: Uri) -> Response {
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, uri: Uri) -> Response {
+pub(super) async fn wait(
+    State(protocols): State<RouterState>,
+    context: RequestContext,
+    uri: Uri,
+) -> Response {
     match read_query::<Wait>(&uri) {
         Ok(wait) => {
-            let begin = |responder| protocols.service.wait(&asking.caller, &wait, responder);
-            answer_when_due(protocols.clone(), &asking.caller, begin).await
+            let begin = |responder| protocols.service.wait(&context.caller, &wait, responder);
+            answer_when_due(protocols.clone(), &context.caller, begin).await
         }
         Err(error) => problem(error),
     }
@@ -203,11 +207,11 @@ pub(super) async fn wait(State(protocols): State<RouterState>, asking: Asking, u
 )]
 pub(super) async fn acquire(
     State(protocols): State<RouterState>,
-    asking: Asking,
+    context: RequestContext,
     Body(acquire): Body<Acquire>,
 ) -> Response {
-    let begin = |responder| protocols.service.acquire(&asking.caller, acquire, responder);
-    answer_when_due(protocols.clone(), &asking.caller, begin).await
+    let begin = |responder| protocols.service.acquire(&context.caller, acquire, responder);
+    answer_when_due(protocols.clone(), &context.caller, begin).await
 }
 
 /// Runs a wait or an acquire until it completes, it times out, the member stops or the credential
@@ -275,8 +279,8 @@ impl Drop for CancelGuard {
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn transfer(asking: Asking, Body(transfer): Body<Transfer>) -> Response {
-    answer(&asking, Call::Transfer(transfer)).await
+pub(super) async fn transfer(context: RequestContext, Body(transfer): Body<Transfer>) -> Response {
+    answer(&context, Call::Transfer(transfer)).await
 }
 
 /// Revoke a grant. It can no longer be extended and ends at its deadline, or at once with `now`.
@@ -292,8 +296,8 @@ pub(super) async fn transfer(asking: Asking, Body(transfer): Body<Transfer>) -> 
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn revoke(asking: Asking, Body(revoke): Body<Revoke>) -> Response {
-    answer(&asking, Call::Revoke(revoke)).await
+pub(super) async fn revoke(context: RequestContext, Body(revoke): Body<Revoke>) -> Response {
+    answer(&context, Call::Revoke(revoke)).await
 }
 
 /// Pin a lease, so that its current and future grants do not expire. Idempotent.
@@ -309,8 +313,8 @@ pub(super) async fn revoke(asking: Asking, Body(revoke): Body<Revoke>) -> Respon
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn pin(asking: Asking, Body(pin): Body<Pin>) -> Response {
-    answer(&asking, Call::Pin(pin)).await
+pub(super) async fn pin(context: RequestContext, Body(pin): Body<Pin>) -> Response {
+    answer(&context, Call::Pin(pin)).await
 }
 
 /// Remove a pin. Idempotent.
@@ -325,8 +329,8 @@ pub(super) async fn pin(asking: Asking, Body(pin): Body<Pin>) -> Response {
         (status = 504, description = "`unknown`: the command may have been applied", body = ErrorBody),
     )
 )]
-pub(super) async fn unpin(asking: Asking, Body(unpin): Body<Unpin>) -> Response {
-    answer(&asking, Call::Unpin(unpin)).await
+pub(super) async fn unpin(context: RequestContext, Body(unpin): Body<Unpin>) -> Response {
+    answer(&context, Call::Unpin(unpin)).await
 }
 
 /// List how grants ended, newest first.
@@ -340,8 +344,8 @@ pub(super) async fn unpin(asking: Asking, Body(unpin): Body<Unpin>) -> Response 
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn history(asking: Asking, uri: Uri) -> Response {
-    answer_query(&asking, &uri, Call::History).await
+pub(super) async fn history(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::History).await
 }
 
 /// Check whether a token belongs to the current grant of a lease. Resources use this for fencing.
@@ -357,8 +361,8 @@ pub(super) async fn history(asking: Asking, uri: Uri) -> Response {
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn check(asking: Asking, uri: Uri) -> Response {
-    answer_query(&asking, &uri, Call::Check).await
+pub(super) async fn check(context: RequestContext, uri: Uri) -> Response {
+    answer_query(&context, &uri, Call::Check).await
 }
 
 /// Middleware that rejects a query on a path that takes none, so that no parameter is silently
@@ -414,18 +418,18 @@ pub(super) async fn method_not_allowed(method: Method, uri: Uri) -> Response {
 
 /// Parses the query, builds a call from it and executes that.
 pub(super) async fn answer_query<T: DeserializeOwned>(
-    asking: &Asking,
+    context: &RequestContext,
     uri: &Uri,
     call: fn(T) -> Call,
 ) -> Response {
     match read_query(uri).map(call) {
-        Ok(call) => answer(asking, call).await,
+        Ok(call) => answer(context, call).await,
         Err(error) => problem(error),
     }
 }
 
-pub(super) async fn answer(asking: &Asking, call: Call) -> Response {
-    reply(asked(&asking.service, &asking.caller, call).await)
+pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
+    reply(asked(&context.service, &context.caller, call).await)
 }
 
 /// Submits a call and waits for its reply, at most until its deadline.

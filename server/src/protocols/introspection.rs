@@ -18,8 +18,8 @@ use juju::introspection::{Engine, LeasesPage, RevokeForm, Wanted};
 use lease::LEASES_APPS_MAX;
 
 use super::RouterState;
+use super::authentication::RequestContext;
 use super::http::asked;
-use super::identify::Asking;
 use super::reply::problem;
 use crate::identity::{Scope, Verb};
 
@@ -39,12 +39,12 @@ const REVOKED_WITHIN_MS: u64 = 15_000;
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
-pub(super) async fn depengine(State(protocols): State<RouterState>, asking: Asking) -> Response {
-    if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
+pub(super) async fn depengine(State(protocols): State<RouterState>, context: RequestContext) -> Response {
+    if let Err(error) = context.service.permit(&context.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
     let api_server = protocols.juju.as_ref().map(|shared| shared.report()).unwrap_or_default();
-    let engine = Engine { api_server, ..asking.service.engine() };
+    let engine = Engine { api_server, ..context.service.engine() };
     ([(header::CONTENT_TYPE, TEXT)], engine.to_string()).into_response()
 }
 
@@ -57,12 +57,12 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, asking: Aski
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
-pub(super) async fn metrics(State(protocols): State<RouterState>, asking: Asking) -> Response {
-    if let Err(error) = asking.service.permit(&asking.caller, Verb::Members, Scope::Cluster) {
+pub(super) async fn metrics(State(protocols): State<RouterState>, context: RequestContext) -> Response {
+    if let Err(error) = context.service.permit(&context.caller, Verb::Members, Scope::Cluster) {
         return problem(error);
     }
     let logins = protocols.juju.as_ref().map(|shared| shared.logins());
-    let metrics = asking.service.metrics(logins).to_string();
+    let metrics = context.service.metrics(logins).to_string();
     ([(header::CONTENT_TYPE, NUMBERS)], metrics).into_response()
 }
 
@@ -80,8 +80,8 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, asking: Asking
         (status = 403, description = "`forbidden`", body = ErrorBody),
     )
 )]
-pub(super) async fn leases(asking: Asking, uri: Uri) -> Response {
-    if let Err(error) = asking.service.permit(&asking.caller, Verb::List, Scope::Namespace(None)) {
+pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
+    if let Err(error) = context.service.permit(&context.caller, Verb::List, Scope::Namespace(None)) {
         return problem(error);
     }
     let wanted = match wanted(&uri) {
@@ -91,7 +91,7 @@ pub(super) async fn leases(asking: Asking, uri: Uri) -> Response {
     let page = LeasesPage::first(wanted);
     // Stream one page at a time, at the speed at which the client reads.
     let text = stream::unfold(page, move |mut page| {
-        let text = (!page.is_done()).then(|| asking.service.leases_page(&mut page));
+        let text = (!page.is_done()).then(|| context.service.leases_page(&mut page));
         async move { text.map(|text| (Ok::<_, Infallible>(Bytes::from(text)), page)) }
     });
     ([(header::CONTENT_TYPE, TEXT)], Body::from_stream(text)).into_response()
@@ -145,7 +145,7 @@ fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
         (status = 504, description = "`unknown`: it may have been done", body = ErrorBody),
     )
 )]
-pub(super) async fn revoke(asking: Asking, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
+pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap, body: Bytes) -> Response {
     let form = match form(&uri, &headers, &body) {
         Ok(form) => form,
         Err(error) => return problem(error),
@@ -154,7 +154,7 @@ pub(super) async fn revoke(asking: Asking, uri: Uri, headers: HeaderMap, body: B
         Ok(lease) => lease,
         Err(words) => return said(StatusCode::BAD_REQUEST, &words),
     };
-    match take_away(&asking, &lease).await {
+    match take_away(&context, &lease).await {
         Ok(true) => said(StatusCode::OK, &format!("{lease} revoked")),
         Ok(false) => said(StatusCode::BAD_REQUEST, &format!("{lease} not found")),
         Err(error) => problem(error),
@@ -195,16 +195,16 @@ fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, Str
 }
 
 /// Revokes the current grant, and never a later one. Returns false if the lease is not held.
-async fn take_away(asking: &Asking, lease: &RevokeForm) -> Result<bool, Problem> {
+async fn take_away(context: &RequestContext, lease: &RevokeForm) -> Result<bool, Problem> {
     if !is_model_uuid(&lease.model) {
         return Ok(false);
     }
     let (namespace, name) = (lease.namespace.of_model(&lease.model), lease.name.clone());
     // Authorize first, so that an unauthorized caller cannot learn whether the lease is held.
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
-    asking.service.permit(&asking.caller, Verb::Revoke, scope)?;
+    context.service.permit(&context.caller, Verb::Revoke, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };
-    let held = match asked(&asking.service, &asking.caller, Call::Get(get)).await {
+    let held = match asked(&context.service, &context.caller, Call::Get(get)).await {
         Reply::Lease(found) => found.held,
         Reply::Error(error) => return Err(error),
         _ => None,
@@ -219,7 +219,7 @@ async fn take_away(asking: &Asking, lease: &RevokeForm) -> Result<bool, Problem>
         deadline_ms: Some(REVOKED_WITHIN_MS),
         ..api::Revoke::default()
     };
-    match asked(&asking.service, &asking.caller, Call::Revoke(revoke)).await {
+    match asked(&context.service, &context.caller, Call::Revoke(revoke)).await {
         Reply::Error(error) if error.code == Code::Lost => Ok(false),
         Reply::Error(error) => Err(error),
         _ => Ok(true),

@@ -15,9 +15,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
+use super::authentication::{ClientCertificate, ConnectionInfo};
 use super::connection_admission::ConnectionAdmission;
 use super::handshake::{TlsConnection, send_and_close};
-use super::identify::{Arrived, ClientCertificate};
 use super::overflow::{self, OVERFLOW_MAX, full, log_rejection};
 use super::reply::raw_problem;
 use crate::admission::Gate;
@@ -83,8 +83,8 @@ pub(crate) async fn accept(
                     continue;
                 };
                 connection_admission.tune(&stream);
-                let arrived = Arrived { peer, presented: None };
-                let mut service = Connection { router: router.clone(), permit, arrived };
+                let connection = ConnectionInfo { peer, presented: None };
+                let mut service = Connection { router: router.clone(), permit, connection };
                 let (http, stop) = (Arc::clone(&http), stop.clone());
                 match connection_admission.handshakes.clone() {
                     None => drop(tokio::spawn(serve(http, stream, peer, service, stop))),
@@ -92,7 +92,7 @@ pub(crate) async fn accept(
                     // connection is served.
                     Some(handshakes) => drop(tokio::spawn(async move {
                         if let Some(stream) = handshakes.shake(stream, peer).await {
-                            service.arrived.presented = presented(&stream);
+                            service.connection.presented = presented(&stream);
                             tokio::spawn(serve(http, stream, peer, service, stop));
                         }
                     })),
@@ -132,7 +132,7 @@ fn http() -> Builder<TokioExecutor> {
 struct Connection {
     router: TowerToHyperService<Router>,
     permit: Arc<Permit>,
-    arrived: Arrived,
+    connection: ConnectionInfo,
 }
 
 /// Parses the client certificate, if there is one.
@@ -149,7 +149,7 @@ impl hyper::service::Service<hyper::Request<Incoming>> for Connection {
 
     fn call(&self, mut request: hyper::Request<Incoming>) -> Self::Future {
         request.extensions_mut().insert(Arc::clone(&self.permit));
-        request.extensions_mut().insert(self.arrived.clone());
+        request.extensions_mut().insert(self.connection.clone());
         self.router.call(request)
     }
 }

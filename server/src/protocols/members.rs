@@ -4,9 +4,9 @@ use api::{Call, ChangeMembers, ErrorBody, Members};
 use axum::http::Uri;
 use axum::response::Response;
 
+use super::authentication::RequestContext;
 use super::body::Body;
 use super::http::{ReadOptions, answer, answer_query};
-use super::identify::Asking;
 
 /// List the members as the leader sees them. With `stale`, return this member's local view.
 #[utoipa::path(
@@ -19,9 +19,9 @@ use super::identify::Asking;
         (status = 503, description = "`no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
+pub(super) async fn list(context: RequestContext, uri: Uri) -> Response {
     let call = |ReadOptions { stale }| Call::Members(ChangeMembers { stale, ..ChangeMembers::default() });
-    answer_query(&asking, &uri, call).await
+    answer_query(&context, &uri, call).await
 }
 
 /// Change the cluster's membership. Any member accepts this request.
@@ -37,6 +37,6 @@ pub(super) async fn list(asking: Asking, uri: Uri) -> Response {
         (status = 504, description = "`unknown`: the change may have been applied; list the members to check", body = ErrorBody),
     )
 )]
-pub(super) async fn change(asking: Asking, Body(change): Body<ChangeMembers>) -> Response {
-    answer(&asking, Call::Members(change)).await
+pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeMembers>) -> Response {
+    answer(&context, Call::Members(change)).await
 }

@@ -1,13 +1,13 @@
 //! The front ends of the client port: HTTP, sessions and Juju. They share one router, and translate
 //! requests into calls of the service.
 
+pub(crate) mod authentication;
 mod backup;
 mod body;
 pub(crate) mod connection_admission;
 pub(crate) mod handshake;
 pub(crate) mod health;
 mod http;
-pub(crate) mod identify;
 mod introspection;
 pub(crate) mod json;
 pub(crate) mod juju;
@@ -94,7 +94,7 @@ pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
         .route_layer(from_fn(http::no_query))
         .fallback(http::not_found)
         .method_not_allowed_fallback(http::method_not_allowed)
-        .layer(from_fn_with_state(protocols.clone(), identify::identify))
+        .layer(from_fn_with_state(protocols.clone(), authentication::authenticate))
         // Merged after the authentication layer, because Juju's clients log in after connecting.
         .merge(juju)
         .layer(from_fn_with_state(protocols.clone(), overflow::guard))

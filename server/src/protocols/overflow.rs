@@ -25,7 +25,7 @@ use axum::response::Response;
 use lease::{Role, Ttl};
 
 use super::RouterState;
-use super::identify::{Arrived, authenticate_locally, is_public};
+use super::authentication::{ConnectionInfo, authenticate_locally, is_public};
 use super::listen::Permit;
 use super::reply::problem;
 use crate::identity::Source;
@@ -59,7 +59,7 @@ fn refusal(protocols: &RouterState, request: &Request) -> Option<Problem> {
     if is_public(request.uri().path()) || is_operators() {
         return None;
     }
-    log_rejection(request.extensions().get::<Arrived>().map(|arrived| arrived.peer), limit);
+    log_rejection(request.extensions().get::<ConnectionInfo>().map(|connection| connection.peer), limit);
     Some(full(limit))
 }
 

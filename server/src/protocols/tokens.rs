@@ -3,9 +3,9 @@
 use api::{Call, ChangeNamespaces, ChangeTokens, ErrorBody, Namespaces, Tokens};
 use axum::response::Response;
 
+use super::authentication::RequestContext;
 use super::body::Body;
 use super::http::answer;
-use super::identify::Asking;
 
 /// List the client tokens, without their secrets.
 #[utoipa::path(
@@ -17,8 +17,8 @@ use super::identify::Asking;
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn list(asking: Asking) -> Response {
-    answer(&asking, Call::Tokens(ChangeTokens::default())).await
+pub(super) async fn list(context: RequestContext) -> Response {
+    answer(&context, Call::Tokens(ChangeTokens::default())).await
 }
 
 /// Create, revoke or forget a token. The caller generates the secret and sends only its hash.
@@ -36,8 +36,8 @@ pub(super) async fn list(asking: Asking) -> Response {
         (status = 504, description = "`unknown`: the change may have been applied; list the tokens to check", body = ErrorBody),
     )
 )]
-pub(super) async fn change(asking: Asking, Body(change): Body<ChangeTokens>) -> Response {
-    answer(&asking, Call::Tokens(change)).await
+pub(super) async fn change(context: RequestContext, Body(change): Body<ChangeTokens>) -> Response {
+    answer(&context, Call::Tokens(change)).await
 }
 
 /// List the namespaces that have non-default settings.
@@ -50,8 +50,8 @@ pub(super) async fn change(asking: Asking, Body(change): Body<ChangeTokens>) -> 
         (status = 503, description = "`overloaded`, `behind`, `no_leader`, `stopping`", body = ErrorBody),
     )
 )]
-pub(super) async fn namespaces(asking: Asking) -> Response {
-    answer(&asking, Call::Namespaces(ChangeNamespaces::default())).await
+pub(super) async fn namespaces(context: RequestContext) -> Response {
+    answer(&context, Call::Namespaces(ChangeNamespaces::default())).await
 }
 
 /// Change the settings of a namespace: ttl range, cooldown and maximum number of leases.
@@ -67,6 +67,9 @@ pub(super) async fn namespaces(asking: Asking) -> Response {
         (status = 504, description = "`unknown`: the change may have been applied; list the namespaces to check", body = ErrorBody),
     )
 )]
-pub(super) async fn change_namespace(asking: Asking, Body(change): Body<ChangeNamespaces>) -> Response {
-    answer(&asking, Call::Namespaces(change)).await
+pub(super) async fn change_namespace(
+    context: RequestContext,
+    Body(change): Body<ChangeNamespaces>,
+) -> Response {
+    answer(&context, Call::Namespaces(change)).await
 }

@@ -26,8 +26,8 @@ use lease::Quoted;
 use tokio::sync::{Notify, oneshot};
 
 use super::RouterState;
+use super::authentication::RequestContext;
 use super::http::read_query;
-use super::identify::Asking;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::identity::Caller;
@@ -55,14 +55,14 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 )]
 pub(super) async fn watch(
     State(protocols): State<RouterState>,
-    asking: Asking,
+    context: RequestContext,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
     let asked =
         read_query::<Watch>(&uri).and_then(|watch| Ok(Watch { after: after(&watch, &headers)?, ..watch }));
     match asked {
-        Ok(watch) => match begin(&protocols, &asking.caller, &watch).await {
+        Ok(watch) => match begin(&protocols, &context.caller, &watch).await {
             Ok(events) => Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)).into_response(),
             Err(error) => problem(error),
         },

@@ -30,8 +30,8 @@ use axum::{Extension, Router};
 use juju::apiserver::{Connection, Settings};
 
 use super::RouterState;
+use super::authentication::ConnectionInfo;
 use super::http::not_found;
-use super::identify::Arrived;
 use super::listen::Permit;
 use super::websocket;
 use crate::config::{Juju, Throttle};
@@ -84,7 +84,7 @@ async fn open(
     model: Option<Path<String>>,
     uri: Uri,
     headers: HeaderMap,
-    arrived: Option<Extension<Arrived>>,
+    connection: Option<Extension<ConnectionInfo>>,
     permit: Option<Extension<Arc<Permit>>>,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
@@ -94,7 +94,7 @@ async fn open(
         return (StatusCode::SERVICE_UNAVAILABLE, "apiserver shutdown in progress").into_response();
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
-        let peer = arrived.map(|Extension(arrived)| arrived.peer);
+        let peer = connection.map(|Extension(connection)| connection.peer);
         let service = JujuService::new(&protocols, Arc::clone(&shared.turnstile), peer);
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         let (cluster, _) = protocols.service.identity();

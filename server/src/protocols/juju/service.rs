@@ -13,8 +13,8 @@ use tokio::sync::{Notify, oneshot};
 
 use super::throttle::{Passed, Turnstile};
 use crate::identity::{Caller, Principal, Scope, Source, Unknown, Verb, authorize};
+use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, asked};
-use crate::protocols::identify::{Stranger, by_token};
 use crate::protocols::session::{Going, Place, Told};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{ByName, Service, stopping, unanswered};
@@ -90,8 +90,8 @@ impl apiserver::Service for JujuService {
                     Source::Certificate { .. } | Source::Unasked => Unknown::Nameless,
                 }
             }
-            Err(Stranger::Unknown(cause)) => cause,
-            Err(Stranger::TooMany(_) | Stranger::NotYet) => return Err(LoginError::Unavailable),
+            Err(AuthError::Unknown(cause)) => cause,
+            Err(AuthError::TooMany(_) | AuthError::NotYet) => return Err(LoginError::Unavailable),
         };
         self.service.access_control.turned_away(self.peer, cause);
         Err(LoginError::Rejected)

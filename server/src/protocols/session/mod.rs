@@ -36,7 +36,7 @@ pub(crate) use registry::Registry;
 pub(super) use registry::{Place, Told};
 
 use super::RouterState;
-use super::identify::Asking;
+use super::authentication::RequestContext;
 use super::listen::Permit;
 use super::reply::problem;
 use super::websocket;
@@ -71,7 +71,7 @@ pub(crate) struct Times {
 )]
 pub(super) async fn session(
     State(protocols): State<RouterState>,
-    asking: Asking,
+    context: RequestContext,
     permit: Option<Extension<Arc<Permit>>>,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
@@ -91,6 +91,6 @@ pub(super) async fn session(
         tokio::time::sleep(KNOWN_LOOK).await;
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
-        task::Session::new(socket, &protocols, asking.caller, permit.map(|Extension(permit)| permit))
+        task::Session::new(socket, &protocols, context.caller, permit.map(|Extension(permit)| permit))
     })
 }

@@ -38,7 +38,7 @@ const FIRST_TOKEN_POLL: Duration = Duration::from_millis(20);
 
 /// Facts about the connection of a request.
 #[derive(Clone, Debug)]
-pub(crate) struct Arrived {
+pub(crate) struct ConnectionInfo {
     /// The client's address.
     pub(crate) peer: SocketAddr,
     /// The client certificate, if one was presented.
@@ -55,35 +55,38 @@ pub(crate) struct ClientCertificate {
 }
 
 /// Extractor for the authenticated caller and the service.
-pub(super) struct Asking {
+pub(super) struct RequestContext {
     pub(super) service: Arc<Service>,
     pub(super) caller: Arc<Caller>,
 }
 
-impl FromRequestParts<RouterState> for Asking {
+impl FromRequestParts<RouterState> for RequestContext {
     type Rejection = Response;
 
-    async fn from_request_parts(parts: &mut Parts, protocols: &RouterState) -> Result<Asking, Response> {
+    async fn from_request_parts(
+        parts: &mut Parts,
+        protocols: &RouterState,
+    ) -> Result<RequestContext, Response> {
         let caller = parts.extensions.get::<Arc<Caller>>().cloned();
         let caller = caller.ok_or_else(|| problem(unauthenticated()))?;
-        Ok(Asking { service: Arc::clone(&protocols.service), caller })
+        Ok(RequestContext { service: Arc::clone(&protocols.service), caller })
     }
 }
 
 /// Middleware that authenticates the request, or rejects it.
-pub(super) async fn identify(
+pub(super) async fn authenticate(
     State(protocols): State<RouterState>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    let arrived = request.extensions().get::<Arrived>().cloned();
-    let peer = arrived.as_ref().map(|arrived| arrived.peer);
-    let presented = arrived.and_then(|arrived| arrived.presented);
+    let connection = request.extensions().get::<ConnectionInfo>().cloned();
+    let peer = connection.as_ref().map(|connection| connection.peer);
+    let presented = connection.and_then(|connection| connection.presented);
     // Public paths skip authentication, so that they never cause a read barrier.
     if is_public(request.uri().path()) {
         return next.run(request).await;
     }
-    match known(&protocols.service, request.headers(), peer, presented.as_deref()).await {
+    match principal_of(&protocols.service, request.headers(), peer, presented.as_deref()).await {
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
             // This second check registers the credential's expiry with the cache.
@@ -92,13 +95,13 @@ pub(super) async fn identify(
             }
             request.extensions_mut().insert(Arc::new(caller));
         }
-        Err(Stranger::Unknown(why)) => {
+        Err(AuthError::Unknown(why)) => {
             let has_expired = matches!(why, Unknown::CertificateExpired);
             protocols.service.access_control.turned_away(peer, why);
             return if has_expired { expired() } else { refused() };
         }
-        Err(Stranger::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
-        Err(Stranger::NotYet) => {
+        Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
+        Err(AuthError::NotYet) => {
             let message = "this member cannot authenticate requests yet: it has no leader, or the first token is \
                  being installed; try again";
             return problem(Problem::new(Code::NoLeader, message).retry_after_ms(500));
@@ -117,7 +120,7 @@ pub(super) fn authenticate_locally(service: &Service, request: &Request) -> Opti
     if service.access_control.is_open() {
         return Some(Principal::anyone());
     }
-    let presented = || request.extensions().get::<Arrived>()?.presented.clone();
+    let presented = || request.extensions().get::<ConnectionInfo>()?.presented.clone();
     match bearer(request.headers()) {
         Some(token) => service.authenticate(&token).ok(),
         None => by_certificate(service, &*presented()?).ok(),
@@ -125,7 +128,7 @@ pub(super) fn authenticate_locally(service: &Service, request: &Request) -> Opti
 }
 
 /// Why a request was not authenticated.
-pub(super) enum Stranger {
+pub(super) enum AuthError {
     /// The credential is missing or invalid.
     Unknown(Unknown),
     /// The rate limit for looking up unknown tokens is exceeded.
@@ -134,19 +137,19 @@ pub(super) enum Stranger {
     NotYet,
 }
 
-async fn known(
+async fn principal_of(
     service: &Service,
     headers: &HeaderMap,
     peer: Option<SocketAddr>,
     presented: Option<&ClientCertificate>,
-) -> Result<Arc<Principal>, Stranger> {
+) -> Result<Arc<Principal>, AuthError> {
     if service.access_control.is_open() {
         return Ok(Principal::anyone());
     }
     match (bearer(headers), presented) {
         (Some(token), _) => by_token(service, &token, peer).await,
-        (None, Some(presented)) => by_certificate(service, presented).map_err(Stranger::Unknown),
-        (None, None) => Err(Stranger::Unknown(Unknown::Nothing)),
+        (None, Some(presented)) => by_certificate(service, presented).map_err(AuthError::Unknown),
+        (None, None) => Err(AuthError::Unknown(Unknown::Nothing)),
     }
 }
 
@@ -159,25 +162,25 @@ pub(super) async fn by_token(
     service: &Service,
     token: &str,
     peer: Option<SocketAddr>,
-) -> Result<Arc<Principal>, Stranger> {
+) -> Result<Arc<Principal>, AuthError> {
     match service.access_control.directory.authenticate(token) {
         Err(Unknown::NoSuch(_)) => {}
-        known => return known.map_err(Stranger::Unknown),
+        result => return result.map_err(AuthError::Unknown),
     }
-    service.access_control.check_lookup_rate(peer).map_err(Stranger::TooMany)?;
+    service.access_control.check_lookup_rate(peer).map_err(AuthError::TooMany)?;
     let until = Instant::now() + FIRST_TOKEN_WITHIN;
     loop {
         match service.authenticate(token) {
             Err(Unknown::NoSuch(_)) => {}
-            known => return known.map_err(Stranger::Unknown),
+            result => return result.map_err(AuthError::Unknown),
         }
         // Read the flag first: a token installed by now is visible after the barrier.
         let waits = service.waits_for_first_token();
         if service.barrier().await.is_ok() && !waits {
-            return service.authenticate(token).map_err(Stranger::Unknown);
+            return service.authenticate(token).map_err(AuthError::Unknown);
         }
         if Instant::now() > until || !waits {
-            return Err(Stranger::NotYet);
+            return Err(AuthError::NotYet);
         }
         tokio::time::sleep(FIRST_TOKEN_POLL).await;
     }
