@@ -15,7 +15,7 @@ use super::throttle::{Passed, Turnstile};
 use crate::identity::{Caller, Principal, Scope, Source, Unknown, Verb, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, asked};
-use crate::protocols::session::{Going, Place, Told};
+use crate::protocols::session::{Disconnect, Going, SessionGuard};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{ByName, Service, stopping, unanswered};
 
@@ -31,7 +31,7 @@ pub(super) struct JujuService {
     pub(super) bell: Arc<Bell>,
     /// The connection's entry in `sessions`. It is replaced at login, so that revoking the token
     /// closes the connection.
-    registration: Mutex<Place>,
+    registration: Mutex<SessionGuard>,
 }
 
 impl JujuService {
@@ -193,7 +193,7 @@ impl Bell {
     }
 }
 
-impl Told for Bell {
+impl Disconnect for Bell {
     fn go(&self, going: &Going) {
         // Juju's API has no advisory go-away notice, so that kind is ignored.
         if matches!(going, Going::Must(_) | Going::Now(_) | Going::NoMore) {

@@ -33,7 +33,7 @@ use input::message::clean;
 
 pub(crate) use outbox::Going;
 pub(crate) use registry::Registry;
-pub(super) use registry::{Place, Told};
+pub(super) use registry::{Disconnect, SessionGuard};
 
 use super::RouterState;
 use super::authentication::RequestContext;
@@ -43,8 +43,8 @@ use super::websocket;
 
 /// How long a new session waits for a newly joined member to receive the cluster's state. This is
 /// shorter than a client's timeout for one endpoint.
-const KNOWN_WITHIN: Duration = Duration::from_millis(1_500);
-const KNOWN_LOOK: Duration = Duration::from_millis(20);
+const STATE_WITHIN: Duration = Duration::from_millis(1_500);
+const STATE_POLL: Duration = Duration::from_millis(20);
 
 /// The timeouts of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,12 +83,12 @@ pub(super) async fn session(
             return problem(Problem::new(Code::BadRequest, message));
         }
     };
-    let asked = Instant::now();
+    let started = Instant::now();
     while let Err(unknown) = protocols.service.knows_its_cluster() {
-        if asked.elapsed() > KNOWN_WITHIN {
+        if started.elapsed() > STATE_WITHIN {
             return problem(unknown);
         }
-        tokio::time::sleep(KNOWN_LOOK).await;
+        tokio::time::sleep(STATE_POLL).await;
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         task::Session::new(socket, &protocols, context.caller, permit.map(|Extension(permit)| permit))

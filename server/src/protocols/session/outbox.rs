@@ -111,11 +111,11 @@ pub(super) struct OverdueCall {
     /// The call's id.
     pub(super) id: u64,
     /// The call's state at the deadline.
-    pub(super) what: Unanswered,
+    pub(super) what: OverdueState,
 }
 
 /// The state of a call that missed its deadline.
-pub(super) enum Unanswered {
+pub(super) enum OverdueState {
     /// The replica has not responded.
     Call {
         /// Whether the call may have had an effect.
@@ -328,15 +328,15 @@ impl Outbox {
                 && let Some(waiting) = waiting.take_if(|waiting| waiting.is_acquire())
             {
                 flight.due = Some(now + TURN_SLACK);
-                over.push(OverdueCall { id: flight.id, what: Unanswered::Wait(waiting) });
+                over.push(OverdueCall { id: flight.id, what: OverdueState::Wait(waiting) });
                 at += 1;
             } else if let Some(flight) = inner.take(at) {
                 let what = match flight.what {
                     CallState::Call { kind, .. } => {
-                        Unanswered::Call { is_command: kind == CallKind::Command }
+                        OverdueState::Call { is_command: kind == CallKind::Command }
                     }
-                    CallState::Wait(Some(waiting)) => Unanswered::Wait(waiting),
-                    CallState::Wait(None) => Unanswered::GivenUp,
+                    CallState::Wait(Some(waiting)) => OverdueState::Wait(waiting),
+                    CallState::Wait(None) => OverdueState::GivenUp,
                 };
                 over.push(OverdueCall { id: flight.id, what });
             }

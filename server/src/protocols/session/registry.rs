@@ -9,12 +9,12 @@ use super::outbox::{Going, Outbox};
 use crate::identity::Caller;
 
 /// A long-lived connection of any protocol that accepts go-away notices.
-pub(in crate::protocols) trait Told: Send + Sync {
+pub(in crate::protocols) trait Disconnect: Send + Sync {
     /// Delivers a notice. Must not block, and may be called repeatedly.
     fn go(&self, going: &Going);
 }
 
-impl Told for Outbox {
+impl Disconnect for Outbox {
     fn go(&self, going: &Going) {
         Outbox::go(self, going);
     }
@@ -30,12 +30,12 @@ pub(crate) struct Registry {
 #[derive(Default)]
 struct Sessions {
     next: u64,
-    live: BTreeMap<u64, (Arc<dyn Told>, Arc<Caller>)>,
+    live: BTreeMap<u64, (Arc<dyn Disconnect>, Arc<Caller>)>,
     going: Option<Going>,
 }
 
 /// Removes a session from the registry when dropped.
-pub(in crate::protocols) struct Place {
+pub(in crate::protocols) struct SessionGuard {
     registry: Arc<Registry>,
     number: u64,
 }
@@ -48,9 +48,9 @@ impl Registry {
     /// Registers a session. If a notice for new sessions is set, delivers it at once.
     pub(in crate::protocols) fn join(
         self: &Arc<Self>,
-        session: Arc<dyn Told>,
+        session: Arc<dyn Disconnect>,
         caller: &Arc<Caller>,
-    ) -> Place {
+    ) -> SessionGuard {
         let mut sessions = self.sessions();
         let number = sessions.next;
         sessions.next += 1;
@@ -58,7 +58,7 @@ impl Registry {
             session.go(going);
         }
         sessions.live.insert(number, (session, Arc::clone(caller)));
-        Place { registry: Arc::clone(self), number }
+        SessionGuard { registry: Arc::clone(self), number }
     }
 
     /// Sends `going` to all open sessions, and `newcomers` to each session that opens later.
@@ -104,7 +104,7 @@ impl Registry {
     }
 }
 
-impl Drop for Place {
+impl Drop for SessionGuard {
     fn drop(&mut self) {
         let mut sessions = self.registry.sessions();
         sessions.live.remove(&self.number);

@@ -11,8 +11,8 @@ use tokio_tungstenite::tungstenite::error::{CapacityError, Error};
 
 use super::Times;
 use super::call;
-use super::outbox::{Going, Outbox, Unanswered};
-use super::registry::{Place, Told};
+use super::outbox::{Going, Outbox, OverdueState};
+use super::registry::{Disconnect, SessionGuard};
 use crate::identity::{Caller, Source};
 use crate::protocols::RouterState;
 use crate::protocols::listen::Permit;
@@ -48,8 +48,8 @@ pub(super) struct Session {
     /// The earliest deadline of an in-flight call.
     due: Option<Instant>,
     /// False once the session's token has ended.
-    is_known: bool,
-    _place: Place,
+    has_valid_token: bool,
+    _guard: SessionGuard,
     _permit: Option<Arc<Permit>>,
 }
 
@@ -87,7 +87,7 @@ impl Session {
         permit: Option<Arc<Permit>>,
     ) -> Session {
         let outbox = Outbox::new();
-        let place = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Told>, &caller);
+        let guard = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Disconnect>, &caller);
         // Check again after registering. A revocation since the upgrade request would otherwise be
         // missed.
         if !protocols.service.access_control.knows(&caller) {
@@ -95,14 +95,14 @@ impl Session {
         }
         Session {
             socket,
-            _place: place,
+            _guard: guard,
             caller,
             outbox,
             service: Arc::clone(&protocols.service),
             times: protocols.times,
             pinged: false,
             due: None,
-            is_known: true,
+            has_valid_token: true,
             _permit: permit,
         }
     }
@@ -116,12 +116,12 @@ impl Session {
         self.due = next;
         for call in over {
             let problem = match call.what {
-                Unanswered::Call { is_command } => unanswered(is_command),
-                Unanswered::Wait(waiting) => match waiting.time_out() {
+                OverdueState::Call { is_command } => unanswered(is_command),
+                OverdueState::Wait(waiting) => match waiting.time_out() {
                     Some(problem) => problem,
                     None => continue,
                 },
-                Unanswered::GivenUp => unanswered(true),
+                OverdueState::GivenUp => unanswered(true),
             };
             self.send(&ServerFrame::reply(call.id, Reply::Error(problem)));
         }
@@ -150,7 +150,7 @@ impl Session {
             // Acquires still get their real result: a claim that may be in flight must not be
             // reported as failed.
             self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(Waiting::cancel);
-            (self.due, self.is_known) = (Some(now), false);
+            (self.due, self.has_valid_token) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {
             // An acquire keeps its queue position, or a grant in flight, and resumes at another
@@ -255,7 +255,7 @@ impl Protocol for Session {
         let reply = match done.reply(&mut rand::random) {
             // The acquire ended because the token did, so a retry would fail too.
             Reply::Error(problem)
-                if !self.is_known && matches!(problem.code, Code::StillHeld | Code::NoLeader) =>
+                if !self.has_valid_token && matches!(problem.code, Code::StillHeld | Code::NoLeader) =>
             {
                 Reply::Error(Resumption::Never.error(TOKEN_ENDED))
             }

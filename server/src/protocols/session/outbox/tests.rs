@@ -28,7 +28,10 @@ fn late_result_does_not_complete_a_reused_id() {
     let now = Instant::now();
     let early = outbox.begin(7, Kind::Command { steps: 1 }, Some(now)).unwrap();
     let (over, next) = outbox.overdue(now);
-    assert!(matches!(over.as_slice(), [OverdueCall { id: 7, what: Unanswered::Call { is_command: true } }]));
+    assert!(matches!(
+        over.as_slice(),
+        [OverdueCall { id: 7, what: OverdueState::Call { is_command: true } }]
+    ));
     assert_eq!(next, None);
     let again = outbox.begin(7, Kind::Command { steps: 1 }, None).unwrap();
     outbox.finish(7, early, done());
@@ -140,7 +143,7 @@ fn overdue_acquire_is_cancelled_once_and_still_answered() {
         let ticket = outbox.begin(id, Kind::Wait, None).unwrap();
         outbox.attach(id, ticket, acquire(&service), Some(now));
         let (over, next) = outbox.overdue(now);
-        assert!(matches!(over.as_slice(), [OverdueCall { what: Unanswered::Wait(_), .. }]));
+        assert!(matches!(over.as_slice(), [OverdueCall { what: OverdueState::Wait(_), .. }]));
         assert_eq!(next, Some(now + TURN_SLACK));
         if id == 1 {
             outbox.finish(id, ticket, done());
@@ -148,7 +151,7 @@ fn overdue_acquire_is_cancelled_once_and_still_answered() {
         }
     }
     let (over, next) = outbox.overdue(now + TURN_SLACK);
-    assert!(matches!(over.as_slice(), [OverdueCall { id: 2, what: Unanswered::GivenUp }]));
+    assert!(matches!(over.as_slice(), [OverdueCall { id: 2, what: OverdueState::GivenUp }]));
     assert_eq!(next, None);
 }
 
@@ -167,7 +170,7 @@ fn closing_session_awaits_its_cancelled_acquires() {
     let (over, next) = outbox.overdue(now);
     assert!(over.is_empty() && next == Some(now + TURN_SLACK));
     let (over, _) = outbox.overdue(now + TURN_SLACK);
-    assert!(over.iter().all(|over| matches!(over.what, Unanswered::GivenUp)) && over.len() == 2);
+    assert!(over.iter().all(|over| matches!(over.what, OverdueState::GivenUp)) && over.len() == 2);
     // If the client only moves to another member, its acquire is removed at once. The client
     // repeats it there.
     let ticket = outbox.begin(3, Kind::Wait, None).unwrap();
