@@ -13,7 +13,7 @@ use super::audit_sampler::{AuditSampler, RefusalSummary};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
-use super::{Caller, CredentialCache, Denial, Principal, Scope, Source, Unknown, Verb, authorize};
+use super::{AuthFailure, Caller, CredentialCache, Denial, Principal, Scope, Source, Verb, authorize};
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -102,7 +102,7 @@ impl AccessControl {
 
     /// Audits a failed authentication and its cause. Beyond a rate limit, failures are only
     /// counted.
-    pub(crate) fn turned_away(&self, peer: Option<SocketAddr>, why: Unknown) {
+    pub(crate) fn audit_auth_failure(&self, peer: Option<SocketAddr>, why: AuthFailure) {
         let Some(audit) = &self.audit else { return };
         match self.unknown_tokens.may_write(peer, Instant::now()) {
             true => audit.write(Entry::of_unknown(peer, why)),
@@ -133,7 +133,7 @@ impl AccessControl {
     }
 
     /// Waits until the caller's credential is no longer valid.
-    pub(crate) async fn forgets(&self, caller: &Caller) {
+    pub(crate) async fn credential_ended(&self, caller: &Caller) {
         loop {
             // Subscribe before checking, so that no change is missed.
             let changed = self.directory.changed();
@@ -156,7 +156,7 @@ impl AccessControl {
                 true
             }
             Err(why) => {
-                self.turned_away(caller.peer, why);
+                self.audit_auth_failure(caller.peer, why);
                 false
             }
         }
@@ -196,14 +196,14 @@ impl AccessControl {
     ) -> Result<Option<InflightSlot>, AccessDenied> {
         let Some(inflight_quota) = &caller.inflight_quota else { return Ok(None) };
         inflight_quota.try_acquire(verb).map_err(|exceeded| {
-            self.crowded_out(caller, verb, scope);
+            self.audit_overload(caller, verb, scope);
             AccessDenied::InflightQuotaExceeded(exceeded)
         })
     }
 
     /// Records that a request was rejected as `overloaded`, if the audit log records requests of
     /// this kind.
-    pub(crate) fn crowded_out(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) {
+    pub(crate) fn audit_overload(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) {
         if is_audited(verb) {
             self.refuse(caller, verb, scope, "overloaded");
         }

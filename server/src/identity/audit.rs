@@ -27,7 +27,7 @@ use std::time::Duration;
 use lease::{Role, Shown, Token};
 use serde::Serialize;
 
-use super::{Caller, Scope, Unknown, Verb};
+use super::{AuthFailure, Caller, Scope, Verb};
 use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 use crate::tls;
@@ -120,7 +120,7 @@ impl Entry {
     }
 
     /// The entry for a failed authentication.
-    pub(crate) fn of_unknown(peer: Option<SocketAddr>, why: Unknown) -> Entry {
+    pub(crate) fn of_unknown(peer: Option<SocketAddr>, why: AuthFailure) -> Entry {
         Entry { from: peer, outcome: "unauthenticated", why: Some(why.to_string()), ..Entry::default() }
     }
 
@@ -310,12 +310,12 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (path, old) = (folder.path().join("audit.jsonl"), folder.path().join("old"));
         let audit = Audit::open(&path, u64::MAX).unwrap();
-        audit.write(Entry::of_unknown(None, Unknown::Nothing));
+        audit.write(Entry::of_unknown(None, AuthFailure::Nothing));
         // Wait for the write, because queued lines would go to the new file.
         until(|| std::fs::metadata(&path).unwrap().len() > 0);
         std::fs::rename(&path, &old).unwrap();
         audit.reopen();
-        audit.write(Entry::of_unknown(None, Unknown::Nameless));
+        audit.write(Entry::of_unknown(None, AuthFailure::Nameless));
         drop(audit);
         assert_eq!(lines(&old)[0]["why"], "neither a token nor a certificate");
         assert_eq!(lines(&path)[0]["outcome"], "unauthenticated");

@@ -53,7 +53,7 @@ const NEVER: u64 = u64::MAX;
 
 /// Why authentication failed. Only the audit log shows this; clients get one uniform error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Unknown {
+pub(crate) enum AuthFailure {
     /// No credential was presented.
     Nothing,
     /// The token is malformed.
@@ -130,12 +130,12 @@ impl CredentialCache {
     ///
     /// # Errors
     /// Why the token is not valid.
-    pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, Unknown> {
-        let secret: Secret = token.parse().map_err(Unknown::Malformed)?;
+    pub(crate) fn authenticate(&self, token: &str) -> Result<Arc<Principal>, AuthFailure> {
+        let secret: Secret = token.parse().map_err(AuthFailure::Malformed)?;
         let state = self.state();
-        let credential = state.credentials.get(&secret.id()).ok_or(Unknown::NoSuch(secret.id()))?;
+        let credential = state.credentials.get(&secret.id()).ok_or(AuthFailure::NoSuch(secret.id()))?;
         if !secret.is_of(&credential.hash) {
-            return Err(Unknown::WrongSecret(secret.id()));
+            return Err(AuthFailure::WrongSecret(secret.id()));
         }
         self.check(secret.id(), credential, state.now)?;
         Ok(Arc::new(principal(secret.id(), credential)))
@@ -151,39 +151,39 @@ impl CredentialCache {
     ///
     /// # Errors
     /// Why it is no longer valid.
-    pub(crate) fn current(&self, principal: &Principal) -> Result<(), Unknown> {
+    pub(crate) fn current(&self, principal: &Principal) -> Result<(), AuthFailure> {
         let id = match principal.source {
             Source::Token(id) => id,
             Source::Certificate { until } => return self.certified(until),
             Source::Unasked => return Ok(()),
         };
         let state = self.state();
-        let credential = state.credentials.get(&id).ok_or(Unknown::NoSuch(id))?;
+        let credential = state.credentials.get(&id).ok_or(AuthFailure::NoSuch(id))?;
         self.check(id, credential, state.now)?;
         // A credential never changes its principal. If it did, the client would have to
         // authenticate again.
         match self::principal(id, credential) == *principal {
             true => Ok(()),
-            false => Err(Unknown::NoSuch(id)),
+            false => Err(AuthFailure::NoSuch(id)),
         }
     }
 
     /// Checks a certificate's expiry against the last refresh. Registers the expiry, so that the
     /// first refresh after it starts a new generation.
-    fn certified(&self, until: u64) -> Result<(), Unknown> {
+    fn certified(&self, until: u64) -> Result<(), AuthFailure> {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         if state.now > until {
-            return Err(Unknown::CertificateExpired);
+            return Err(AuthFailure::CertificateExpired);
         }
         self.next_end.fetch_min(until, Ordering::AcqRel);
         Ok(())
     }
 
-    fn check(&self, id: CredentialId, credential: &Credential, now: u64) -> Result<(), Unknown> {
+    fn check(&self, id: CredentialId, credential: &Credential, now: u64) -> Result<(), AuthFailure> {
         match credential {
-            it if it.audience != self.audience => Err(Unknown::WrongAudience(id)),
-            it if it.revoked => Err(Unknown::Revoked(id)),
-            it if it.expires.is_some_and(|at| at <= now) => Err(Unknown::Expired(id)),
+            it if it.audience != self.audience => Err(AuthFailure::WrongAudience(id)),
+            it if it.revoked => Err(AuthFailure::Revoked(id)),
+            it if it.expires.is_some_and(|at| at <= now) => Err(AuthFailure::Expired(id)),
             _ => Ok(()),
         }
     }
@@ -210,19 +210,19 @@ fn principal(id: CredentialId, credential: &Credential) -> Principal {
     }
 }
 
-impl fmt::Display for Unknown {
+impl fmt::Display for AuthFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Unknown::Nothing => f.write_str("neither a token nor a certificate"),
-            Unknown::Malformed(why) => write!(f, "{why}"),
-            Unknown::NoSuch(id) => write!(f, "there is no token {id}"),
-            Unknown::WrongSecret(id) => write!(f, "wrong secret for token {id}"),
-            Unknown::WrongAudience(id) => write!(f, "token {id} belongs to another cluster"),
-            Unknown::Revoked(id) => write!(f, "token {id} was revoked"),
-            Unknown::Expired(id) => write!(f, "token {id} has expired"),
-            Unknown::AnotherTag(id) => write!(f, "token {id} is not for the tag of this login"),
-            Unknown::Nameless => f.write_str("the certificate does not name a client of this cluster"),
-            Unknown::CertificateExpired => f.write_str("the certificate has expired"),
+            AuthFailure::Nothing => f.write_str("neither a token nor a certificate"),
+            AuthFailure::Malformed(why) => write!(f, "{why}"),
+            AuthFailure::NoSuch(id) => write!(f, "there is no token {id}"),
+            AuthFailure::WrongSecret(id) => write!(f, "wrong secret for token {id}"),
+            AuthFailure::WrongAudience(id) => write!(f, "token {id} belongs to another cluster"),
+            AuthFailure::Revoked(id) => write!(f, "token {id} was revoked"),
+            AuthFailure::Expired(id) => write!(f, "token {id} has expired"),
+            AuthFailure::AnotherTag(id) => write!(f, "token {id} is not for the tag of this login"),
+            AuthFailure::Nameless => f.write_str("the certificate does not name a client of this cluster"),
+            AuthFailure::CertificateExpired => f.write_str("the certificate has expired"),
         }
     }
 }
@@ -263,15 +263,15 @@ mod tests {
         };
         let expected = Principal::unit("mysql/0", "prod", Source::Token(id));
         assert_eq!(with(good.clone(), 10).as_deref(), Ok(&expected));
-        assert_eq!(with(Credential { revoked: true, ..good.clone() }, 10), Err(Unknown::Revoked(id)));
-        assert_eq!(with(Credential { audience: 8, ..good.clone() }, 10), Err(Unknown::WrongAudience(id)));
-        assert_eq!(with(Credential { expires: Some(10), ..good.clone() }, 10), Err(Unknown::Expired(id)));
+        assert_eq!(with(Credential { revoked: true, ..good.clone() }, 10), Err(AuthFailure::Revoked(id)));
+        assert_eq!(with(Credential { audience: 8, ..good.clone() }, 10), Err(AuthFailure::WrongAudience(id)));
+        assert_eq!(with(Credential { expires: Some(10), ..good.clone() }, 10), Err(AuthFailure::Expired(id)));
         assert!(with(Credential { expires: Some(11), ..good.clone() }, 10).is_ok());
         let other = Credential { hash: Secret::draw().hash(), ..good };
-        assert_eq!(with(other, 10), Err(Unknown::WrongSecret(id)));
+        assert_eq!(with(other, 10), Err(AuthFailure::WrongSecret(id)));
         let stranger = Secret::draw();
-        assert_eq!(cache.authenticate(&stranger.reveal()), Err(Unknown::NoSuch(stranger.id())));
-        assert_eq!(cache.authenticate("x"), Err(Unknown::Malformed(InvalidBearer::Start)));
+        assert_eq!(cache.authenticate(&stranger.reveal()), Err(AuthFailure::NoSuch(stranger.id())));
+        assert_eq!(cache.authenticate("x"), Err(AuthFailure::Malformed(InvalidBearer::Start)));
     }
 
     #[test]
@@ -286,12 +286,12 @@ mod tests {
         assert_eq!((cache.generation(), cache.current(&principal)), (before, Ok(())));
         cache.refresh(&settings, 0, 100);
         assert!(cache.generation() > before, "expiry starts a new generation");
-        assert_eq!(cache.current(&principal), Err(Unknown::Expired(id)));
+        assert_eq!(cache.current(&principal), Err(AuthFailure::Expired(id)));
         let revoked = holding(id, Credential { revoked: true, expires: None, ..good });
         cache.refresh(&revoked, 0, 101);
-        assert_eq!(cache.current(&principal), Err(Unknown::Revoked(id)));
+        assert_eq!(cache.current(&principal), Err(AuthFailure::Revoked(id)));
         cache.refresh(&Arc::default(), 0, 102);
-        assert_eq!(cache.current(&principal), Err(Unknown::NoSuch(id)));
+        assert_eq!(cache.current(&principal), Err(AuthFailure::NoSuch(id)));
         assert_eq!(cache.current(&Principal::anyone()), Ok(()));
     }
 
@@ -302,7 +302,7 @@ mod tests {
         let before = holding(id, good.clone());
         cache.refresh(&holding(id, Credential { revoked: true, ..good }), 8, 10);
         cache.refresh(&before, 7, 11);
-        assert_eq!(cache.authenticate(&secret.reveal()), Err(Unknown::Revoked(id)));
+        assert_eq!(cache.authenticate(&secret.reveal()), Err(AuthFailure::Revoked(id)));
     }
 
     #[test]
@@ -335,10 +335,13 @@ mod tests {
         };
         assert!(!changed_at(20), "it is valid in its last second");
         assert!(changed_at(21));
-        assert_eq!((cache.current(&short), cache.current(&long)), (Err(Unknown::CertificateExpired), Ok(())));
+        assert_eq!(
+            (cache.current(&short), cache.current(&long)),
+            (Err(AuthFailure::CertificateExpired), Ok(()))
+        );
         assert!(!changed_at(22) && !changed_at(30));
         assert!(changed_at(31), "the later expiry is still registered");
-        assert_eq!(cache.current(&long), Err(Unknown::CertificateExpired));
+        assert_eq!(cache.current(&long), Err(AuthFailure::CertificateExpired));
         assert!(!changed_at(32), "no certificate is left");
     }
 }

@@ -24,7 +24,7 @@ use axum::response::Response;
 
 use super::RouterState;
 use super::reply::problem;
-use crate::identity::{Caller, LookupRateExceeded, Principal, Unknown};
+use crate::identity::{AuthFailure, Caller, LookupRateExceeded, Principal};
 use crate::service::{Service, lookup_rate_exceeded, unauthenticated};
 use crate::tls::{Name, Role, wall_seconds};
 
@@ -96,8 +96,8 @@ pub(super) async fn authenticate(
             request.extensions_mut().insert(Arc::new(caller));
         }
         Err(AuthError::Unknown(why)) => {
-            let has_expired = matches!(why, Unknown::CertificateExpired);
-            protocols.service.access_control.turned_away(peer, why);
+            let has_expired = matches!(why, AuthFailure::CertificateExpired);
+            protocols.service.access_control.audit_auth_failure(peer, why);
             return if has_expired { expired() } else { refused() };
         }
         Err(AuthError::TooMany(why)) => return problem(lookup_rate_exceeded(&why)),
@@ -130,7 +130,7 @@ pub(super) fn authenticate_locally(service: &Service, request: &Request) -> Opti
 /// Why a request was not authenticated.
 pub(super) enum AuthError {
     /// The credential is missing or invalid.
-    Unknown(Unknown),
+    Unknown(AuthFailure),
     /// The rate limit for looking up unknown tokens is exceeded.
     TooMany(LookupRateExceeded),
     /// The member cannot verify the token yet.
@@ -149,7 +149,7 @@ async fn principal_of(
     match (bearer(headers), presented) {
         (Some(token), _) => by_token(service, &token, peer).await,
         (None, Some(presented)) => by_certificate(service, presented).map_err(AuthError::Unknown),
-        (None, None) => Err(AuthError::Unknown(Unknown::Nothing)),
+        (None, None) => Err(AuthError::Unknown(AuthFailure::Nothing)),
     }
 }
 
@@ -164,14 +164,14 @@ pub(super) async fn by_token(
     peer: Option<SocketAddr>,
 ) -> Result<Arc<Principal>, AuthError> {
     match service.access_control.directory.authenticate(token) {
-        Err(Unknown::NoSuch(_)) => {}
+        Err(AuthFailure::NoSuch(_)) => {}
         result => return result.map_err(AuthError::Unknown),
     }
     service.access_control.check_lookup_rate(peer).map_err(AuthError::TooMany)?;
     let until = Instant::now() + FIRST_TOKEN_WITHIN;
     loop {
         match service.authenticate(token) {
-            Err(Unknown::NoSuch(_)) => {}
+            Err(AuthFailure::NoSuch(_)) => {}
             result => return result.map_err(AuthError::Unknown),
         }
         // Read the flag first: a token installed by now is visible after the barrier.
@@ -188,19 +188,19 @@ pub(super) async fn by_token(
 
 /// The principal of a client certificate. The certificate was verified in the handshake, but may
 /// have expired since.
-fn by_certificate(service: &Service, presented: &ClientCertificate) -> Result<Arc<Principal>, Unknown> {
+fn by_certificate(service: &Service, presented: &ClientCertificate) -> Result<Arc<Principal>, AuthFailure> {
     let until = presented.until;
     if u64::try_from(wall_seconds()).is_ok_and(|now| now > until) {
-        return Err(Unknown::CertificateExpired);
+        return Err(AuthFailure::CertificateExpired);
     }
-    let name = presented.name.as_ref().ok_or(Unknown::Nameless)?;
+    let name = presented.name.as_ref().ok_or(AuthFailure::Nameless)?;
     match &name.role {
-        _ if !service.accepts_certificates_of(name.cluster) => Err(Unknown::Nameless),
+        _ if !service.accepts_certificates_of(name.cluster) => Err(AuthFailure::Nameless),
         Role::Operator(who) => Ok(Arc::new(Principal::certified(lease::Role::Operator, None, who, until))),
         Role::Client { role, namespace, who } => {
             Ok(Arc::new(Principal::certified(*role, namespace.as_deref(), who, until)))
         }
-        Role::Member(_) | Role::ClientCa | Role::PeerCa => Err(Unknown::Nameless),
+        Role::Member(_) | Role::ClientCa | Role::PeerCa => Err(AuthFailure::Nameless),
     }
 }
 

@@ -106,7 +106,7 @@ async fn send(
     sent: Chunk,
 ) -> Result<(), Disconnection> {
     // Checked for each chunk, so that a revoked credential cannot complete a backup.
-    protocols.service.still(caller).map_err(|_| Disconnection)?;
+    protocols.service.reauthenticate(caller).map_err(|_| Disconnection)?;
     let mut stop = protocols.stop.clone();
     tokio::select! {
         sent = pieces.send_timeout(sent, protocols.times.stall_after) => sent.map_err(|_| Disconnection),

@@ -235,7 +235,7 @@ async fn answer_when_due(
     let why = tokio::select! {
         biased;
         done = &mut receiver => return reply(to_reply(done, false)),
-        () = protocols.service.access_control.forgets(caller) => Some(unauthenticated()),
+        () = protocols.service.access_control.credential_ended(caller) => Some(unauthenticated()),
         () = stopped(&mut stop) => Some(stopping()),
         () = tokio::time::sleep(timeout) => None,
     };

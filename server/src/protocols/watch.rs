@@ -144,7 +144,7 @@ impl EventStream {
                         self.watching = None;
                         return Some(error_event(&stopping()));
                     }
-                    () = self.service.access_control.forgets(&self.caller) => {
+                    () = self.service.access_control.credential_ended(&self.caller) => {
                         self.watching = None;
                         return Some(error_event(&unauthenticated()));
                     }

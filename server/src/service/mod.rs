@@ -150,7 +150,7 @@ impl Service {
         let call = rights::narrowed(caller, call);
         let permitted = match rights::operation_of(&call) {
             Some((verb, scope)) => self.permit(caller, verb, scope),
-            None => self.still(caller).map(|()| CallPermit::default()),
+            None => self.reauthenticate(caller).map(|()| CallPermit::default()),
         };
         let responder = match permitted {
             Ok(permit) => AuditedResponder::new(tokens::about(permit, &call), responder),

@@ -96,7 +96,7 @@ impl Watching {
     /// # Errors
     /// The watch has ended.
     pub(crate) fn pull(&self, limit: usize) -> Result<(Vec<api::Event>, bool), Problem> {
-        self.service.still(&self.caller)?;
+        self.service.reauthenticate(&self.caller)?;
         let pulled = self.service.backend.pull(self.ticket, limit);
         let pulled = pulled.map_err(|why| responses::unwatchable(why, rand::random()))?;
         let is_wanted = |event: &&Event| {

@@ -12,7 +12,7 @@ use lease::Role;
 use tokio::sync::{Notify, oneshot};
 
 use super::throttle::{Passed, Turnstile};
-use crate::identity::{Caller, Principal, Scope, Source, Unknown, Verb, authorize};
+use crate::identity::{AuthFailure, Caller, Principal, Scope, Source, Verb, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, asked};
 use crate::protocols::session::{Disconnect, Going, SessionGuard};
@@ -86,14 +86,14 @@ impl apiserver::Service for JujuService {
                     return Ok(self.register(principal));
                 }
                 match principal.source {
-                    Source::Token(id) => Unknown::AnotherTag(id),
-                    Source::Certificate { .. } | Source::Unasked => Unknown::Nameless,
+                    Source::Token(id) => AuthFailure::AnotherTag(id),
+                    Source::Certificate { .. } | Source::Unasked => AuthFailure::Nameless,
                 }
             }
             Err(AuthError::Unknown(cause)) => cause,
             Err(AuthError::TooMany(_) | AuthError::NotYet) => return Err(LoginError::Unavailable),
         };
-        self.service.access_control.turned_away(self.peer, cause);
+        self.service.access_control.audit_auth_failure(self.peer, cause);
         Err(LoginError::Rejected)
     }
 
@@ -161,7 +161,7 @@ impl apiserver::Service for JujuService {
             Change::Pin => Verb::Pin,
             Change::Unpin => Verb::Unpin,
         };
-        self.service.access_control.crowded_out(caller, verb, Scope::Namespace(namespace));
+        self.service.access_control.audit_overload(caller, verb, Scope::Namespace(namespace));
     }
 }
 

@@ -144,8 +144,8 @@ mod tests {
         let turnstile = Turnstile::new(set(0, 10));
         let mut under_way: Vec<Passed> = (0..10).map(|_| turnstile.pass(now, 0).ok().unwrap()).collect();
         assert_eq!(under_way[0].pause, Duration::from_millis(100));
-        let turned_away = Some(TryAgain { pause: Duration::from_secs(5) });
-        assert_eq!(turnstile.pass(now, 0).err(), turned_away);
+        let audit_auth_failure = Some(TryAgain { pause: Duration::from_secs(5) });
+        assert_eq!(turnstile.pass(now, 0).err(), audit_auth_failure);
         under_way.pop();
         assert_eq!(turnstile.pass(now, u32::MAX).ok().unwrap().pause, Duration::from_secs(1));
         assert!(turnstile.pass(now, 0).is_ok(), "the permit was released");

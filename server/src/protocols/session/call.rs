@@ -39,7 +39,7 @@ pub(super) fn begin(
                 begin_wait(outbox, (id, ticket), now, |responder| service.acquire(caller, acquire, responder))
             }
             Err(problem) => {
-                service.not_begun(caller, &Call::Acquire(acquire), &problem);
+                service.audit_rejection(caller, &Call::Acquire(acquire), &problem);
                 Err(problem)
             }
         },
@@ -79,7 +79,7 @@ fn begin_call(
     };
     let due = now + response_timeout(&call);
     let ticket = outbox.begin(id, kind, Some(due));
-    let ticket = ticket.inspect_err(|problem| service.not_begun(caller, &call, problem))?;
+    let ticket = ticket.inspect_err(|problem| service.audit_rejection(caller, &call, problem))?;
     service.submit(caller, call, SessionResponder { outbox: Arc::clone(outbox), id, ticket });
     Ok(Some(due))
 }
