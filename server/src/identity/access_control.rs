@@ -13,7 +13,7 @@ use super::audit_sampler::{AuditSampler, RefusalSummary};
 use super::inflight_quota::{InflightQuotaExceeded, InflightQuotas, InflightSlot};
 use super::quota::Quotas;
 use super::unknown_token_limiter::{LookupRateExceeded, UnknownTokenLimiter};
-use super::{AuthFailure, Caller, CredentialCache, Denial, Principal, Scope, Source, Verb, authorize};
+use super::{AuthFailure, Caller, CredentialCache, Denial, Operation, Principal, Scope, Source, authorize};
 
 /// The access control of one member.
 #[derive(Debug)]
@@ -166,19 +166,24 @@ impl AccessControl {
     ///
     /// # Errors
     /// The operation is not permitted. The denial is audited, or counted if there are too many.
-    pub(crate) fn check(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) -> Result<(), AccessDenied> {
+    pub(crate) fn check(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+        scope: Scope<'_>,
+    ) -> Result<(), AccessDenied> {
         if !self.knows(caller) {
             return Err(AccessDenied::Unknown);
         }
-        if let Err(denied) = authorize(&caller.principal, verb, scope) {
-            self.refuse(caller, verb, scope, "denied");
+        if let Err(denied) = authorize(&caller.principal, operation, scope) {
+            self.refuse(caller, operation, scope, "denied");
             return Err(AccessDenied::Denied(denied));
         }
-        if let (Verb::Claim, Principal { source: Source::Token(id), claims_per_second: Some(rate), .. }) =
-            (verb, &*caller.principal)
+        if let (Operation::Claim, Principal { source: Source::Token(id), claims_per_second: Some(rate), .. }) =
+            (operation, &*caller.principal)
             && let Err(again) = self.quotas.take(*id, *rate, Instant::now())
         {
-            self.refuse(caller, verb, scope, "over quota");
+            self.refuse(caller, operation, scope, "over quota");
             return Err(AccessDenied::RateExceeded(again));
         }
         Ok(())
@@ -191,21 +196,21 @@ impl AccessControl {
     pub(crate) fn acquire_slot(
         &self,
         caller: &Caller,
-        verb: Verb,
+        operation: Operation,
         scope: Scope<'_>,
     ) -> Result<Option<InflightSlot>, AccessDenied> {
         let Some(inflight_quota) = &caller.inflight_quota else { return Ok(None) };
-        inflight_quota.try_acquire(verb).map_err(|exceeded| {
-            self.audit_overload(caller, verb, scope);
+        inflight_quota.try_acquire(operation).map_err(|exceeded| {
+            self.audit_overload(caller, operation, scope);
             AccessDenied::InflightQuotaExceeded(exceeded)
         })
     }
 
     /// Records that a request was rejected as `overloaded`, if the audit log records requests of
     /// this kind.
-    pub(crate) fn audit_overload(&self, caller: &Caller, verb: Verb, scope: Scope<'_>) {
-        if is_audited(verb) {
-            self.refuse(caller, verb, scope, "overloaded");
+    pub(crate) fn audit_overload(&self, caller: &Caller, operation: Operation, scope: Scope<'_>) {
+        if is_audited(operation) {
+            self.refuse(caller, operation, scope, "overloaded");
         }
     }
 
@@ -214,20 +219,20 @@ impl AccessControl {
     pub(crate) fn audit_entry(
         self: &Arc<Self>,
         caller: &Caller,
-        verb: Verb,
+        operation: Operation,
         scope: Scope<'_>,
     ) -> Option<PendingAuditEntry> {
-        let audited = self.audit.is_some() && is_audited(verb);
+        let audited = self.audit.is_some() && is_audited(operation);
         audited.then(|| PendingAuditEntry {
             access_control: Arc::clone(self),
             principal: Arc::clone(&caller.principal),
-            entry: Some(Entry::of(caller, verb, scope)),
+            entry: Some(Entry::of(caller, operation, scope)),
         })
     }
 
-    fn refuse(&self, caller: &Caller, verb: Verb, scope: Scope<'_>, outcome: &'static str) {
+    fn refuse(&self, caller: &Caller, operation: Operation, scope: Scope<'_>, outcome: &'static str) {
         self.write(&caller.principal, (AuditOutcome::Refused(outcome), None), || {
-            Entry::of(caller, verb, scope)
+            Entry::of(caller, operation, scope)
         });
     }
 
@@ -257,8 +262,8 @@ impl Drop for AccessControl {
 }
 
 /// Whether the operation is audited even when it is permitted.
-fn is_audited(verb: Verb) -> bool {
-    verb.changes() && verb != Verb::Extend
+fn is_audited(operation: Operation) -> bool {
+    operation.changes() && operation != Operation::Extend
 }
 
 /// The outcome field of an audit entry.

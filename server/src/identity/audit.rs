@@ -27,7 +27,7 @@ use std::time::Duration;
 use lease::{Role, Shown, Token};
 use serde::Serialize;
 
-use super::{AuthFailure, Caller, Scope, Verb};
+use super::{AuthFailure, Caller, Operation, Scope};
 use crate::join_timeout::ends_within;
 use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
 use crate::tls;
@@ -100,7 +100,7 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// The entry for an operation of a caller.
-    pub(crate) fn of(caller: &Caller, verb: Verb, scope: Scope<'_>) -> Entry {
+    pub(crate) fn of(caller: &Caller, verb: Operation, scope: Scope<'_>) -> Entry {
         let (namespace, name, holder) = match scope {
             Scope::Cluster => (None, None, None),
             Scope::Namespace(namespace) => (namespace, None, None),
@@ -292,7 +292,7 @@ mod tests {
         let forged = "a\n{\"who\":\"root\"}\u{202e}";
         let scope = Scope::Lease { namespace: "n", name: forged, holder: Some("h") };
         let audit = Audit::open(&path, u64::MAX).unwrap();
-        audit.write(Entry::of(&caller, Verb::Claim, scope).with("granted", Some(Token::from_u64(41))));
+        audit.write(Entry::of(&caller, Operation::Claim, scope).with("granted", Some(Token::from_u64(41))));
         drop(audit);
         let [line] = &lines(&path)[..] else { panic!("one line") };
         assert_eq!(line["who"], "anyone");

@@ -34,26 +34,26 @@ use super::Principal;
 use super::principal::is_unit_of;
 use crate::spelling::composed;
 
-macro_rules! verbs {
+macro_rules! operations {
     ($($(#[$doc:meta])* $name:ident = $words:literal;)*) => {
         /// An operation that needs authorization.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Verb { $($(#[$doc])* $name,)* }
+        pub(crate) enum Operation { $($(#[$doc])* $name,)* }
 
-        impl Verb {
+        impl Operation {
             /// All operations, so that tests cannot miss one.
             #[cfg(test)]
-            pub(crate) const ALL: &[Verb] = &[$(Verb::$name,)*];
+            pub(crate) const ALL: &[Operation] = &[$(Operation::$name,)*];
 
             /// The operation's name in error messages and the audit log.
             pub(crate) const fn as_str(self) -> &'static str {
-                match self { $(Verb::$name => $words,)* }
+                match self { $(Operation::$name => $words,)* }
             }
         }
     };
 }
 
-verbs! {
+operations! {
     /// Claim a lease, or queue for it.
     Claim = "claim";
     /// Extend a grant.
@@ -120,15 +120,15 @@ pub(crate) enum Scope<'a> {
 /// A denied operation. It describes only the request and reveals nothing about stored state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Denial {
-    verb: Verb,
+    operation: Operation,
     principal: String,
 }
 
-/// Checks that `principal` may perform `verb` on `scope`.
+/// Checks that `principal` may perform `operation` on `scope`.
 ///
 /// # Errors
 /// The operation is denied.
-pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> Result<(), Denial> {
+pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scope<'_>) -> Result<(), Denial> {
     // Normalize to NFC, because a principal's names are normalized too.
     let spelt = |text: &'_ str| composed(text).into_owned();
     let (namespace, name, holder);
@@ -148,52 +148,56 @@ pub(crate) fn authorize(principal: &Principal, verb: Verb, scope: Scope<'_>) -> 
     let here = is_within(principal, scope);
     let may = match principal.role {
         Role::Unit => {
-            let of_one = is_read(verb) && !matches!(verb, Verb::List | Verb::Count);
-            here && owns(principal, scope) && (is_holders(verb) || of_one)
+            let of_one = is_read(operation) && !matches!(operation, Operation::List | Operation::Count);
+            here && owns(principal, scope) && (is_holders(operation) || of_one)
         }
-        Role::Reader => here && is_read(verb),
+        Role::Reader => here && is_read(operation),
         Role::AppAdmin => {
-            let manages = matches!(verb, Verb::Revoke | Verb::Pin | Verb::Unpin);
+            let manages = matches!(operation, Operation::Revoke | Operation::Pin | Operation::Unpin);
             let may = match scope {
                 Scope::Lease { name, holder, .. } if is_under(&principal.name, name) => {
                     let is_its_units = holder.is_none_or(|holder| is_unit_of(&principal.name, holder));
-                    is_its_units && (manages || is_holders(verb))
+                    is_its_units && (manages || is_holders(operation))
                 }
                 _ => manages,
             };
-            here && (is_read(verb) || may)
+            here && (is_read(operation) || may)
         }
         Role::Auditor => {
-            here && (is_read(verb) || matches!(verb, Verb::Members | Verb::Namespaces | Verb::Tokens))
+            here && (is_read(operation)
+                || matches!(operation, Operation::Members | Operation::Namespaces | Operation::Tokens))
         }
         Role::Operator => here,
-        Role::Backup => here && verb == Verb::Backup,
+        Role::Backup => here && operation == Operation::Backup,
     };
-    match may && fits(verb, scope) {
+    match may && fits(operation, scope) {
         true => Ok(()),
-        false => Err(Denial { verb, principal: principal.to_string() }),
+        false => Err(Denial { operation, principal: principal.to_string() }),
     }
 }
 
 /// Whether this is an operation of a holder.
-fn is_holders(verb: Verb) -> bool {
-    matches!(verb, Verb::Claim | Verb::Extend | Verb::Release | Verb::Transfer)
+fn is_holders(operation: Operation) -> bool {
+    matches!(operation, Operation::Claim | Operation::Extend | Operation::Release | Operation::Transfer)
 }
 
-fn is_read(verb: Verb) -> bool {
-    use Verb::{Check, Count, Get, History, List, Wait, Watch};
-    matches!(verb, Wait | Get | Check | History | Watch | List | Count)
+fn is_read(operation: Operation) -> bool {
+    use Operation::{Check, Count, Get, History, List, Wait, Watch};
+    matches!(operation, Wait | Get | Check | History | Watch | List | Count)
 }
 
-fn is_of_the_cluster(verb: Verb) -> bool {
-    use Verb::{Backup, ChangeMembers, ChangeNamespaces, ChangeTokens, Members, Namespaces, Tokens};
-    matches!(verb, Members | ChangeMembers | Backup | Namespaces | ChangeNamespaces | Tokens | ChangeTokens)
+fn is_of_the_cluster(operation: Operation) -> bool {
+    use Operation::{Backup, ChangeMembers, ChangeNamespaces, ChangeTokens, Members, Namespaces, Tokens};
+    matches!(
+        operation,
+        Members | ChangeMembers | Backup | Namespaces | ChangeNamespaces | Tokens | ChangeTokens
+    )
 }
 
 /// Cluster operations need the cluster scope, and other operations must not have it. A mismatch is
 /// a bug in the caller and fails closed.
-fn fits(verb: Verb, scope: Scope<'_>) -> bool {
-    is_of_the_cluster(verb) == (scope == Scope::Cluster)
+fn fits(operation: Operation, scope: Scope<'_>) -> bool {
+    is_of_the_cluster(operation) == (scope == Scope::Cluster)
 }
 
 /// Whether the scope lies in the principal's namespace.
@@ -218,14 +222,14 @@ fn is_under(own: &str, name: &str) -> bool {
     name.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-impl Verb {
+impl Operation {
     /// Whether the operation counts as a change for auditing.
     pub(crate) fn changes(self) -> bool {
-        !is_read(self) && !matches!(self, Verb::Members | Verb::Namespaces | Verb::Tokens)
+        !is_read(self) && !matches!(self, Operation::Members | Operation::Namespaces | Operation::Tokens)
     }
 }
 
-impl fmt::Display for Verb {
+impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -237,7 +241,7 @@ impl fmt::Display for Denial {
             f,
             "{} may not {} that: ask an operator for a token with this permission (`tenure token \
              create`)",
-            self.principal, self.verb
+            self.principal, self.operation
         )
     }
 }
@@ -316,21 +320,26 @@ mod tests {
         ChangesCluster,
     }
 
-    fn column(verb: Verb) -> Column {
-        match verb {
-            Verb::Claim | Verb::Extend | Verb::Release | Verb::Transfer => Column::Holders,
-            Verb::Wait | Verb::Get | Verb::Check | Verb::Watch | Verb::History => Column::SeesOne,
-            Verb::List | Verb::Count => Column::SeesMany,
-            Verb::Revoke | Verb::Pin | Verb::Unpin => Column::Manages,
-            Verb::Members | Verb::Namespaces | Verb::Tokens => Column::SeesCluster,
-            Verb::ChangeMembers | Verb::Backup | Verb::ChangeNamespaces | Verb::ChangeTokens => {
-                Column::ChangesCluster
+    fn column(operation: Operation) -> Column {
+        match operation {
+            Operation::Claim | Operation::Extend | Operation::Release | Operation::Transfer => {
+                Column::Holders
             }
+            Operation::Wait | Operation::Get | Operation::Check | Operation::Watch | Operation::History => {
+                Column::SeesOne
+            }
+            Operation::List | Operation::Count => Column::SeesMany,
+            Operation::Revoke | Operation::Pin | Operation::Unpin => Column::Manages,
+            Operation::Members | Operation::Namespaces | Operation::Tokens => Column::SeesCluster,
+            Operation::ChangeMembers
+            | Operation::Backup
+            | Operation::ChangeNamespaces
+            | Operation::ChangeTokens => Column::ChangesCluster,
         }
     }
 
     /// An independent implementation of the table.
-    fn expected(role: Role, scoped: bool, verb: Verb, scope: Scope<'_>) -> bool {
+    fn expected(role: Role, scoped: bool, operation: Operation, scope: Scope<'_>) -> bool {
         use Column::*;
         let (of_cluster, mine, mysqls, held_by) = match scope {
             Scope::Cluster => (true, false, false, None),
@@ -344,14 +353,14 @@ mod tests {
         let its_units = mysqls && matches!(held_by, None | Some("mysql/0" | "mysql/1" | "mysql/10"));
         let inside = !of_cluster && (mine || !scoped);
         let whole = of_cluster && !scoped;
-        match (role, column(verb)) {
+        match (role, column(operation)) {
             (Role::Unit, Holders | SeesOne) => own,
             (Role::AppAdmin, Holders) => its_units,
             (Role::AppAdmin, Manages) => inside && (!mysqls || its_units),
             (Role::Operator, Holders | Manages) => inside,
             (Role::Reader | Role::AppAdmin | Role::Auditor | Role::Operator, SeesOne | SeesMany) => inside,
             (Role::Auditor, SeesCluster) | (Role::Operator, SeesCluster | ChangesCluster) => whole,
-            (Role::Backup, ChangesCluster) => whole && verb == Verb::Backup,
+            (Role::Backup, ChangesCluster) => whole && operation == Operation::Backup,
             (Role::Backup, _) => false,
             (Role::Unit, SeesMany | Manages)
             | (Role::Reader | Role::Auditor, Holders)
@@ -370,11 +379,11 @@ mod tests {
                     continue;
                 }
                 let principal = who(role, namespace);
-                for &verb in Verb::ALL {
+                for &operation in Operation::ALL {
                     for scope in scopes() {
-                        let may = authorize(&principal, verb, scope).is_ok();
-                        let should = expected(role, namespace.is_some(), verb, scope);
-                        assert_eq!(may, should, "{principal}: {verb} {scope:?}");
+                        let may = authorize(&principal, operation, scope).is_ok();
+                        let should = expected(role, namespace.is_some(), operation, scope);
+                        assert_eq!(may, should, "{principal}: {operation} {scope:?}");
                         if may { allowed += 1 } else { denied += 1 }
                     }
                 }
@@ -390,9 +399,9 @@ mod tests {
             [("\u{e4}", "b\u{fc}ro", "b\u{fc}ro/0"), ("a\u{308}", "bu\u{308}ro", "bu\u{308}ro/0")]
         {
             let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-            assert_eq!(authorize(&unit, Verb::Claim, scope), Ok(()));
+            assert_eq!(authorize(&unit, Operation::Claim, scope), Ok(()));
             let scope = Scope::Lease { namespace, name, holder: Some("buro/0") };
-            assert!(authorize(&unit, Verb::Claim, scope).is_err());
+            assert!(authorize(&unit, Operation::Claim, scope).is_err());
         }
     }
 
@@ -400,7 +409,7 @@ mod tests {
     fn denial_reveals_nothing_about_the_lease() {
         let unit = who(Role::Unit, Some("mine"));
         let scope = Scope::Lease { namespace: "mine", name: "redis", holder: None };
-        let denied = authorize(&unit, Verb::Get, scope).unwrap_err().to_string();
+        let denied = authorize(&unit, Operation::Get, scope).unwrap_err().to_string();
         assert!(denied.starts_with("unit \"mysql/0\" of namespace \"mine\" may not get that"), "{denied}");
     }
 

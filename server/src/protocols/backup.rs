@@ -28,7 +28,7 @@ use super::authentication::RequestContext;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::admission::Permit;
-use crate::identity::{AuditOutcome, Caller, Scope, Verb};
+use crate::identity::{AuditOutcome, Caller, Operation, Scope};
 use crate::service::unanswered;
 
 /// Timeout for the read barrier, slightly longer than the barrier's own deadline.
@@ -54,7 +54,7 @@ enum Chunk {
     )
 )]
 pub(super) async fn backup(State(protocols): State<RouterState>, context: RequestContext) -> Response {
-    let permit = match protocols.service.permit(&context.caller, Verb::Backup, Scope::Cluster) {
+    let permit = match protocols.service.permit(&context.caller, Operation::Backup, Scope::Cluster) {
         Ok(permit) => permit,
         Err(error) => return problem(error),
     };

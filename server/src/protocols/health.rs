@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 
 use super::RouterState;
 use super::authentication::authenticate_locally;
-use crate::identity::{Scope, Verb, authorize};
+use crate::identity::{Operation, Scope, authorize};
 
 /// The process is alive.
 #[derive(Serialize, ToSchema)]
@@ -85,7 +85,7 @@ pub(super) async fn readyz(State(protocols): State<RouterState>, request: Reques
         }
         (None, None) => Json(Ready { ready: true, ..Ready::default() }).into_response(),
         (None, Some(caller)) => {
-            let may_count = authorize(&caller, Verb::Count, Scope::Namespace(None)).is_ok();
+            let may_count = authorize(&caller, Operation::Count, Scope::Namespace(None)).is_ok();
             Json(Ready {
                 ready: true,
                 member: Some(status.member.to_string()),

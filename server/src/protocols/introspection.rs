@@ -21,7 +21,7 @@ use super::RouterState;
 use super::authentication::RequestContext;
 use super::http::asked;
 use super::reply::problem;
-use crate::identity::{Scope, Verb};
+use crate::identity::{Operation, Scope};
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const NUMBERS: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
@@ -40,7 +40,7 @@ const REVOKED_WITHIN_MS: u64 = 15_000;
     )
 )]
 pub(super) async fn depengine(State(protocols): State<RouterState>, context: RequestContext) -> Response {
-    if let Err(error) = context.service.permit(&context.caller, Verb::Members, Scope::Cluster) {
+    if let Err(error) = context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
         return problem(error);
     }
     let api_server = protocols.juju.as_ref().map(|shared| shared.report()).unwrap_or_default();
@@ -58,7 +58,7 @@ pub(super) async fn depengine(State(protocols): State<RouterState>, context: Req
     )
 )]
 pub(super) async fn metrics(State(protocols): State<RouterState>, context: RequestContext) -> Response {
-    if let Err(error) = context.service.permit(&context.caller, Verb::Members, Scope::Cluster) {
+    if let Err(error) = context.service.permit(&context.caller, Operation::Members, Scope::Cluster) {
         return problem(error);
     }
     let logins = protocols.juju.as_ref().map(|shared| shared.logins());
@@ -81,7 +81,7 @@ pub(super) async fn metrics(State(protocols): State<RouterState>, context: Reque
     )
 )]
 pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
-    if let Err(error) = context.service.permit(&context.caller, Verb::List, Scope::Namespace(None)) {
+    if let Err(error) = context.service.permit(&context.caller, Operation::List, Scope::Namespace(None)) {
         return problem(error);
     }
     let wanted = match wanted(&uri) {
@@ -202,7 +202,7 @@ async fn take_away(context: &RequestContext, lease: &RevokeForm) -> Result<bool,
     let (namespace, name) = (lease.namespace.of_model(&lease.model), lease.name.clone());
     // Authorize first, so that an unauthorized caller cannot learn whether the lease is held.
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
-    context.service.permit(&context.caller, Verb::Revoke, scope)?;
+    context.service.permit(&context.caller, Operation::Revoke, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };
     let held = match asked(&context.service, &context.caller, Call::Get(get)).await {
         Reply::Lease(found) => found.held,

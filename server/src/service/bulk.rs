@@ -28,7 +28,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     {
         // One audit entry covers all steps.
         if let Some(audit_entry) =
-            service.access_control.audit_entry(caller, identity::Verb::Claim, Scope::Namespace(None))
+            service.access_control.audit_entry(caller, identity::Operation::Claim, Scope::Namespace(None))
         {
             let audit_entry = audit_entry.about(format_args!("a bulk call of {} claims", steps.len()));
             audit_entry.outcome(AuditOutcome::Refused(Code::Overloaded.as_str()), None);
@@ -42,8 +42,8 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     let mut proposals = Vec::with_capacity(steps.len());
     for (index, step) in steps.into_iter().enumerate() {
         let responder = StepResponder { collector: Arc::clone(&collector), index };
-        let (verb, scope) = rights::operation_of_step(&step);
-        let responder = match service.permit(caller, verb, scope) {
+        let (operation, scope) = rights::operation_of_step(&step);
+        let responder = match service.permit(caller, operation, scope) {
             Ok(permit) => AuditedResponder::new(permit, responder),
             Err(problem) => {
                 responder.reject(problem);

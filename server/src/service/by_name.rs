@@ -14,7 +14,7 @@ use api::{Call, Claim, Extend};
 use lease::{Holder, LeaseView};
 
 use super::{Service, parse};
-use crate::identity::{Caller, Scope, Verb, authorize};
+use crate::identity::{Caller, Operation, Scope, authorize};
 use crate::spelling::is_same;
 
 /// The instance of all holders that are identified by name. Other instances are random 64-bit
@@ -57,7 +57,7 @@ impl Service {
     fn own_grant(&self, caller: &Caller, claim: &ByName) -> Option<OwnGrant> {
         let ByName { namespace, name, holder, .. } = claim;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-        authorize(&caller.principal, Verb::Claim, scope).ok()?;
+        authorize(&caller.principal, Operation::Claim, scope).ok()?;
         let key = parse::key(namespace, name).ok()?;
         let holder = parse::holder(holder).ok()?;
         let mut seen = None;

@@ -34,7 +34,7 @@ impl Service {
 
 fn may_see(caller: &Caller, grant: GrantOf<'_>) -> bool {
     let scope = Scope::Lease { namespace: grant.namespace.as_str(), name: grant.name, holder: None };
-    authorize(&caller.principal, identity::Verb::Check, scope).is_ok()
+    authorize(&caller.principal, identity::Operation::Check, scope).is_ok()
 }
 
 /// The current grant of `key` if it has this token, or the reason why it does not.

@@ -149,7 +149,7 @@ impl Service {
         }
         let call = rights::narrowed(caller, call);
         let permitted = match rights::operation_of(&call) {
-            Some((verb, scope)) => self.permit(caller, verb, scope),
+            Some((operation, scope)) => self.permit(caller, operation, scope),
             None => self.reauthenticate(caller).map(|()| CallPermit::default()),
         };
         let responder = match permitted {

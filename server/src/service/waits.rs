@@ -44,7 +44,7 @@ impl Service {
             return Err(stopping());
         }
         let scope = Scope::Lease { namespace: &wait.namespace, name: &wait.name, holder: None };
-        self.permit(caller, identity::Verb::Wait, scope)?;
+        self.permit(caller, identity::Operation::Wait, scope)?;
         let key = parse::key(&wait.namespace, &wait.name)?;
         let timeout = parse::timeout(wait.timeout_ms)?;
         let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
@@ -71,7 +71,7 @@ impl Service {
         }
         let api::Acquire { namespace, name, holder, .. } = &acquire;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
-        let permit = self.permit(caller, identity::Verb::Claim, scope)?;
+        let permit = self.permit(caller, identity::Operation::Claim, scope)?;
         let prepared = parse::timeout(acquire.timeout_ms)
             .and_then(|timeout| prepare::acquire(acquire).map(|prepared| (timeout, prepared)));
         let (timeout, (request, claim)) = match prepared {

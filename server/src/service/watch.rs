@@ -37,7 +37,7 @@ impl Service {
         }
         self.permit(
             caller,
-            identity::Verb::Watch,
+            identity::Operation::Watch,
             rights::one_or_all(&watch.namespace, watch.name.as_deref()),
         )?;
         let (watched, only) = self.widened(prepare::watched(watch)?);

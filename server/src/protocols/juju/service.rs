@@ -12,7 +12,7 @@ use lease::Role;
 use tokio::sync::{Notify, oneshot};
 
 use super::throttle::{Passed, Turnstile};
-use crate::identity::{AuthFailure, Caller, Principal, Scope, Source, Verb, authorize};
+use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, asked};
 use crate::protocols::session::{Disconnect, Going, SessionGuard};
@@ -105,11 +105,11 @@ impl apiserver::Service for JujuService {
 
     fn may_claim(&self, caller: &Arc<Caller>, namespace: &str, names: [&str; 2], holder: &str) -> bool {
         let scopes = names.map(|name| Scope::Lease { namespace, name, holder: Some(holder) });
-        if scopes.iter().any(|scope| authorize(&caller.principal, Verb::Claim, *scope).is_ok()) {
+        if scopes.iter().any(|scope| authorize(&caller.principal, Operation::Claim, *scope).is_ok()) {
             return true;
         }
         // Unlike `authorize`, this writes the denial to the audit log.
-        let denied = self.service.access_control.check(caller, Verb::Claim, scopes[0]);
+        let denied = self.service.access_control.check(caller, Operation::Claim, scopes[0]);
         debug_assert!(denied.is_err(), "both checks must agree");
         false
     }
@@ -156,12 +156,12 @@ impl apiserver::Service for JujuService {
     }
 
     fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {
-        let verb = match change {
-            Change::Claim => Verb::Claim,
-            Change::Pin => Verb::Pin,
-            Change::Unpin => Verb::Unpin,
+        let operation = match change {
+            Change::Claim => Operation::Claim,
+            Change::Pin => Operation::Pin,
+            Change::Unpin => Operation::Unpin,
         };
-        self.service.access_control.audit_overload(caller, verb, Scope::Namespace(namespace));
+        self.service.access_control.audit_overload(caller, operation, Scope::Namespace(namespace));
     }
 }
 
