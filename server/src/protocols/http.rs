@@ -25,7 +25,7 @@ use super::listen::stopped;
 use super::reply::{problem, problem_as, reply};
 use crate::identity::Caller;
 use crate::service::{
-    Done, Service, TURN_SLACK, Waiting, bounds, response_timeout, stopping, unanswered, unauthenticated,
+    Done, PendingWait, Service, TURN_SLACK, bounds, response_timeout, stopping, unanswered, unauthenticated,
 };
 
 /// Claim a free lease. If this holder and instance already hold it, extend it.
@@ -219,7 +219,7 @@ pub(super) async fn acquire(
 async fn answer_when_due(
     protocols: RouterState,
     caller: &Caller,
-    begin: impl FnOnce(oneshot::Sender<Done>) -> Result<(Waiting, Option<Duration>), Problem>,
+    begin: impl FnOnce(oneshot::Sender<Done>) -> Result<(PendingWait, Option<Duration>), Problem>,
 ) -> Response {
     let (sender, receiver) = oneshot::channel();
     let (waiting, timeout) = match begin(sender) {
@@ -257,7 +257,7 @@ async fn answer_when_due(
 }
 
 /// Cancels a wait or an acquire when the future that awaits it is dropped.
-pub(super) struct CancelGuard(pub(super) Waiting);
+pub(super) struct CancelGuard(pub(super) PendingWait);
 
 impl Drop for CancelGuard {
     fn drop(&mut self) {
@@ -429,11 +429,11 @@ pub(super) async fn answer_query<T: DeserializeOwned>(
 }
 
 pub(super) async fn answer(context: &RequestContext, call: Call) -> Response {
-    reply(asked(&context.service, &context.caller, call).await)
+    reply(execute(&context.service, &context.caller, call).await)
 }
 
 /// Submits a call and waits for its reply, at most until its deadline.
-pub(super) async fn asked(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
+pub(super) async fn execute(service: &Service, caller: &Arc<Caller>, call: Call) -> Reply {
     let (response_timeout, is_command) = (response_timeout(&call), call.has_effect());
     let (sender, receiver) = oneshot::channel();
     service.submit(caller, call, sender);

@@ -19,7 +19,7 @@ use lease::LEASES_APPS_MAX;
 
 use super::RouterState;
 use super::authentication::RequestContext;
-use super::http::asked;
+use super::http::execute;
 use super::reply::problem;
 use crate::identity::{Operation, Scope};
 
@@ -204,7 +204,7 @@ async fn take_away(context: &RequestContext, lease: &RevokeForm) -> Result<bool,
     let scope = Scope::Lease { namespace: &namespace, name: &name, holder: None };
     context.service.permit(&context.caller, Operation::Revoke, scope)?;
     let get = Get { namespace: namespace.clone(), name: name.clone(), stale: false };
-    let held = match asked(&context.service, &context.caller, Call::Get(get)).await {
+    let held = match execute(&context.service, &context.caller, Call::Get(get)).await {
         Reply::Lease(found) => found.held,
         Reply::Error(error) => return Err(error),
         _ => None,
@@ -219,7 +219,7 @@ async fn take_away(context: &RequestContext, lease: &RevokeForm) -> Result<bool,
         deadline_ms: Some(REVOKED_WITHIN_MS),
         ..api::Revoke::default()
     };
-    match asked(&context.service, &context.caller, Call::Revoke(revoke)).await {
+    match execute(&context.service, &context.caller, Call::Revoke(revoke)).await {
         Reply::Error(error) if error.code == Code::Lost => Ok(false),
         Reply::Error(error) => Err(error),
         _ => Ok(true),

@@ -31,7 +31,7 @@ use super::http::read_query;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::identity::Caller;
-use crate::service::{Done, Service, Watching, stopping, unanswered, unauthenticated};
+use crate::service::{Done, Service, WatchHandle, stopping, unanswered, unauthenticated};
 
 /// Events pulled at a time.
 const PULL: usize = 256;
@@ -119,7 +119,7 @@ async fn begin(
 /// The state of an event stream, including the events that are pulled but not yet sent.
 struct EventStream {
     /// `None` after the watch has ended.
-    watching: Option<Watching>,
+    watching: Option<WatchHandle>,
     service: Arc<Service>,
     caller: Arc<Caller>,
     woken: Arc<Notify>,

@@ -23,7 +23,7 @@ pub(crate) const BY_NAME: u64 = api::JUJU_INSTANCE;
 
 /// A claim without an instance or seq.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ByName {
+pub(crate) struct NamedClaim {
     /// The lease's namespace.
     pub(crate) namespace: String,
     /// The lease's name.
@@ -37,7 +37,7 @@ pub(crate) struct ByName {
 impl Service {
     /// Translates the claim into a claim or extend call, based on local state. The caller must
     /// submit it.
-    pub(crate) fn by_name(&self, caller: &Caller, claim: &ByName) -> Call {
+    pub(crate) fn by_name(&self, caller: &Caller, claim: &NamedClaim) -> Call {
         match self.own_grant(caller, claim) {
             Some(OwnGrant::Held { token }) => Call::Extend(Extend {
                 namespace: claim.namespace.clone(),
@@ -54,8 +54,8 @@ impl Service {
 
     /// The holder's grant in the local table. Reads nothing for an unauthorized caller, so that its
     /// denial does not depend on the lease.
-    fn own_grant(&self, caller: &Caller, claim: &ByName) -> Option<OwnGrant> {
-        let ByName { namespace, name, holder, .. } = claim;
+    fn own_grant(&self, caller: &Caller, claim: &NamedClaim) -> Option<OwnGrant> {
+        let NamedClaim { namespace, name, holder, .. } = claim;
         let scope = Scope::Lease { namespace, name, holder: Some(holder) };
         authorize(&caller.principal, Operation::Claim, scope).ok()?;
         let key = parse::key(namespace, name).ok()?;
@@ -68,7 +68,7 @@ impl Service {
     }
 }
 
-impl ByName {
+impl NamedClaim {
     fn with_seq(&self, seq: u64) -> Claim {
         Claim {
             namespace: self.namespace.clone(),
@@ -141,8 +141,8 @@ mod tests {
         }
     }
 
-    fn claim(holder: &str) -> ByName {
-        ByName { namespace: "n".into(), name: "mysql".into(), holder: holder.into(), ttl_ms: 5_000 }
+    fn claim(holder: &str) -> NamedClaim {
+        NamedClaim { namespace: "n".into(), name: "mysql".into(), holder: holder.into(), ttl_ms: 5_000 }
     }
 
     fn seq(call: &Call) -> Option<u64> {

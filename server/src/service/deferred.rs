@@ -108,7 +108,7 @@ impl Service {
     pub(super) fn acquire_for(&self, mut claim: Claim, reply: ReplyFn<Answer>) -> Registration {
         let is_plain = |text: &str| self.legacy_keys.is_plain(text);
         if !(is_plain(claim.key.namespace.as_str()) && is_plain(claim.key.name.as_str())) {
-            self.look_whether_level();
+            self.load_legacy_keys();
             if !self.legacy_keys.is_loaded() {
                 // The legacy keys are not loaded yet, and one may be held. Nothing was done, so the
                 // client can retry.

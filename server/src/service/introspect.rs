@@ -55,7 +55,7 @@ impl Service {
     /// Records leadership changes, and refreshes the cache of names stored in older spellings.
     /// Called periodically.
     pub(crate) fn look_at_lead(&self, status: &Status) {
-        self.look_whether_level();
+        self.load_legacy_keys();
         self.copy_namespaces();
         self.workers.look(status.leads);
     }

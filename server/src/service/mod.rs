@@ -59,7 +59,7 @@ use api::{Call, Code, Problem, Welcome};
 use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
-pub(crate) use by_name::ByName;
+pub(crate) use by_name::NamedClaim;
 pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
 pub(crate) use lease::Quoted as Echo; // TEMP-ALIAS
 use legacy_keys::LegacyKeys;
@@ -70,8 +70,8 @@ pub(crate) use responder::Responder;
 pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
 pub(crate) use time::retry_after_ms;
 pub(crate) use tokens::Wanted;
-pub(crate) use waits::Waiting;
-pub(crate) use watch::Watching;
+pub(crate) use waits::PendingWait;
+pub(crate) use watch::WatchHandle;
 
 use crate::admission::Gate;
 use crate::identity::{AccessControl, CallPermit, Caller};

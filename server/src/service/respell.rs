@@ -105,7 +105,7 @@ impl Service {
     }
 
     /// Loads the legacy keys after a read barrier, unless they are already loaded.
-    pub(super) fn look_whether_level(&self) {
+    pub(super) fn load_legacy_keys(&self) {
         if self.legacy_keys.is_loaded() || !self.status().serving {
             return;
         }

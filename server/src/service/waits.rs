@@ -13,7 +13,7 @@ use super::{Done, Responder, Service, parse, prepare, stopping, timeouts};
 use crate::identity::{self, Caller, Scope};
 
 /// A handle to a pending wait or acquire.
-pub(crate) struct Waiting {
+pub(crate) struct PendingWait {
     service: Arc<Service>,
     registration: Registration,
     key: Key,
@@ -39,7 +39,7 @@ impl Service {
         caller: &Caller,
         wait: &api::Wait,
         responder: impl Responder,
-    ) -> Result<(Waiting, Option<Duration>), Problem> {
+    ) -> Result<(PendingWait, Option<Duration>), Problem> {
         if self.is_stopping() {
             return Err(stopping());
         }
@@ -51,7 +51,7 @@ impl Service {
         let after = wait.after.map(Revision);
         let registration = self.wait_for(key.clone(), after, reply);
         Ok((
-            Waiting { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
+            PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Wait { after } },
             timeout,
         ))
     }
@@ -65,7 +65,7 @@ impl Service {
         caller: &Caller,
         acquire: api::Acquire,
         responder: impl Responder,
-    ) -> Result<(Waiting, Option<Duration>), Problem> {
+    ) -> Result<(PendingWait, Option<Duration>), Problem> {
         if self.is_stopping() {
             return Err(stopping());
         }
@@ -89,7 +89,7 @@ impl Service {
             (answer, _) => responder.respond(Done::Answered { request, answer }),
         };
         let registration = self.acquire_for(claim, Box::new(reply));
-        Ok((Waiting { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))
+        Ok((PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))
     }
 
     fn look(
@@ -103,7 +103,7 @@ impl Service {
     }
 }
 
-impl Waiting {
+impl PendingWait {
     /// Cancels the call. An acquire loses its queue position, and its responder still gets a
     /// result.
     pub(crate) fn cancel(&self) {

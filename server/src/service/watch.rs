@@ -11,7 +11,7 @@ use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
 /// A handle to a watch. Dropping it ends the watch.
-pub(crate) struct Watching {
+pub(crate) struct WatchHandle {
     service: Arc<Service>,
     caller: Arc<Caller>,
     ticket: Ticket,
@@ -31,7 +31,7 @@ impl Service {
         watch: &api::Watch,
         wake: replica::Wake,
         responder: impl Responder,
-    ) -> Result<Watching, Problem> {
+    ) -> Result<WatchHandle, Problem> {
         if self.is_stopping() {
             return Err(stopping());
         }
@@ -43,7 +43,7 @@ impl Service {
         let (watched, only) = self.widened(prepare::watched(watch)?);
         let reply = Box::new(move |begun| responder.respond(Done::Watching(begun)));
         let ticket = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
-        Ok(Watching { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
+        Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
     }
 
     /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.
@@ -90,7 +90,7 @@ fn is_of(watched: &Watched, key: &Key) -> bool {
     }
 }
 
-impl Watching {
+impl WatchHandle {
     /// Returns up to `limit` events, and whether more are ready.
     ///
     /// # Errors
@@ -107,7 +107,7 @@ impl Watching {
     }
 }
 
-impl Drop for Watching {
+impl Drop for WatchHandle {
     fn drop(&mut self) {
         self.service.backend.unwatch(self.ticket);
     }

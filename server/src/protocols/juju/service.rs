@@ -14,10 +14,10 @@ use tokio::sync::{Notify, oneshot};
 use super::throttle::{Passed, Turnstile};
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
-use crate::protocols::http::{CancelGuard, asked};
+use crate::protocols::http::{CancelGuard, execute};
 use crate::protocols::session::{Disconnect, Going, SessionGuard};
 use crate::protocols::{Registry, RouterState};
-use crate::service::{ByName, Service, stopping, unanswered};
+use crate::service::{NamedClaim, Service, stopping, unanswered};
 
 /// Attempts per claim. A claim is retried if it was based on stale local state.
 const TRIES: usize = 3;
@@ -122,7 +122,7 @@ impl apiserver::Service for JujuService {
         holder: &str,
         ttl_ms: u64,
     ) -> Result<(), Problem> {
-        let claim = ByName { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
+        let claim = NamedClaim { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
         for attempt in 0..TRIES {
             // The change that overtook the previous attempt is visible only after a read barrier.
             if attempt > 0 && self.service.barrier().await.is_err() {
@@ -152,7 +152,7 @@ impl apiserver::Service for JujuService {
     }
 
     fn call(&self, caller: &Arc<Caller>, call: Call) -> impl Future<Output = Reply> + Send {
-        asked(&self.service, caller, call)
+        execute(&self.service, caller, call)
     }
 
     fn audit_overload(&self, caller: &Arc<Caller>, change: Change, namespace: Option<&str>) {

@@ -8,7 +8,7 @@ use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, St
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
 use crate::protocols::json;
-use crate::service::{Done, Responder, Service, Waiting, response_timeout};
+use crate::service::{Done, PendingWait, Responder, Service, response_timeout};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
@@ -94,7 +94,7 @@ fn begin_wait(
     outbox: &Arc<Outbox>,
     (id, ticket): (u64, u64),
     now: Instant,
-    begin: impl FnOnce(SessionResponder) -> Result<(Waiting, Option<Duration>), Problem>,
+    begin: impl FnOnce(SessionResponder) -> Result<(PendingWait, Option<Duration>), Problem>,
 ) -> Result<Option<Instant>, Problem> {
     match begin(SessionResponder { outbox: Arc::clone(outbox), id, ticket }) {
         Ok((waiting, timeout)) => {

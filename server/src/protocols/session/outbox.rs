@@ -22,7 +22,7 @@ use lease::{
     SESSION_CALLS_MAX, SESSION_READS_MAX, SESSION_STEPS_MAX, SESSION_WAITS_MAX, SESSION_WATCHES_MAX, Ttl,
 };
 
-use crate::service::{Done, TURN_SLACK, Waiting, Watching, retry_after_ms};
+use crate::service::{Done, PendingWait, TURN_SLACK, WatchHandle, retry_after_ms};
 
 /// Capacity that an empty queue may keep, so that a burst does not leave a session large.
 const KEPT_CAPACITY: usize = 16;
@@ -67,7 +67,7 @@ struct Inner {
 }
 
 struct Watch {
-    watching: Arc<Watching>,
+    watching: Arc<WatchHandle>,
     is_ready: bool,
 }
 
@@ -87,7 +87,7 @@ enum CallKind {
 
 enum CallState {
     Call { kind: CallKind, steps: u32 },
-    Wait(Option<Box<Waiting>>),
+    Wait(Option<Box<PendingWait>>),
 }
 
 /// The kind of a call, which selects the session quota that it counts against.
@@ -123,7 +123,7 @@ pub(super) enum OverdueState {
     },
     /// A wait or an acquire timed out and must be cancelled. A cancelled acquire still gets a
     /// result.
-    Wait(Box<Waiting>),
+    Wait(Box<PendingWait>),
     /// A cancelled acquire got no result.
     GivenUp,
 }
@@ -175,7 +175,7 @@ impl Outbox {
     }
 
     /// Stores the cancellation handle and deadline of a wait, unless it has already completed.
-    pub(super) fn attach(&self, id: u64, ticket: u64, waiting: Waiting, due: Option<Instant>) {
+    pub(super) fn attach(&self, id: u64, ticket: u64, waiting: PendingWait, due: Option<Instant>) {
         let mut inner = self.inner();
         if let Some(flight) = inner.find(id, ticket).and_then(|at| inner.flights.get_mut(at)) {
             flight.due = due;
@@ -198,7 +198,7 @@ impl Outbox {
     }
 
     /// Removes wait `id`, which then gets no response. Returns `None` if there is no such wait.
-    pub(super) fn cancel(&self, id: u64) -> Option<Option<Box<Waiting>>> {
+    pub(super) fn cancel(&self, id: u64) -> Option<Option<Box<PendingWait>>> {
         let mut inner = self.inner();
         let at = inner.flights.binary_search_by_key(&id, |flight| flight.id).ok()?;
         match inner.flights.get(at)?.what {
@@ -211,7 +211,7 @@ impl Outbox {
     }
 
     /// Stores the watch of call `id`. It may already have been marked ready.
-    pub(super) fn keep_watch(&self, id: u64, watching: Arc<Watching>) {
+    pub(super) fn keep_watch(&self, id: u64, watching: Arc<WatchHandle>) {
         let mut inner = self.inner();
         let is_ready = inner.ready.contains(&id);
         inner.watches.insert(id, Watch { watching, is_ready });
@@ -233,7 +233,7 @@ impl Outbox {
     }
 
     /// Returns the next watch with events and clears its ready flag.
-    pub(super) fn pop_ready(&self) -> Option<(u64, Arc<Watching>)> {
+    pub(super) fn pop_ready(&self) -> Option<(u64, Arc<WatchHandle>)> {
         let mut inner = self.inner();
         while let Some(id) = inner.ready.pop_front() {
             if let Some(watch) = inner.watches.get_mut(&id) {
@@ -272,7 +272,7 @@ impl Outbox {
 
     /// Returns the handles of all acquires for cancellation. The calls stay registered until `due`,
     /// because a claim may be in flight.
-    pub(super) fn give_up_acquires(&self, due: Instant) -> Vec<Waiting> {
+    pub(super) fn give_up_acquires(&self, due: Instant) -> Vec<PendingWait> {
         let mut inner = self.inner();
         let mut given_up = Vec::new();
         for flight in &mut inner.flights {
@@ -287,7 +287,7 @@ impl Outbox {
     }
 
     /// Removes all waits when the session ends. Cancelled acquires that await their result stay.
-    pub(super) fn cancel_all(&self) -> Vec<(u64, Box<Waiting>)> {
+    pub(super) fn cancel_all(&self) -> Vec<(u64, Box<PendingWait>)> {
         let mut inner = self.inner();
         let mut waits = Vec::new();
         let mut left = VecDeque::new();

@@ -17,7 +17,7 @@ use crate::identity::{Caller, Source};
 use crate::protocols::RouterState;
 use crate::protocols::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
-use crate::service::{Done, Service, TURN_SLACK, Waiting, retry_after_ms, unanswered};
+use crate::service::{Done, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
 const PARTITION_DRAIN: Duration = Duration::from_millis(200);
@@ -149,7 +149,7 @@ impl Session {
         if matches!(resumption, Resumption::Never) {
             // Acquires still get their real result: a claim that may be in flight must not be
             // reported as failed.
-            self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(Waiting::cancel);
+            self.outbox.give_up_acquires(now + TURN_SLACK).iter().for_each(PendingWait::cancel);
             (self.due, self.has_valid_token) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {

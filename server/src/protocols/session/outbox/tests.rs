@@ -129,7 +129,7 @@ fn mute() -> Arc<Service> {
     Arc::new(Service::new(fake, 7, 1))
 }
 
-fn acquire(service: &Arc<Service>) -> Waiting {
+fn acquire(service: &Arc<Service>) -> PendingWait {
     let [namespace, name, holder] = ["default", "a", "h"].map(str::to_owned);
     let acquire = api::Acquire { namespace, name, holder, ..Default::default() };
     service.acquire(&crate::identity::Caller::anyone(), acquire, |_| {}).unwrap().0
