@@ -5,9 +5,10 @@
 //! ```
 //!
 //! A connection keeps its [`Principal`], which is revalidated on every call. This normally compares
-//! one number, the cache's *generation*; [`CredentialCache::current`] runs only after a change. A revoked
-//! or expired token, or an expired certificate, thus stops working within 250 ms of the member
-//! learning of it, even on open connections. [`CredentialCache::changed`] wakes calls that are waiting.
+//! one number, the cache's *generation*; [`CredentialCache::current`] runs only after a change. A
+//! revoked or expired token, or an expired certificate, thus stops working within 250 ms of the
+//! member learning of it, even on open connections. [`CredentialCache::changed`] wakes calls that
+//! are waiting.
 //!
 //! Refreshes can finish out of order. A refresh with an older settings version is ignored, because
 //! it could briefly revive a revoked token.

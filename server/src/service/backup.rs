@@ -28,7 +28,8 @@ impl Service {
         })
     }
 
-    /// A read barrier: waits until the local state includes everything acknowledged before this call.
+    /// A read barrier: waits until the local state includes everything acknowledged before this
+    /// call.
     ///
     /// # Errors
     /// This member cannot serve linearizable reads now.

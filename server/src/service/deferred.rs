@@ -1,5 +1,5 @@
-//! Starts waits and acquires. If the lease may be held under legacy keys ([`super::legacy_keys`]), the
-//! start is deferred until those are free.
+//! Starts waits and acquires. If the lease may be held under legacy keys ([`super::legacy_keys`]),
+//! the start is deferred until those are free.
 //!
 //! ```text
 //! wait(legacy key) ─free─▶ wait(next legacy key) ─free─▶ … ─▶ start under the normalized key

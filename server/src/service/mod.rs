@@ -141,8 +141,8 @@ impl Service {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Starts a call and sends its result to `responder`. Hellos, waits, acquires, watches and cancels
-    /// have their own entry points.
+    /// Starts a call and sends its result to `responder`. Hellos, waits, acquires, watches and
+    /// cancels have their own entry points.
     pub(crate) fn submit(&self, caller: &Arc<Caller>, call: Call, responder: impl Responder) {
         if self.is_stopping() {
             return responder.reject(stopping());

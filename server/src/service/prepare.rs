@@ -39,8 +39,8 @@ impl Draft {
         Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
     }
 
-    /// Completes the proposal. If `only_holder` is set, the leader refuses the command for a grant of
-    /// any other holder.
+    /// Completes the proposal. If `only_holder` is set, the leader refuses the command for a grant
+    /// of any other holder.
     pub(super) fn into_proposal(
         self,
         caller: &Caller,

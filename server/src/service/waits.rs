@@ -29,8 +29,8 @@ enum WaitKind {
 }
 
 impl Service {
-    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the wait is
-    /// cancelled.
+    /// Starts a wait, and returns its handle and timeout. `responder` gets the result unless the
+    /// wait is cancelled.
     ///
     /// # Errors
     /// The call was rejected. `responder` gets nothing.

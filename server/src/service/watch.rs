@@ -20,8 +20,8 @@ pub(crate) struct WatchHandle {
 }
 
 impl Service {
-    /// Starts a watch and reports to `responder` whether it started. After that, `wake` is called when
-    /// there are events to pull.
+    /// Starts a watch and reports to `responder` whether it started. After that, `wake` is called
+    /// when there are events to pull.
     ///
     /// # Errors
     /// The call was rejected. `responder` gets nothing.
