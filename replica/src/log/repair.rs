@@ -100,11 +100,9 @@ fn begin(reader: &mut LogReader, spare: &mut Spare) -> io::Result<ActiveSegment>
             Spare::Ready(blank) => break blank,
             started => *spare = started,
         }
-        spare.step(&reader.disk, reader.identity, number, reader.options.segment_size(number)).map_err(|error| {
-            match error {
-                WriteError::NoSpace(error) | WriteError::Disk { error, .. } => error,
-            }
-        })?;
+        spare
+            .step(&reader.disk, reader.identity, number, reader.options.segment_size(number))
+            .map_err(WriteError::into_io)?;
     };
     let mut active = ActiveSegment::new(blank);
     let mut chain = reader.chain.unwrap_or(Chain::START);

@@ -204,8 +204,7 @@ impl Writer {
 
     /// Switches to the next segment, which is made large enough for a batch of `bytes`.
     fn rotate(&mut self, bytes: u64) -> Result<(), Halt> {
-        let wanted =
-            (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + space_for(bytes)).max(self.spare_size());
+        let wanted = (FIRST_BATCH + CHECKPOINT_BATCH_BYTES + space_for(bytes)).max(self.spare_size());
         self.spare.require_size(wanted);
         while !self.spare.is_ready() {
             self.step_spare(wanted)?;
@@ -221,12 +220,12 @@ impl Writer {
     }
 
     fn spare_size(&self) -> u64 {
-        self.options.segment_size(self.active.blank.number + 1)
+        self.options.segment_size(self.active.segment.number + 1)
     }
 
     /// Has the spare filled when the active segment is half full, so that rotation does not wait.
     fn preallocate_ahead(&mut self) -> Result<(), Fatal> {
-        let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.blank.number));
+        let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.segment.number));
         let goal = (2 * growth * self.active.offset).min(self.spare_size());
         while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
             if let Err(Halt::Fatal(fatal)) = self.step_spare(self.spare_size()) {

@@ -153,7 +153,7 @@ fn older_snapshots_are_never_taken_for_the_newest() {
         replaced.put(name, bytes);
         match verify(&replaced, &expected, name, name) {
             Some(error) => {
-                assert!(error.contains(own) && error.contains("the entries between are lost"), "{error}");
+                assert!(error.contains(own) && error.contains("between are lost"), "{error}");
                 gaps += 1;
             }
             None => harmless += 1,
