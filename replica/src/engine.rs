@@ -15,10 +15,10 @@ use std::time::Duration;
 
 use lease::{Batch, Outcome};
 
-use crate::handle::Reading;
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::raft::Asked;
+use crate::response::Reading;
 
 /// The consensus engine of one group.
 pub trait Engine: Send + Sync + 'static {

@@ -38,7 +38,7 @@ use lease::{
 };
 
 use crate::clock::Mono;
-use crate::handle::{Answer, Reading, ReplyFn, Unavailable};
+use crate::response::{Answer, Reading, ReplyFn, Unavailable};
 use crate::simulation::InLine;
 
 pub(crate) use line::Ticket;

@@ -9,9 +9,9 @@
 
 use std::collections::VecDeque;
 
-use crate::handle::Answer;
 use crate::queue::{Changed, Due, Queue, Ticket};
 use crate::raft::asks::{Change, Heard, News, Roll};
+use crate::response::Answer;
 
 /// The most changes in one request.
 const CHANGES_MAX: usize = 512;

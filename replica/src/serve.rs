@@ -12,10 +12,10 @@ use lease::Ttl;
 
 use crate::beginning;
 use crate::driver::Changed;
-use crate::handle::{Answer, ReplyFn, Unavailable};
 use crate::members::{MemberChange, Unchanged};
 use crate::promise::{Giver, promise};
 use crate::raft::asks::{Ask, Forwarded, Heard, Roll, Said};
+use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::shared::{Shared, Stage};
 
 /// A request from another member, in the inbox.

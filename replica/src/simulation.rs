@@ -9,10 +9,10 @@ use lease::{Applied, Batch, Claim, Command, Holder, Instance, Key, Table};
 
 use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
-use crate::handle::Reading;
 use crate::raft::asks::{Ask, Change};
 pub use crate::raft::asks_for_vote;
 use crate::raft::{Answering, LogId, WireError, ask_of, frame_of_said, types};
+use crate::response::Reading;
 use crate::shared::Shared;
 use crate::{Clock, Handle, Mono, Window};
 

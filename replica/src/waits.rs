@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{Key, Revision, WAITS_MAX};
 
-use crate::handle::{Reading, ReplyFn, Waited};
+use crate::response::{Reading, ReplyFn, Waited};
 
 /// All waits of one member. The caller supplies the table lookups.
 pub(crate) struct Waits {

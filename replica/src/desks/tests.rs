@@ -3,7 +3,7 @@ use std::sync::{Arc, Mutex};
 use lease::{Holder, Instance, Key, Name, Namespace, Seq};
 
 use super::*;
-use crate::handle::Reading;
+use crate::response::Reading;
 
 type Said = Arc<Mutex<Vec<Heard>>>;
 

@@ -23,8 +23,9 @@ use super::{Driver, TRY_AGAIN};
 use crate::batch::{Asker, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
-use crate::handle::{Answer, Named, Read, ReplyFn, TransferPolicy, Unavailable, Whose};
 use crate::queue::{comes_again, confirm};
+use crate::request::{Named, Read, TransferPolicy};
+use crate::response::{Answer, ReplyFn, Unavailable, Whose};
 use crate::shared::{State, Watching};
 
 /// A ReadIndex round in progress, and the requests that wait for it.

@@ -6,8 +6,8 @@ use super::{Driver, acquiring};
 use crate::batch::{Asker, Pending};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
-use crate::handle::{Answer, Reading, Unavailable};
 use crate::queue::{Due, comes_again};
+use crate::response::{Answer, Reading, Unavailable};
 
 impl<E: Engine> Driver<E> {
     pub(super) fn answer(&mut self, asker: Asker, answer: Answer) {

@@ -7,7 +7,7 @@ use crate::batch::Pending;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::Unwatchable;
-use crate::handle::{Answer, Unavailable, Waited};
+use crate::response::{Answer, Unavailable, Waited};
 use crate::shared::Stage;
 use crate::waits::Waits;
 

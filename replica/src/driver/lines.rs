@@ -13,10 +13,10 @@ use super::{Driver, Me};
 use crate::clock::Mono;
 use crate::desks::{Desks, Errand, HELD};
 use crate::engine::Engine;
-use crate::handle::{Answer, ReplyFn, Unavailable};
 use crate::queue::{Due, Queue};
 use crate::raft::asks::{Ask, Change, Heard, Roll, Said};
 use crate::raft::{Asked, frame_of, said_of};
+use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::roster::Roster;
 use crate::shared::RETRY_AFTER;
 

@@ -11,10 +11,10 @@ use super::Driver;
 use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::handle::ReplyFn;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::raft::asks::{Ask, Said};
 use crate::raft::{frame_of, said_of};
+use crate::response::ReplyFn;
 
 /// The members after a change, or why it failed.
 pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;

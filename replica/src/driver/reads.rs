@@ -3,7 +3,7 @@
 use super::Driver;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::handle::Unavailable;
+use crate::response::Unavailable;
 use crate::shared::RETRY_AFTER;
 use lease::Ttl;
 

@@ -7,7 +7,7 @@ use crate::batch::{Asker, Pending};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, Leadership};
 use crate::events::Unwatchable;
-use crate::handle::{Answer, Unavailable, Waited};
+use crate::response::{Answer, Unavailable, Waited};
 
 /// A member answers `behind` after this long without quorum contact. The delay allows for an
 /// election after a leader's death. A member that is cut off answers `behind` at once, because the

@@ -15,7 +15,7 @@ use lease::{Granted, Outcome};
 use super::line::{Presence, Waiter};
 use super::{Ask, Changed, Due, PLACE_KEPT, Queue};
 use crate::clock::Mono;
-use crate::handle::{Answer, Reading, Unavailable};
+use crate::response::{Answer, Reading, Unavailable};
 
 impl Queue {
     /// Cancels acquire `id` and frees its position. It is answered now, or once its outcome is

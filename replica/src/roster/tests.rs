@@ -9,8 +9,8 @@ use proptest::prelude::*;
 use super::*;
 use crate::clock::Mono;
 use crate::desks::{Desks, Errand, Registration};
-use crate::handle::{Reading, Unavailable};
 use crate::queue::Via;
+use crate::response::{Reading, Unavailable};
 
 const TERM: u64 = 7;
 const MEMBER: u64 = 2;

@@ -10,9 +10,10 @@ use super::{Shared, Stage, State, Watching};
 use crate::desks::Registration;
 use crate::driver::{Changed, Changing};
 use crate::events::{Unwatchable, Wake, Watched};
-use crate::handle::{Answer, Proposal, Read, ReplyFn, Unavailable, WaitId, Waited};
 use crate::members::{MemberChange, Unchanged};
 use crate::queue::Via;
+use crate::request::{Proposal, Read, WaitId};
+use crate::response::{Answer, ReplyFn, Unavailable, Waited};
 use crate::waits::tell_free;
 
 /// The retry hint when a queue is full.

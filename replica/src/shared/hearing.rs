@@ -15,7 +15,7 @@ use lease::Ttl;
 use super::Shared;
 use crate::clock::Mono;
 use crate::contact::{Contact, Round};
-use crate::handle::Age;
+use crate::status::Age;
 
 #[derive(Default)]
 pub(super) struct Hearing {

@@ -6,9 +6,9 @@ use lease::{Applied, Table};
 
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
-use crate::handle::Reading;
 use crate::queue::{self, Queue};
 use crate::raft::{LogId, Membership};
+use crate::response::Reading;
 use crate::waits::{self, Waits, tell_free};
 
 /// The applied state, with the waiters and watches that depend on it.

@@ -1,7 +1,7 @@
 use lease::{Key, Name, Namespace};
 
 use super::*;
-use crate::handle::{Unavailable, Waited};
+use crate::response::{Unavailable, Waited};
 
 struct Still;
 

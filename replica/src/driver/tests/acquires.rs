@@ -4,8 +4,8 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::engine::Done;
-use crate::handle::WaitId;
 use crate::raft::{LogId, types};
+use crate::request::WaitId;
 
 const TERM: u64 = 1;
 /// The ttl that each acquire requests.

@@ -37,17 +37,17 @@
 mod members;
 mod named;
 
-use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request};
-use lease::{Revision, Time, Token, Ttl};
+use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request, Revision, Time, Token, Ttl};
 
 use named::{named, put_named};
 
 use super::wire::{put_u32, put_u64};
 use crate::beginning::Far;
-use crate::handle::{Answer, Named, Reading, TransferPolicy, Unavailable, Whose};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
 use crate::raft::codec::Reader;
+use crate::request::{Named, TransferPolicy};
+use crate::response::{Answer, Reading, Unavailable, Whose};
 
 /// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,8 +3,8 @@
 use lease::{DecodeError, Holder, Instance};
 
 use super::{key, put_key, put_text, put_u64, text};
-use crate::handle::Named;
 use crate::raft::codec::Reader;
+use crate::request::Named;
 
 pub(super) fn put_named(named: Option<&Named>, to: &mut Vec<u8>) {
     let Some(Named { key, instance, holder }) = named else { return to.push(0) };

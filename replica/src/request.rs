@@ -1,0 +1,64 @@
+//! The requests that a [`Handle`](crate::Handle) accepts.
+
+use lease::{Command, Holder, Instance, Key, Table, Ttl};
+
+use crate::response::{Answer, Reading, ReplyFn, Unavailable};
+
+/// A command to be proposed.
+pub struct Proposal {
+    /// The command. An extend with a ttl of zero uses the grant's own ttl.
+    pub command: Command,
+    /// The caller's description of the grant, if `command` names one by its token.
+    pub named: Option<Named>,
+    /// Whether the successor of a transfer must be waiting. The successor of a revoke never has to.
+    pub heir: TransferPolicy,
+    /// The timeout for the answer. The command has no effect once the lease clock passes its
+    /// arrival time + this timeout + 500 ms.
+    pub deadline: Ttl,
+    /// Where the answer goes.
+    pub reply: ReplyFn<Answer>,
+}
+
+/// The condition on the successor of a transfer.
+///
+/// The leader takes the successor's instance from the queue, and also its ttl if the command's is
+/// zero. It ignores the instance and the confirmation timeout in the command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TransferPolicy {
+    /// The successor must be waiting for the lease.
+    #[default]
+    Wait,
+    /// The successor need not be waiting: the grant is reserved for its first claim.
+    Claim,
+}
+
+/// The lease and instance that the caller says a token belongs to. The leader checks it before it
+/// proposes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Named {
+    /// The lease.
+    pub key: Key,
+    /// The instance; `None` for an operator.
+    pub instance: Option<Instance>,
+    /// The holder, if the caller may act only for that one.
+    pub holder: Option<Holder>,
+}
+
+/// A request to read the table.
+pub struct Read {
+    /// If true, reads the local state, which may be old. Otherwise the read is linearizable, which
+    /// needs a leader with a quorum.
+    pub stale: bool,
+    /// How long the caller waits.
+    pub deadline: Ttl,
+    /// Receives the table.
+    pub reply: LookFn,
+}
+
+/// Called exactly once, with the table or with an error. It runs under the table's lock and must be
+/// quick.
+pub type LookFn = Box<dyn FnOnce(Result<(&Table, Reading), Unavailable>) + Send>;
+
+/// Identifies a wait, an acquire or a watch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WaitId(pub(crate) u64);

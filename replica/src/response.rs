@@ -1,0 +1,128 @@
+//! The replica's responses to requests.
+
+use std::fmt;
+
+use lease::{Holder, Outcome, Revision, Time, Token, Ttl};
+
+/// Called exactly once, on the replica's thread: it must not block.
+pub type ReplyFn<T> = Box<dyn FnOnce(T) + Send>;
+
+/// The response to a proposal or an acquire.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The table executed or refused the command.
+    Decided {
+        /// The table's decision.
+        outcome: Outcome,
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The token belongs to another lease or instance than the caller named.
+    NotYours {
+        /// Which of the two differs.
+        whose: Whose,
+        /// The current holder and token of the lease that the caller named.
+        held: Option<(Holder, Token)>,
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The lease is free, but it has waiters.
+    Queued {
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The successor of a transfer is not waiting for the lease.
+    NotWaiting {
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The acquire was cancelled and will not be granted.
+    NotItsTurn {
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// A newer acquire of the same holder and instance took over this one's position.
+    Replaced {
+        /// The state that the answer is based on.
+        at: Reading,
+    },
+    /// The command was not executed. Exception: an acquire that was already queued may still be
+    /// granted.
+    Unavailable(Unavailable),
+    /// The acquire had no effect: no claim was made for it, and no other member knows of it.
+    NotBegun(Unavailable),
+    /// The command may have been executed, or may still be until its `not_after`.
+    Unknown,
+}
+
+/// How a token differs from the grant that the caller named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Whose {
+    /// The token belongs to another lease.
+    AnotherLeases,
+    /// The token belongs to another instance on the same lease.
+    AnotherInstances,
+}
+
+/// Identifies the state that an answer is based on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Reading {
+    /// The revision of its last event.
+    pub revision: Revision,
+    /// Its lease clock.
+    pub now: Time,
+}
+
+/// Why this member cannot serve a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unavailable {
+    /// The queue is full, or the deadline came first.
+    Overloaded {
+        /// The suggested pause before a retry.
+        retry_after: Ttl,
+    },
+    /// This member knows of no leader with a quorum.
+    NoLeader,
+    /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.
+    Behind,
+    /// This member hears the leader, but its own requests do not reach the leader.
+    Unanswered,
+    /// The member is stopping.
+    Stopping,
+    /// The member's disk is full.
+    DiskFull,
+    /// The member's disk has not synced for 3 s.
+    DiskStalled,
+}
+
+impl fmt::Display for Unavailable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Unavailable::Overloaded { retry_after } => write!(f, "overloaded, try again in {retry_after}"),
+            Unavailable::NoLeader => f.write_str("no leader with a quorum"),
+            Unavailable::Behind => f.write_str("this member has no contact with a quorum"),
+            Unavailable::Unanswered => {
+                f.write_str("this member hears the leader, and gets no answers from it")
+            }
+            Unavailable::Stopping => f.write_str("stopping"),
+            Unavailable::DiskFull => f.write_str("the disk is full"),
+            Unavailable::DiskStalled => f.write_str("the disk has not synced for 3 s"),
+        }
+    }
+}
+
+/// The outcome of a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Waited {
+    /// The lease was free at the end of a batch.
+    Free(Reading),
+    /// A barrier showed that the requested revision does not exist yet.
+    Ahead {
+        /// The requested revision.
+        after: Revision,
+        /// The newest revision.
+        newest: Revision,
+    },
+    /// This member cannot serve the wait.
+    Unavailable(Unavailable),
+}
