@@ -17,7 +17,7 @@ use lease::{Batch, Outcome};
 
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
-use crate::raft::Asked;
+use crate::network::Asked;
 use crate::response::Reading;
 
 /// The consensus engine of one group.

@@ -6,8 +6,9 @@
 use lease::Ttl;
 
 use crate::members::{MemberChange, Unchanged};
+use crate::network::{Link, Unreached};
 use crate::raft::asks::{Ask, Said};
-use crate::raft::{Link, Unreached, frame_of, said_of};
+use crate::raft::{frame_of, said_of};
 
 /// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

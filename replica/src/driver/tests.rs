@@ -16,8 +16,9 @@ use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::network::Asked;
+use crate::raft::ask_of;
 use crate::raft::asks::Ask;
-use crate::raft::{Asked, ask_of};
 
 /// An engine that records requests and never responds.
 #[derive(Default)]

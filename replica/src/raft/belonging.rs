@@ -19,7 +19,8 @@ use lease::Ttl;
 use openraft::async_runtime::AsyncRuntime;
 use openraft_rt::watch::WatchReceiver as _;
 
-use super::{Raft, asks::Ask, frame_of};
+use super::asks::Ask;
+use super::{Raft, frame_of};
 use crate::World;
 use crate::shared::Shared;
 

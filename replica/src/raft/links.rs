@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::{Asked, Link, Network};
+use crate::network::{Asked, Link, Network};
 
 /// One route to each other member.
 pub(crate) struct Links<N: Network> {
@@ -85,7 +85,7 @@ impl<N: Network> Links<N> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::Unreached;
+    use crate::network::Unreached;
 
     /// Links that fail with their target as the message.
     struct Signposts;

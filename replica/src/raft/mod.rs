@@ -32,10 +32,7 @@ mod reached;
 mod touch;
 pub(crate) mod types;
 
-pub use peers::{
-    Alone, Answering, Asked, Connection, Link, Network, PEER_FRAME_BYTES_MAX, Peers, Unreached, WireError,
-    asks_for_vote,
-};
+pub use peers::{Answering, Connection, PEER_FRAME_BYTES_MAX, Peers, WireError, asks_for_vote};
 pub(crate) use peers::{ask_of, asks, frame_of, frame_of_said, said_of, says_removed};
 pub use types::{Data, Peer, Types};
 pub(crate) use types::{LogId, Membership};
@@ -60,6 +57,7 @@ use crate::beginning::Far;
 use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberView, Unchanged};
+use crate::network::{Asked, Unreached};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 use crate::{StartError, World};

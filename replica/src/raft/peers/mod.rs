@@ -23,79 +23,7 @@ pub(crate) mod parsers;
 mod remote;
 mod wire;
 
-use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
-
 pub use incoming::{Answering, Connection, Peers};
 pub(crate) use remote::Remotes;
 pub use wire::{PEER_FRAME_BYTES_MAX, WireError, asks_for_vote};
 pub(crate) use wire::{ask_of, frame_of, frame_of_said, said_of, says_removed};
-
-/// The transport between members. It only carries frames.
-pub trait Network: Send + Sync + 'static {
-    /// A connection to one member.
-    type Link: Link;
-
-    /// Returns a link to `member`, which listens at `address`. It connects on first use and
-    /// reconnects after a failure. Links to one member share a connection.
-    fn link(&self, member: u64, address: &str) -> Self::Link;
-}
-
-/// A connection to one member.
-pub trait Link: Send + Sync + 'static {
-    /// Sends a frame, after all earlier frames of this link, and returns its response. Dropping the
-    /// future does not cancel the request.
-    fn ask(&self, frame: Vec<u8>) -> Asked;
-}
-
-/// Resolves to the response to a frame.
-pub type Asked = Pin<Box<dyn Future<Output = Result<Vec<u8>, Unreached>> + Send>>;
-
-/// Why a frame got no response.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unreached {
-    /// A message for people.
-    pub why: String,
-    /// Whether the frame may still have arrived.
-    pub may_have_arrived: bool,
-}
-
-impl Unreached {
-    /// No byte of the frame was sent.
-    pub fn never_left(why: impl Into<String>) -> Unreached {
-        Unreached { why: why.into(), may_have_arrived: false }
-    }
-
-    /// The frame may have arrived, but there was no response.
-    pub fn unanswered(why: impl Into<String>) -> Unreached {
-        Unreached { why: why.into(), may_have_arrived: true }
-    }
-}
-
-impl fmt::Display for Unreached {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.why)
-    }
-}
-
-impl std::error::Error for Unreached {}
-
-/// The network of a single-member cluster, on which every request fails.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Alone;
-
-impl Network for Alone {
-    type Link = Alone;
-
-    fn link(&self, _: u64, _: &str) -> Alone {
-        Alone
-    }
-}
-
-impl Link for Alone {
-    fn ask(&self, _: Vec<u8>) -> Asked {
-        let why = Unreached::never_left("this member was started without a network");
-        Box::pin(std::future::ready(Err(why)))
-    }
-}

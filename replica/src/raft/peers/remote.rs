@@ -24,8 +24,9 @@ use openraft_rt::Select2;
 
 use super::acknowledged::Acknowledged;
 use super::asks::{Ask, Said};
+use super::frame_of;
 use super::wire::{Lane, Piece, Reply, Request};
-use super::{Link, Network, frame_of};
+use crate::network::{Link, Network};
 use crate::raft::belonging::Belonging;
 use crate::raft::links::{Links, Way};
 use crate::raft::types::{Peer, Types, Vote};
