@@ -27,7 +27,7 @@ use crate::desks::Registration;
 use crate::driver::Changing;
 use crate::events::{Events, Unwatchable, Wake, Watched, Window};
 use crate::queue::{Queue, Via};
-use crate::raft::{LogId, Membership};
+use crate::raft_types::{LogId, Membership};
 use crate::request::{Proposal, Read};
 use crate::response::{Answer, Reading, ReplyFn};
 use crate::serve::Incoming;

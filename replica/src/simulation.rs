@@ -11,7 +11,8 @@ use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::raft::asks::{Ask, Change};
 pub use crate::raft::asks_for_vote;
-use crate::raft::{Answering, LogId, WireError, ask_of, frame_of_said, types};
+use crate::raft::{Answering, WireError, ask_of, frame_of_said};
+use crate::raft_types::{CommittedLeaderId, LogId};
 use crate::response::Reading;
 use crate::shared::Shared;
 use crate::{Clock, Handle, Mono, Window};
@@ -73,7 +74,7 @@ impl<E: Engine> Leader<E> {
     /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's
     /// first entry.
     pub fn apply(&self, index: u64, term: u64, batch: Option<&Batch>) -> (Applied, Reading) {
-        self.shared.apply(LogId::new(types::CommittedLeaderId::new(term), index), batch)
+        self.shared.apply(LogId::new(CommittedLeaderId::new(term), index), batch)
     }
 
     /// Accepts a frame from another member. Later steps produce its reply.

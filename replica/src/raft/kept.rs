@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 
-use super::codec::{decode_payload, encode_payload};
-use super::types::{Entry, LogId};
+use crate::codec::{decode_payload, encode_payload};
+use crate::raft_types::{Entry, LogId};
 
 /// The number of entries kept decoded. It exceeds the number in flight to an up-to-date member.
 const WHOLE: usize = 64;
@@ -116,7 +116,7 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::raft::types::{CommittedLeaderId, Data};
+    use crate::raft_types::{CommittedLeaderId, Data};
 
     fn entry(index: u64) -> Entry {
         let command = Command::Extend { token: Token::from_u64(index), ttl: Ttl::from_millis(1_000) };

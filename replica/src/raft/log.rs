@@ -15,10 +15,10 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 
-use super::codec::{Encoded, decode_payload};
 use super::kept::Kept;
-use super::types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
+use crate::codec::{Encoded, decode_payload};
 use crate::log::{Log, Record, Recovered};
+use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 
 /// The most bytes decoded at once for a lagging member. This takes a few milliseconds of the
 /// replica's thread.

@@ -13,10 +13,10 @@ use openraft::async_runtime::AsyncRuntime;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 
-use super::types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::World;
 use crate::engine::Done;
 use crate::log::is_room;
+use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::shared::{Shared, State};
 use crate::snapshot::{Head, SnapshotFile, Snapshots};
 use crate::waits::tell_free;

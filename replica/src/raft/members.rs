@@ -11,11 +11,11 @@ use openraft::{ChangeMembers, ServerState};
 use openraft_rt::watch::WatchReceiver;
 
 use super::Raft;
-use super::types::{Peer, Types};
 use crate::World;
 use crate::beginning::{Far, how_far, knows};
 use crate::engine::Engine as _;
 use crate::members::{MemberChange, MemberView, Standing, Step, UNDER_WAY, Unchanged, plan};
+use crate::raft_types::{Peer, Types};
 
 /// The timeout of a leadership transfer.
 const HAND_ON_WITHIN: Duration = Duration::from_secs(3);

@@ -21,7 +21,6 @@
 //! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
 
 pub(crate) mod belonging;
-pub(crate) mod codec;
 mod kept;
 mod links;
 pub(crate) mod log;
@@ -30,12 +29,12 @@ mod members;
 pub(crate) mod peers;
 mod reached;
 mod touch;
-pub(crate) mod types;
 
+#[cfg(test)]
+pub(crate) use crate::raft_types::Membership;
+pub(crate) use crate::{codec, raft_types as types}; // TEMP-ALIAS
 pub use peers::{Answering, Connection, PEER_FRAME_BYTES_MAX, Peers, WireError, asks_for_vote};
-pub(crate) use peers::{ask_of, asks, frame_of, frame_of_said, said_of, says_removed};
-pub use types::{Data, Peer, Types};
-pub(crate) use types::{LogId, Membership};
+pub(crate) use peers::{ask_of, asks, frame_of, frame_of_said, said_of, says_removed}; // TEMP-ALIAS
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -58,6 +57,7 @@ use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberView, Unchanged};
 use crate::network::{Asked, Unreached};
+use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 use crate::{StartError, World};
@@ -207,7 +207,7 @@ impl<W: World> Engine for Raft<W> {
 
     async fn propose(&self, batch: Arc<Batch>) -> Option<Proposing<W>> {
         let (responder, outcome) = openraft::impls::OneshotResponder::new_pair();
-        let term = types::CommittedLeaderId::new(batch.term);
+        let term = CommittedLeaderId::new(batch.term);
         let write = self.raft.write(Data(batch)).with_leader(term).responder(responder);
         write.await.ok().map(|()| Proposing(outcome))
     }

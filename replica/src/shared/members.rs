@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Shared, State};
 use crate::members::MemberView;
-use crate::raft::types::SnapshotMeta;
-use crate::raft::{Membership, Peer};
+use crate::raft_types::{Membership, Peer, SnapshotMeta};
 use crate::snapshot::Head;
 
 impl Shared {

@@ -7,7 +7,7 @@ use lease::{Applied, Table};
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::queue::{self, Queue};
-use crate::raft::{LogId, Membership};
+use crate::raft_types::{LogId, Membership};
 use crate::response::Reading;
 use crate::waits::{self, Waits, tell_free};
 

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::wire::Piece;
 use crate::log::LogFile;
-use crate::raft::types::{LogId, Snapshot};
+use crate::raft_types::{LogId, Snapshot};
 use crate::snapshot::Snapshots;
 
 /// Receives one snapshot at a time; the first chunk of another replaces it. A transfer resumes

@@ -43,9 +43,9 @@ use named::{named, put_named};
 
 use super::wire::{put_u32, put_u64};
 use crate::beginning::Far;
+use crate::codec::Reader;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
-use crate::raft::codec::Reader;
 use crate::request::{Named, TransferPolicy};
 use crate::response::{Answer, Reading, Unavailable, Whose};
 

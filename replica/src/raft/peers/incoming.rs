@@ -23,7 +23,7 @@ use crate::driver::STALLED;
 use crate::log::Log;
 use crate::members::MemberChange;
 use crate::raft::Group;
-use crate::raft::types::Types;
+use crate::raft_types::Types;
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 

@@ -4,7 +4,7 @@
 use openraft::async_runtime::AsyncRuntime;
 
 use super::wire::{Reply, Request};
-use crate::raft::codec::{decode_payload, encode_payload};
+use crate::codec::{decode_payload, encode_payload};
 
 /// Checks the decoder of requests between members.
 pub fn request<R: AsyncRuntime>(bytes: &[u8]) -> bool {

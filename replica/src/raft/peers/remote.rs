@@ -29,7 +29,7 @@ use super::wire::{Lane, Piece, Reply, Request};
 use crate::network::{Link, Network};
 use crate::raft::belonging::Belonging;
 use crate::raft::links::{Links, Way};
-use crate::raft::types::{Peer, Types, Vote};
+use crate::raft_types::{Peer, Types, Vote};
 use crate::snapshot::SnapshotFile;
 
 /// The most appends in flight to one member.

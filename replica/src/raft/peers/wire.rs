@@ -30,9 +30,9 @@ use openraft::raft::{
 };
 
 use super::asks::{Ask, Said};
+use crate::codec::{Reader, decode_payload, encode_payload};
 use crate::raft::ENTRIES_MAX;
-use crate::raft::codec::{Reader, decode_payload, encode_payload};
-use crate::raft::types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
+use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 
 pub(crate) const VERSION: u8 = 1;
 const GROUP: u16 = 0;

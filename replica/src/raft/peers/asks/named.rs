@@ -3,7 +3,7 @@
 use lease::{DecodeError, Holder, Instance};
 
 use super::{key, put_key, put_text, put_u64, text};
-use crate::raft::codec::Reader;
+use crate::codec::Reader;
 use crate::request::Named;
 
 pub(super) fn put_named(named: Option<&Named>, to: &mut Vec<u8>) {

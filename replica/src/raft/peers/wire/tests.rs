@@ -8,7 +8,7 @@ use super::super::asks::tests as asks_tests;
 use super::super::parsers;
 use super::*;
 use crate::parsers::edits::{edited, edits, within_bounds};
-use crate::raft::types::Data;
+use crate::raft_types::Data;
 
 type Runtime = openraft_rt_tokio::TokioRuntime;
 

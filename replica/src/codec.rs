@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use lease::{Batch, DecodeError, Namespace};
 use openraft::{EntryPayload, Membership};
 
-use super::types::{Data, Payload, Peer};
+use crate::raft_types::{Data, Payload, Peer};
 
 const BLANK: u8 = 0;
 const BATCH: u8 = 1;
@@ -37,7 +37,7 @@ impl crate::log::Payload for Encoded {
 }
 
 /// Appends a payload's bytes.
-pub(super) fn encode_payload(payload: &Payload, into: &mut Vec<u8>) {
+pub(crate) fn encode_payload(payload: &Payload, into: &mut Vec<u8>) {
     match payload {
         EntryPayload::Blank => into.push(BLANK),
         EntryPayload::Normal(Data(batch)) => {
@@ -121,11 +121,11 @@ pub(crate) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(bytes: &'a [u8], what: &'static str) -> Reader<'a> {
+    pub(crate) fn new(bytes: &'a [u8], what: &'static str) -> Reader<'a> {
         Reader { bytes, offset: 0, what, namespace: None }
     }
 
-    pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
+    pub(crate) fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         let taken =
             self.bytes.get(self.offset..self.offset.saturating_add(length)).ok_or_else(|| self.damaged())?;
         self.offset += length;
@@ -133,21 +133,21 @@ impl<'a> Reader<'a> {
     }
 
     /// Takes the remaining bytes.
-    pub(super) fn rest(&mut self) -> &'a [u8] {
+    pub(crate) fn rest(&mut self) -> &'a [u8] {
         let rest = &self.bytes[self.offset..];
         self.offset = self.bytes.len();
         rest
     }
 
-    pub(super) fn is_at_end(&self) -> bool {
+    pub(crate) fn is_at_end(&self) -> bool {
         self.offset == self.bytes.len()
     }
 
-    pub(super) fn u8(&mut self) -> Result<u8, DecodeError> {
+    pub(crate) fn u8(&mut self) -> Result<u8, DecodeError> {
         Ok(self.take(1)?[0])
     }
 
-    pub(super) fn flag(&mut self) -> Result<bool, DecodeError> {
+    pub(crate) fn flag(&mut self) -> Result<bool, DecodeError> {
         match self.u8()? {
             0 => Ok(false),
             1 => Ok(true),
@@ -155,20 +155,20 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn u16(&mut self) -> Result<u16, DecodeError> {
+    pub(crate) fn u16(&mut self) -> Result<u16, DecodeError> {
         self.array().map(u16::from_le_bytes)
     }
 
-    pub(super) fn u32(&mut self) -> Result<u32, DecodeError> {
+    pub(crate) fn u32(&mut self) -> Result<u32, DecodeError> {
         self.array().map(u32::from_le_bytes)
     }
 
-    pub(super) fn u64(&mut self) -> Result<u64, DecodeError> {
+    pub(crate) fn u64(&mut self) -> Result<u64, DecodeError> {
         self.array().map(u64::from_le_bytes)
     }
 
     /// Reads a length-prefixed namespace.
-    pub(super) fn namespace(&mut self) -> Result<Namespace, DecodeError> {
+    pub(crate) fn namespace(&mut self) -> Result<Namespace, DecodeError> {
         let length = usize::from(self.u16()?);
         let text = std::str::from_utf8(self.take(length)?).map_err(|_| self.damaged())?;
         let last = self.namespace.take().filter(|last| last.as_str() == text);
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a set of `count` ids, which must be strictly ascending.
-    pub(super) fn ids(&mut self, count: usize) -> Result<BTreeSet<u64>, DecodeError> {
+    pub(crate) fn ids(&mut self, count: usize) -> Result<BTreeSet<u64>, DecodeError> {
         let mut ids = BTreeSet::new();
         for _ in 0..count {
             let id = self.u64()?;
@@ -194,7 +194,7 @@ impl<'a> Reader<'a> {
         self.take(N)?.try_into().map_err(|_| self.damaged())
     }
 
-    pub(super) fn damaged(&self) -> DecodeError {
+    pub(crate) fn damaged(&self) -> DecodeError {
         DecodeError::damaged(self.what, self.offset)
     }
 }
