@@ -30,8 +30,8 @@ use std::time::Duration;
 
 use openraft::async_runtime::AsyncRuntime;
 
-use crate::raft::asks::{Ask, Said};
-use crate::raft::{Place, Raft, frame_of, said_of};
+use crate::peer_messages::{Ask, Said, frame_of, said_of};
+use crate::raft::{Place, Raft};
 use crate::raft_types::Peer;
 use crate::shared::Shared;
 use crate::{First, StartError, World};

@@ -21,8 +21,8 @@ use std::collections::{BTreeMap, VecDeque};
 use lease::{Claim, Ttl};
 
 use crate::clock::Mono;
+use crate::peer_messages::{Change, Heard, News, Roll};
 use crate::queue::{PLACE_KEPT, Ticket, Via};
-use crate::raft::asks::{Change, Heard, News, Roll};
 use crate::response::{Answer, ReplyFn};
 
 /// How long a request is held while there is no update. The follower then sends the next one.

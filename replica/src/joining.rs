@@ -7,8 +7,7 @@ use lease::Ttl;
 
 use crate::members::{MemberChange, Unchanged};
 use crate::network::{Link, Unreached};
-use crate::raft::asks::{Ask, Said};
-use crate::raft::{frame_of, said_of};
+use crate::peer_messages::{Ask, Said, frame_of, said_of};
 
 /// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@
 
 use std::collections::VecDeque;
 
+use crate::peer_messages::{Change, Heard, News, Roll};
 use crate::queue::{Changed, Due, Queue, Ticket};
-use crate::raft::asks::{Change, Heard, News, Roll};
 use crate::response::Answer;
 
 /// The most changes in one request.

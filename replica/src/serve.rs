@@ -13,8 +13,8 @@ use lease::Ttl;
 use crate::beginning;
 use crate::driver::Changed;
 use crate::members::{MemberChange, Unchanged};
+use crate::peer_messages::{Ask, Forwarded, Heard, Roll, Said};
 use crate::promise::{Giver, promise};
-use crate::raft::asks::{Ask, Forwarded, Heard, Roll, Said};
 use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::shared::{Shared, Stage};
 

@@ -9,9 +9,10 @@ use lease::{Applied, Batch, Claim, Command, Holder, Instance, Key, Table};
 
 use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
-use crate::raft::asks::{Ask, Change};
+use crate::frame::WireError;
+use crate::peer_messages::{Ask, Change, ask_of, frame_of_said};
+use crate::raft::Answering;
 pub use crate::raft::asks_for_vote;
-use crate::raft::{Answering, WireError, ask_of, frame_of_said};
 use crate::raft_types::{CommittedLeaderId, LogId};
 use crate::response::Reading;
 use crate::shared::Shared;

@@ -12,8 +12,7 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::members::{MemberChange, MemberView, Unchanged};
-use crate::raft::asks::{Ask, Said};
-use crate::raft::{frame_of, said_of};
+use crate::peer_messages::{Ask, Said, frame_of, said_of};
 use crate::response::ReplyFn;
 
 /// The members after a change, or why it failed.

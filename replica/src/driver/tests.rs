@@ -17,8 +17,7 @@ use crate::handle::Handle;
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::network::Asked;
-use crate::raft::ask_of;
-use crate::raft::asks::Ask;
+use crate::peer_messages::{Ask, ask_of};
 
 /// An engine that records requests and never responds.
 #[derive(Default)]

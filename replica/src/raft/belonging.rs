@@ -19,9 +19,9 @@ use lease::Ttl;
 use openraft::async_runtime::AsyncRuntime;
 use openraft_rt::watch::WatchReceiver as _;
 
-use super::asks::Ask;
-use super::{Raft, frame_of};
+use super::Raft;
 use crate::World;
+use crate::peer_messages::{Ask, frame_of};
 use crate::shared::Shared;
 
 /// How long a member hears no leader before it polls the others.

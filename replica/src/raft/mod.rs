@@ -33,8 +33,7 @@ mod touch;
 #[cfg(test)]
 pub(crate) use crate::raft_types::Membership;
 pub(crate) use crate::{codec, raft_types as types}; // TEMP-ALIAS
-pub use peers::{Answering, Connection, PEER_FRAME_BYTES_MAX, Peers, WireError, asks_for_vote};
-pub(crate) use peers::{ask_of, asks, frame_of, frame_of_said, said_of, says_removed}; // TEMP-ALIAS
+pub use peers::{Answering, Connection, Peers, asks_for_vote};
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -57,6 +56,7 @@ use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberView, Unchanged};
 use crate::network::{Asked, Unreached};
+use crate::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use openraft::async_runtime::AsyncRuntime;
 
-use super::asks::Ask;
-use super::{Raft, frame_of, said_of};
+use super::Raft;
 use crate::World;
 use crate::members::Unchanged;
 use crate::network::Link as _;
+use crate::peer_messages::{Ask, frame_of, said_of};
 
 /// The timeout of one attempt, including connection and handshake.
 const PATIENCE: Duration = Duration::from_millis(2_500);

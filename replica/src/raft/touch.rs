@@ -11,10 +11,10 @@ use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::AsyncRuntime;
 use openraft_rt::watch::WatchReceiver as _;
 
-use super::asks::Ask;
-use super::{Raft, frame_of};
+use super::Raft;
 use crate::World;
 use crate::contact::{Contacts, ROUND, SILENT_ROUNDS};
+use crate::peer_messages::{Ask, frame_of};
 
 /// The timeout of a probe. A response that is a few rounds late still proves connectivity.
 const PATIENCE: Duration = ROUND.saturating_mul(SILENT_ROUNDS);

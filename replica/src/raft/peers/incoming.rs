@@ -13,8 +13,9 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender as _};
 
 use super::arriving::Arriving;
-use super::asks::{Ask, Said};
-use super::wire::{Lane, Piece, Reply, Request, WireError};
+use super::wire::{Lane, Piece, Reply, Request};
+use crate::frame::WireError;
+use crate::peer_messages::{Ask, Said};
 use openraft_rt::watch::WatchReceiver as _;
 
 use crate::World;

@@ -16,7 +16,6 @@
 
 mod acknowledged;
 mod arriving;
-pub(crate) mod asks;
 mod incoming;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
@@ -25,5 +24,4 @@ mod wire;
 
 pub use incoming::{Answering, Connection, Peers};
 pub(crate) use remote::Remotes;
-pub use wire::{PEER_FRAME_BYTES_MAX, WireError, asks_for_vote};
-pub(crate) use wire::{ask_of, frame_of, frame_of_said, said_of, says_removed};
+pub use wire::asks_for_vote;

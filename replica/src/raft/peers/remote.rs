@@ -23,10 +23,9 @@ use openraft::{OptionalSend, RaftNetworkFactory};
 use openraft_rt::Select2;
 
 use super::acknowledged::Acknowledged;
-use super::asks::{Ask, Said};
-use super::frame_of;
 use super::wire::{Lane, Piece, Reply, Request};
 use crate::network::{Link, Network};
+use crate::peer_messages::{Ask, Said, frame_of};
 use crate::raft::belonging::Belonging;
 use crate::raft::links::{Links, Way};
 use crate::raft_types::{Peer, Types, Vote};

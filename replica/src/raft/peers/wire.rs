@@ -29,17 +29,13 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 
-use super::asks::{Ask, Said};
 use crate::codec::{Reader, decode_payload, encode_payload};
+use crate::frame::{
+    PEER_FRAME_BYTES_MAX, WireError, expect_end, new_frame, put_sized, put_u32, put_u64, read_header,
+};
+use crate::peer_messages::{Ask, Said};
 use crate::raft::ENTRIES_MAX;
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
-
-pub(crate) const VERSION: u8 = 1;
-const GROUP: u16 = 0;
-
-/// The size limit of a frame between members. It is well above the largest append or snapshot
-/// chunk.
-pub const PEER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 const _: () = assert!(
     2 * ENTRIES_MAX as usize * lease::BATCH_BYTES_SEAL <= PEER_FRAME_BYTES_MAX,
@@ -92,52 +88,9 @@ pub(crate) enum Reply<R: AsyncRuntime> {
     Said(Said),
 }
 
-/// Why a frame cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WireError {
-    /// The frame uses another version of the peer protocol.
-    Version {
-        /// The frame's version.
-        theirs: u8,
-        /// This program's version.
-        ours: u8,
-    },
-    /// It is longer than [`PEER_FRAME_BYTES_MAX`].
-    TooLong {
-        /// The frame's size.
-        bytes: usize,
-    },
-    /// The frame is malformed.
-    Damaged(lease::DecodeError),
-}
-
-impl std::fmt::Display for WireError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            WireError::Version { theirs, ours } => write!(
-                f,
-                "a peer sent a frame in protocol version {theirs}, but this program speaks {ours}: \
-                 upgrade the older member"
-            ),
-            WireError::TooLong { bytes } => {
-                write!(f, "a frame of {bytes} bytes from a peer; the limit is {PEER_FRAME_BYTES_MAX}")
-            }
-            WireError::Damaged(error) => write!(f, "a frame from a peer cannot be read: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for WireError {}
-
-impl From<lease::DecodeError> for WireError {
-    fn from(error: lease::DecodeError) -> WireError {
-        WireError::Damaged(error)
-    }
-}
-
 impl<R: AsyncRuntime> Request<R> {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut to = frame();
+        let mut to = new_frame();
         match self {
             Request::Append(lane, append) => {
                 to.push(1);
@@ -176,7 +129,7 @@ impl<R: AsyncRuntime> Request<R> {
     /// # Errors
     /// [`WireError`].
     pub(crate) fn decode(bytes: &[u8]) -> Result<Request<R>, WireError> {
-        let mut from = opened(bytes)?;
+        let mut from = read_header(bytes)?;
         let request = match from.u8()? {
             1 => {
                 let lane = match from.u8()? {
@@ -203,14 +156,14 @@ impl<R: AsyncRuntime> Request<R> {
             }),
             kind => Request::Ask(Ask::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
         };
-        closed(&from)?;
+        expect_end(&from)?;
         Ok(request)
     }
 }
 
 impl<R: AsyncRuntime> Reply<R> {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut to = frame();
+        let mut to = new_frame();
         match self {
             Reply::Appended(Ok(last)) => {
                 to.push(1);
@@ -255,7 +208,7 @@ impl<R: AsyncRuntime> Reply<R> {
     /// # Errors
     /// [`WireError`].
     pub(crate) fn decode(bytes: &[u8]) -> Result<Reply<R>, WireError> {
-        let mut from = opened(bytes)?;
+        let mut from = read_header(bytes)?;
         let reply = match from.u8()? {
             1 => Reply::Appended(Ok(id(&mut from)?)),
             2 => match id(&mut from)? {
@@ -274,83 +227,14 @@ impl<R: AsyncRuntime> Reply<R> {
             9 => Reply::NotNow(text(&mut from)?),
             kind => Reply::Said(Said::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
         };
-        closed(&from)?;
+        expect_end(&from)?;
         Ok(reply)
     }
 }
 
-/// Encodes a request as a frame.
-pub(crate) fn frame_of(ask: &Ask) -> Vec<u8> {
-    let mut to = frame();
-    ask.put(&mut to);
-    to
-}
-
-/// Decodes a frame as a request.
-///
-/// # Errors
-/// [`WireError`], also for a Raft message.
-pub(crate) fn ask_of(bytes: &[u8]) -> Result<Ask, WireError> {
-    let mut from = opened(bytes)?;
-    let kind = from.u8()?;
-    let ask = Ask::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
-    closed(&from)?;
-    Ok(ask)
-}
-
 /// Whether a frame is a vote request. A pre-vote is not.
 pub fn asks_for_vote(bytes: &[u8]) -> bool {
-    opened(bytes).is_ok_and(|mut from| matches!(from.u8(), Ok(2)))
-}
-
-/// Whether a response says that the caller was removed.
-pub(crate) fn says_removed(bytes: &[u8]) -> bool {
-    matches!(said_of(bytes), Ok(Said::Removed))
-}
-
-/// Encodes a response as a frame.
-pub(crate) fn frame_of_said(said: &Said) -> Vec<u8> {
-    let mut to = frame();
-    said.put(&mut to);
-    to
-}
-
-/// Decodes a frame as a response.
-///
-/// # Errors
-/// [`WireError`], also for a Raft message.
-pub(crate) fn said_of(bytes: &[u8]) -> Result<Said, WireError> {
-    let mut from = opened(bytes)?;
-    let kind = from.u8()?;
-    let said = Said::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
-    closed(&from)?;
-    Ok(said)
-}
-
-fn frame() -> Vec<u8> {
-    let mut to = vec![VERSION];
-    to.extend_from_slice(&GROUP.to_le_bytes());
-    to
-}
-
-fn opened(bytes: &[u8]) -> Result<Reader<'_>, WireError> {
-    if bytes.len() > PEER_FRAME_BYTES_MAX {
-        return Err(WireError::TooLong { bytes: bytes.len() });
-    }
-    let mut from = Reader::new(bytes, "a frame from a peer");
-    let theirs = from.u8()?;
-    if theirs != VERSION {
-        return Err(WireError::Version { theirs, ours: VERSION });
-    }
-    // Only one group exists so far.
-    if from.u16()? != GROUP {
-        return Err(from.damaged().into());
-    }
-    Ok(from)
-}
-
-fn closed(from: &Reader<'_>) -> Result<(), WireError> {
-    if from.is_at_end() { Ok(()) } else { Err(from.damaged().into()) }
+    read_header(bytes).is_ok_and(|mut from| matches!(from.u8(), Ok(2)))
 }
 
 fn text(from: &mut Reader<'_>) -> Result<String, WireError> {
@@ -401,11 +285,7 @@ fn some_id(from: &mut Reader<'_>) -> Result<LogId, WireError> {
 fn put_entry(entry: &Entry, to: &mut Vec<u8>) {
     put_u64(entry.log_id.leader_id.term, to);
     put_u64(entry.log_id.index, to);
-    let at = to.len();
-    put_u32(0, to);
-    encode_payload(&entry.payload, to);
-    let length = (to.len() - at - 4) as u32;
-    to[at..at + 4].copy_from_slice(&length.to_le_bytes());
+    put_sized(to, |to| encode_payload(&entry.payload, to));
 }
 
 fn entries(from: &mut Reader<'_>) -> Result<Vec<Entry>, WireError> {
@@ -416,16 +296,6 @@ fn entries(from: &mut Reader<'_>) -> Result<Vec<Entry>, WireError> {
         entries.push(Entry { log_id, payload: decode_payload(from.take(length)?)? });
     }
     Ok(entries)
-}
-
-pub(super) fn put_u64(number: u64, to: &mut Vec<u8>) {
-    to.extend_from_slice(&number.to_le_bytes());
-}
-
-// The frame size limit bounds all counts and lengths.
-pub(super) fn put_u32(number: usize, to: &mut Vec<u8>) {
-    debug_assert!(u32::try_from(number).is_ok(), "{number} does not fit into a frame");
-    to.extend_from_slice(&(number as u32).to_le_bytes());
 }
 
 #[cfg(test)]

@@ -4,10 +4,11 @@ use lease::{Batch, Request as Asked, SWEEP_MAX, Time};
 use openraft::EntryPayload;
 use proptest::prelude::*;
 
-use super::super::asks::tests as asks_tests;
 use super::super::parsers;
 use super::*;
+use crate::frame::VERSION;
 use crate::parsers::edits::{edited, edits, within_bounds};
+use crate::peer_messages::{frame_of, frame_of_said, tests as asks_tests};
 use crate::raft_types::Data;
 
 type Runtime = openraft_rt_tokio::TokioRuntime;

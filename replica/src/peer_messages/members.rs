@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 
 use lease::{DecodeError, Ttl};
 
-use super::{many, option, put_option, put_text, put_u32, put_u64, text};
 use crate::codec::Reader;
+use crate::frame::{many, option, put_option, put_text, put_u32, put_u64, text};
 use crate::members::{MemberChange, MemberView, Unchanged};
 
 pub(super) type Done = Result<Vec<MemberView>, Unchanged>;

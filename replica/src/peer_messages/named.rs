@@ -2,8 +2,9 @@
 
 use lease::{DecodeError, Holder, Instance};
 
-use super::{key, put_key, put_text, put_u64, text};
+use super::{key, put_key};
 use crate::codec::Reader;
+use crate::frame::{put_text, put_u64, text};
 use crate::request::Named;
 
 pub(super) fn put_named(named: Option<&Named>, to: &mut Vec<u8>) {

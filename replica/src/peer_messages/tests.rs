@@ -20,7 +20,7 @@ fn claim() -> Claim {
     }
 }
 
-pub(in crate::raft::peers) fn asks() -> Vec<Ask> {
+pub(crate) fn asks() -> Vec<Ask> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
     let forwarded = |command, named, heir| Forwarded {
         request: Request { not_after: Some(Time::from_nanos(1)), command },
@@ -88,7 +88,7 @@ fn answers() -> Vec<Answer> {
     others.into_iter().chain(unavailable.map(Answer::Unavailable)).collect()
 }
 
-pub(in crate::raft::peers) fn said() -> Vec<Said> {
+pub(crate) fn said() -> Vec<Said> {
     let news = answers().into_iter().zip(1..).map(|(answer, id)| News::Answer(id, answer));
     let news = news.chain([News::Ticket(9, TICKET)]).collect();
     vec![

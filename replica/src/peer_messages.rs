@@ -41,9 +41,12 @@ use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request, Re
 
 use named::{named, put_named};
 
-use super::wire::{put_u32, put_u64};
 use crate::beginning::Far;
 use crate::codec::Reader;
+use crate::frame::{
+    WireError, expect_end, many, new_frame, option, put_option, put_sized, put_text, put_u32, put_u64,
+    read_header, sized, text,
+};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
 use crate::request::{Named, TransferPolicy};
@@ -267,6 +270,49 @@ impl Said {
     }
 }
 
+/// Encodes a request as a frame.
+pub(crate) fn frame_of(ask: &Ask) -> Vec<u8> {
+    let mut to = new_frame();
+    ask.put(&mut to);
+    to
+}
+
+/// Decodes a frame as a request.
+///
+/// # Errors
+/// [`WireError`], also for a Raft message.
+pub(crate) fn ask_of(bytes: &[u8]) -> Result<Ask, WireError> {
+    let mut from = read_header(bytes)?;
+    let kind = from.u8()?;
+    let ask = Ask::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
+    expect_end(&from)?;
+    Ok(ask)
+}
+
+/// Encodes a response as a frame.
+pub(crate) fn frame_of_said(said: &Said) -> Vec<u8> {
+    let mut to = new_frame();
+    said.put(&mut to);
+    to
+}
+
+/// Decodes a frame as a response.
+///
+/// # Errors
+/// [`WireError`], also for a Raft message.
+pub(crate) fn said_of(bytes: &[u8]) -> Result<Said, WireError> {
+    let mut from = read_header(bytes)?;
+    let kind = from.u8()?;
+    let said = Said::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
+    expect_end(&from)?;
+    Ok(said)
+}
+
+/// Whether a response says that the caller was removed.
+pub(crate) fn says_removed(bytes: &[u8]) -> bool {
+    matches!(said_of(bytes), Ok(Said::Removed))
+}
+
 fn put_forwarded(command: &Forwarded, to: &mut Vec<u8>) {
     put_u64(command.deadline.as_nanos(), to);
     to.push(u8::from(command.heir == TransferPolicy::Claim));
@@ -445,58 +491,5 @@ fn key(from: &mut Reader<'_>) -> Result<Key, DecodeError> {
     Ok(Key { namespace: from.namespace()?, name: text(from, Name::parse)? })
 }
 
-// Texts are validated, and far shorter than 64 KiB.
-fn put_text(text: &str, to: &mut Vec<u8>) {
-    to.extend_from_slice(&(text.len() as u16).to_le_bytes());
-    to.extend_from_slice(text.as_bytes());
-}
-
-fn text<T, E>(from: &mut Reader<'_>, parse: impl Fn(&str) -> Result<T, E>) -> Result<T, DecodeError> {
-    let length = usize::from(from.u16()?);
-    let text = std::str::from_utf8(from.take(length)?).map_err(|_| from.damaged())?;
-    parse(text).map_err(|_| from.damaged())
-}
-
-fn put_option<T>(thing: Option<&T>, to: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
-    to.push(u8::from(thing.is_some()));
-    thing.into_iter().for_each(|thing| put(thing, to));
-}
-
-fn option<T>(
-    from: &mut Reader<'_>,
-    read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<Option<T>, DecodeError> {
-    if from.flag()? { read(from).map(Some) } else { Ok(None) }
-}
-
-/// Prefixes the output of `put` with its length.
-fn put_sized(to: &mut Vec<u8>, put: impl FnOnce(&mut Vec<u8>)) {
-    let at = to.len();
-    put_u32(0, to);
-    put(to);
-    let length = (to.len() - at - 4) as u32;
-    to[at..at + 4].copy_from_slice(&length.to_le_bytes());
-}
-
-fn sized<T>(
-    from: &mut Reader<'_>,
-    read: impl Fn(Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<T, DecodeError> {
-    let length = from.u32()? as usize;
-    read(Reader::new(from.take(length)?, "an answer from a peer"))
-}
-
-/// Decodes a counted list, without preallocating for the untrusted count.
-fn many<T>(
-    from: &mut Reader<'_>,
-    read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    let mut things = Vec::new();
-    for _ in 0..from.u32()? {
-        things.push(read(from)?);
-    }
-    Ok(things)
-}
-
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;

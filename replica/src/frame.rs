@@ -1,0 +1,149 @@
+//! The header of every frame between members, and the encoding of basic fields.
+//! `raft/peers/wire.rs` draws the layout.
+
+use lease::DecodeError;
+
+use crate::codec::Reader;
+
+pub(crate) const VERSION: u8 = 1;
+
+const GROUP: u16 = 0;
+
+/// The size limit of a frame between members. It is well above the largest append or snapshot
+/// chunk.
+pub const PEER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Why a frame cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WireError {
+    /// The frame uses another version of the peer protocol.
+    Version {
+        /// The frame's version.
+        theirs: u8,
+        /// This program's version.
+        ours: u8,
+    },
+    /// It is longer than [`PEER_FRAME_BYTES_MAX`].
+    TooLong {
+        /// The frame's size.
+        bytes: usize,
+    },
+    /// The frame is malformed.
+    Damaged(DecodeError),
+}
+
+impl std::fmt::Display for WireError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            WireError::Version { theirs, ours } => write!(
+                f,
+                "a peer sent a frame in protocol version {theirs}, but this program speaks {ours}: \
+                 upgrade the older member"
+            ),
+            WireError::TooLong { bytes } => {
+                write!(f, "a frame of {bytes} bytes from a peer; the limit is {PEER_FRAME_BYTES_MAX}")
+            }
+            WireError::Damaged(error) => write!(f, "a frame from a peer cannot be read: {error}"),
+        }
+    }
+}
+
+impl std::error::Error for WireError {}
+
+impl From<DecodeError> for WireError {
+    fn from(error: DecodeError) -> WireError {
+        WireError::Damaged(error)
+    }
+}
+
+pub(crate) fn new_frame() -> Vec<u8> {
+    let mut to = vec![VERSION];
+    to.extend_from_slice(&GROUP.to_le_bytes());
+    to
+}
+
+pub(crate) fn read_header(bytes: &[u8]) -> Result<Reader<'_>, WireError> {
+    if bytes.len() > PEER_FRAME_BYTES_MAX {
+        return Err(WireError::TooLong { bytes: bytes.len() });
+    }
+    let mut from = Reader::new(bytes, "a frame from a peer");
+    let theirs = from.u8()?;
+    if theirs != VERSION {
+        return Err(WireError::Version { theirs, ours: VERSION });
+    }
+    // Only one group exists so far.
+    if from.u16()? != GROUP {
+        return Err(from.damaged().into());
+    }
+    Ok(from)
+}
+
+pub(crate) fn expect_end(from: &Reader<'_>) -> Result<(), WireError> {
+    if from.is_at_end() { Ok(()) } else { Err(from.damaged().into()) }
+}
+
+pub(crate) fn put_u64(number: u64, to: &mut Vec<u8>) {
+    to.extend_from_slice(&number.to_le_bytes());
+}
+
+// The frame size limit bounds all counts and lengths.
+pub(crate) fn put_u32(number: usize, to: &mut Vec<u8>) {
+    debug_assert!(u32::try_from(number).is_ok(), "{number} does not fit into a frame");
+    to.extend_from_slice(&(number as u32).to_le_bytes());
+}
+
+// Texts are validated, and far shorter than 64 KiB.
+pub(crate) fn put_text(text: &str, to: &mut Vec<u8>) {
+    to.extend_from_slice(&(text.len() as u16).to_le_bytes());
+    to.extend_from_slice(text.as_bytes());
+}
+
+pub(crate) fn text<T, E>(
+    from: &mut Reader<'_>,
+    parse: impl Fn(&str) -> Result<T, E>,
+) -> Result<T, DecodeError> {
+    let length = usize::from(from.u16()?);
+    let text = std::str::from_utf8(from.take(length)?).map_err(|_| from.damaged())?;
+    parse(text).map_err(|_| from.damaged())
+}
+
+pub(crate) fn put_option<T>(thing: Option<&T>, to: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
+    to.push(u8::from(thing.is_some()));
+    thing.into_iter().for_each(|thing| put(thing, to));
+}
+
+pub(crate) fn option<T>(
+    from: &mut Reader<'_>,
+    read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<Option<T>, DecodeError> {
+    if from.flag()? { read(from).map(Some) } else { Ok(None) }
+}
+
+/// Prefixes the output of `put` with its length.
+pub(crate) fn put_sized(to: &mut Vec<u8>, put: impl FnOnce(&mut Vec<u8>)) {
+    let at = to.len();
+    put_u32(0, to);
+    put(to);
+    let length = (to.len() - at - 4) as u32;
+    to[at..at + 4].copy_from_slice(&length.to_le_bytes());
+}
+
+pub(crate) fn sized<T>(
+    from: &mut Reader<'_>,
+    read: impl Fn(Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<T, DecodeError> {
+    let length = from.u32()? as usize;
+    read(Reader::new(from.take(length)?, "an answer from a peer"))
+}
+
+/// Decodes a counted list, without preallocating for the untrusted count.
+pub(crate) fn many<T>(
+    from: &mut Reader<'_>,
+    read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<Vec<T>, DecodeError> {
+    let mut things = Vec::new();
+    for _ in 0..from.u32()? {
+        things.push(read(from)?);
+    }
+    Ok(things)
+}
