@@ -41,7 +41,7 @@ use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request, Re
 
 use named::{named, put_named};
 
-use crate::beginning::Far;
+use crate::bootstrap::BootstrapStage;
 use crate::codec::Reader;
 use crate::frame::{
     WireError, expect_end, many, new_frame, option, put_option, put_sized, put_text, put_u32, put_u64,
@@ -64,7 +64,7 @@ pub(crate) enum Ask {
     /// Forwards a membership change, with its timeout.
     Members(MemberChange, Ttl),
     /// Requests the bootstrap stage.
-    HowFar,
+    BootstrapStage,
     /// Requests the highest supported cluster version. Also serves as the failure detector's probe.
     Knows,
     /// Reports that the receiver lacks entries it acknowledged up to this index. It responds with
@@ -118,7 +118,7 @@ pub(crate) enum Said {
     Index(Option<u64>),
     Roll(Heard),
     Members(Result<Vec<MemberView>, Unchanged>),
-    HowFar(Far),
+    BootstrapStage(BootstrapStage),
     Knows(u32),
     /// The responder has applied the caller's removal, and did not handle the request.
     Removed,
@@ -151,7 +151,7 @@ const COMMANDS: u8 = 16;
 const INDEX: u8 = 17;
 const ROLL: u8 = 18;
 const MEMBERS: u8 = 19;
-const HOW_FAR: u8 = 20;
+const BOOTSTRAP_STAGE: u8 = 20;
 const LOST: u8 = 21;
 const REMOVED: u8 = 22;
 const KNOWS: u8 = 23;
@@ -181,7 +181,7 @@ impl Ask {
                 put_u64(deadline.as_nanos(), to);
                 members::put_change(change, to);
             }
-            Ask::HowFar => to.push(HOW_FAR),
+            Ask::BootstrapStage => to.push(BOOTSTRAP_STAGE),
             Ask::Knows => to.push(KNOWS),
             Ask::Lost(had) => {
                 to.push(LOST);
@@ -209,7 +209,7 @@ impl Ask {
                 let deadline = Ttl::from_nanos(from.u64()?);
                 Ask::Members(members::change(from)?, deadline)
             }
-            HOW_FAR => Ask::HowFar,
+            BOOTSTRAP_STAGE => Ask::BootstrapStage,
             KNOWS => Ask::Knows,
             LOST => Ask::Lost(from.u64()?),
             _ => return Ok(None),
@@ -240,7 +240,7 @@ impl Said {
                 to.push(MEMBERS);
                 members::put_done(done, to);
             }
-            Said::HowFar(far) => to.extend([HOW_FAR, far.number()]),
+            Said::BootstrapStage(stage) => to.extend([BOOTSTRAP_STAGE, stage.number()]),
             Said::Knows(version) => {
                 to.push(KNOWS);
                 to.extend(version.to_le_bytes());
@@ -262,7 +262,9 @@ impl Said {
                 news: many(from, news)?,
             }),
             MEMBERS => Said::Members(members::done(from)?),
-            HOW_FAR => Said::HowFar(Far::numbered(from.u8()?).ok_or_else(|| from.damaged())?),
+            BOOTSTRAP_STAGE => {
+                Said::BootstrapStage(BootstrapStage::numbered(from.u8()?).ok_or_else(|| from.damaged())?)
+            }
             KNOWS => Said::Knows(from.u32()?),
             REMOVED => Said::Removed,
             _ => return Ok(None),

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use lease::Ttl;
 
-use crate::beginning;
+use crate::bootstrap;
 use crate::driver::Changed;
 use crate::members::{MemberChange, Unchanged};
 use crate::peer_messages::{Ask, Forwarded, Heard, Roll, Said};
@@ -67,11 +67,11 @@ impl Shared {
                 Box::pin(async move { Said::Members(changed.await.unwrap_or(Err(Unchanged::Unknown))) })
             }
             Ask::Lost(had) => {
-                self.end_because(beginning::lost_entries(self.status().member, had));
-                Box::pin(std::future::ready(Said::HowFar(self.far())))
+                self.end_because(bootstrap::lost_entries(self.status().member, had));
+                Box::pin(std::future::ready(Said::BootstrapStage(self.bootstrap_stage())))
             }
             Ask::Knows => Box::pin(std::future::ready(Said::Knows(lease::CLUSTER_VERSION_KNOWN))),
-            Ask::HowFar => Box::pin(std::future::ready(Said::HowFar(self.far()))),
+            Ask::BootstrapStage => Box::pin(std::future::ready(Said::BootstrapStage(self.bootstrap_stage()))),
         }
     }
 

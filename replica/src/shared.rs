@@ -21,7 +21,7 @@ use std::task::Context;
 use futures_util::task::AtomicWaker;
 use lease::{Applied, Batch, QUEUE_MAX, Revision, Table};
 
-use crate::beginning::Far;
+use crate::bootstrap::BootstrapStage;
 use crate::clock::{Clock, Mono};
 use crate::desks::Registration;
 use crate::driver::Changing;
@@ -59,7 +59,7 @@ pub(crate) struct Shared {
     /// The most commands that may wait in each class.
     room: usize,
     hearing: Hearing,
-    far: Mutex<Far>,
+    bootstrap_stage: Mutex<BootstrapStage>,
     /// The fatal error that stopped the member.
     why_ended: Mutex<Option<String>>,
 }
@@ -129,7 +129,7 @@ impl Shared {
             seen: Seen::default(),
             room: QUEUE_MAX,
             hearing: Hearing::default(),
-            far: Mutex::default(),
+            bootstrap_stage: Mutex::default(),
             why_ended: Mutex::default(),
         }
     }
@@ -202,12 +202,12 @@ impl Shared {
     }
 
     /// The member's bootstrap stage.
-    pub(crate) fn far(&self) -> Far {
-        *self.far.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn bootstrap_stage(&self) -> BootstrapStage {
+        *self.bootstrap_stage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn set_far(&self, far: Far) {
-        *self.far.lock().unwrap_or_else(PoisonError::into_inner) = far;
+    pub(crate) fn set_bootstrap_stage(&self, bootstrap_stage: BootstrapStage) {
+        *self.bootstrap_stage.lock().unwrap_or_else(PoisonError::into_inner) = bootstrap_stage;
     }
 
     pub(crate) fn is_stopping(&self) -> bool {

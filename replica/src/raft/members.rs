@@ -11,8 +11,9 @@ use openraft::{ChangeMembers, ServerState};
 use openraft_rt::watch::WatchReceiver;
 
 use super::Raft;
+use super::bootstrap::{request_stage, request_version};
 use crate::World;
-use crate::beginning::{Far, how_far, knows};
+use crate::bootstrap::BootstrapStage;
 use crate::engine::Engine as _;
 use crate::members::{MemberChange, MemberView, Standing, Step, UNDER_WAY, Unchanged, plan};
 use crate::raft_types::{Peer, Types};
@@ -100,21 +101,21 @@ impl<W: World> Raft<W> {
         plan(&Standing { members, removed: removed.clone(), changing }, change)
     }
 
-    /// Checks that each observer to be promoted has its mark: see [`crate::beginning`].
+    /// Checks that each observer to be promoted has its mark: see [`crate::bootstrap`].
     async fn check_begun(&self, promote: &BTreeSet<u64>) -> Result<(), Unchanged> {
         let (members, _) = self.members();
         for member in promote.iter().filter_map(|id| members.get(id)).filter(|member| !member.is_voter) {
-            let mut far = None;
+            let mut stage = None;
             let asks = async {
-                while far != Some(Far::Begun) {
-                    far = how_far(self, member.id, &member.address).await;
+                while stage != Some(BootstrapStage::Begun) {
+                    stage = request_stage(self, member.id, &member.address).await;
                     W::Runtime::sleep(LOOK_EVERY).await;
                 }
             };
             // After a timeout, the last response decides.
             let _ = <W::Runtime as AsyncRuntime>::timeout(BEGINS_WITHIN, asks).await;
-            match far {
-                Some(Far::Begun) => {}
+            match stage {
+                Some(BootstrapStage::Begun) => {}
                 Some(_) => {
                     return Err(Unchanged::Refused(format!(
                         "member {} has not caught up yet: check its progress with `tenure members \
@@ -197,7 +198,7 @@ impl<W: World> Raft<W> {
     async fn check_all_know_draining(&self) -> Result<(), Unchanged> {
         let me = self.leader_here();
         for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
-            if how_far(self, member.id, &member.address).await.is_none() {
+            if request_stage(self, member.id, &member.address).await.is_none() {
                 return Err(Unchanged::Refused(format!(
                     "member {} did not confirm that it supports draining: it is down, or runs an \
                      older version that would crash. Nothing was changed: start it, or upgrade it, \
@@ -221,7 +222,7 @@ impl<W: World> Raft<W> {
             ));
         }
         for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
-            match knows(self, member.id, &member.address).await {
+            match request_version(self, member.id, &member.address).await {
                 Some(known) if known >= version => {}
                 _ => {
                     return refused(format!(

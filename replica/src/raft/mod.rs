@@ -21,6 +21,7 @@
 //! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
 
 pub(crate) mod belonging;
+pub(crate) mod bootstrap;
 mod kept;
 mod links;
 pub(crate) mod log;
@@ -51,7 +52,7 @@ use openraft::type_config::async_runtime::oneshot::Oneshot;
 use openraft::{Config, ReadPolicy, ServerState, SnapshotPolicy};
 use openraft_rt::watch::WatchReceiver;
 
-use crate::beginning::Far;
+use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberView, Unchanged};
@@ -319,13 +320,13 @@ impl<W: World> Raft<W> {
     }
 
     /// Ends bootstrap: this member now votes and stands for election.
-    pub(crate) fn vote_from_now_on(&self) {
-        self.shared.set_far(Far::Begun);
+    pub(crate) fn enable_voting(&self) {
+        self.shared.set_bootstrap_stage(BootstrapStage::Begun);
         self.raft.runtime_config().elect(true);
     }
 
     /// This member's state according to its own log.
-    pub(crate) fn place(&self) -> Place {
+    pub(crate) fn catch_up_state(&self) -> CatchUpState {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
@@ -333,14 +334,14 @@ impl<W: World> Raft<W> {
         let of_this_leader =
             committed.is_some_and(|id| vote.committed && id.leader_id.term == vote.leader_id.term);
         match () {
-            () if membership.voter_ids().any(|id| id == metrics.id) => Place::Voter,
+            () if membership.voter_ids().any(|id| id == metrics.id) => CatchUpState::Voter,
             () if membership.get_node(&metrics.id).is_some()
                 && of_this_leader
                 && metrics.last_applied >= committed =>
             {
-                Place::InStep
+                CatchUpState::CaughtUp
             }
-            () => Place::Behind,
+            () => CatchUpState::Behind,
         }
     }
 
@@ -374,11 +375,11 @@ impl<W: World> Raft<W> {
 
 /// An added member's state according to its own log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum CatchUpState {
     /// A voter, possibly in a joint or uncommitted configuration.
     Voter,
     /// An observer that has applied all committed entries, including one of the current term.
-    InStep,
+    CaughtUp,
     /// Not a member yet, or a lagging observer.
     Behind,
 }

@@ -19,7 +19,7 @@ use crate::peer_messages::{Ask, Said};
 use openraft_rt::watch::WatchReceiver as _;
 
 use crate::World;
-use crate::beginning::{self, Far};
+use crate::bootstrap::{self, BootstrapStage};
 use crate::driver::STALLED;
 use crate::log::Log;
 use crate::members::MemberChange;
@@ -59,7 +59,7 @@ impl<W: World> Peers<W> {
             () if stalled || self.log.no_room().is_some() => {
                 Some("the member does not vote, because its disk is full or stalled")
             }
-            () if self.shared.far() != Far::Begun => {
+            () if self.shared.bootstrap_stage() != BootstrapStage::Begun => {
                 Some("the member does not vote before it has finished bootstrap")
             }
             () => None,
@@ -75,10 +75,10 @@ impl<W: World> Peers<W> {
     /// Returns a fatal error if Raft traffic from `caller` proves that this member has lost its
     /// data.
     fn lost_to(&self, caller: u64) -> Option<String> {
-        match self.shared.far() {
+        match self.shared.bootstrap_stage() {
             // No voter begins before this member has the mark.
-            Far::Forming => Some(beginning::lost_while_forming(self.me(), caller)),
-            Far::Begun if self.is_alone() => Some(beginning::another_cluster(self.me(), caller)),
+            BootstrapStage::Forming => Some(bootstrap::lost_while_forming(self.me(), caller)),
+            BootstrapStage::Begun if self.is_alone() => Some(bootstrap::another_cluster(self.me(), caller)),
             _ => None,
         }
     }
@@ -147,13 +147,18 @@ impl<W: World> Connection<W> {
             {
                 answering(async { Reply::<W::Runtime>::Said(Said::Removed) })
             }
-            Request::Append(..) | Request::Piece(_) if peers.shared.far() == Far::Ready => answering(async {
-                not_now::<W::Runtime>("the member is waiting for the initial voters of a new cluster")
-            }),
-            Request::Append(_, append)
-                if peers.shared.far() == Far::Waiting && makes_voter(&append, peers.me()) =>
+            Request::Append(..) | Request::Piece(_)
+                if peers.shared.bootstrap_stage() == BootstrapStage::Ready =>
             {
-                peers.shared.end_because(beginning::lost_vote(peers.me()));
+                answering(async {
+                    not_now::<W::Runtime>("the member is waiting for the initial voters of a new cluster")
+                })
+            }
+            Request::Append(_, append)
+                if peers.shared.bootstrap_stage() == BootstrapStage::Waiting
+                    && makes_voter(&append, peers.me()) =>
+            {
+                peers.shared.end_because(bootstrap::lost_vote(peers.me()));
                 answering(async { not_now::<W::Runtime>("the member is a voter, but has lost its data") })
             }
             Request::Append(lane, append) => {
