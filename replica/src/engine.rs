@@ -103,3 +103,7 @@ pub struct Done {
     /// The state after the entry.
     pub reading: Reading,
 }
+
+/// A disk counts as stalled, and its member as not ready, once a record has waited this long for
+/// its sync.
+pub(crate) const STALLED: Duration = Duration::from_millis(3_000);

@@ -163,3 +163,6 @@ pub(crate) struct Standing {
     /// A change is under way.
     pub(crate) changing: bool,
 }
+
+/// The members after a change, or why it failed.
+pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;

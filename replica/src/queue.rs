@@ -39,7 +39,7 @@ use lease::{
 
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
-use crate::simulation::InLine;
+pub use line::InLine;
 
 pub(crate) use line::Ticket;
 use line::{Line, Presence, Waiter};

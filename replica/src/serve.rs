@@ -8,27 +8,13 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use lease::Ttl;
-
 use crate::bootstrap;
-use crate::driver::Changed;
-use crate::members::{MemberChange, Unchanged};
-use crate::peer_messages::{Ask, Forwarded, Heard, Roll, Said};
+use crate::inbox::{Incoming, Stage};
+use crate::members::Unchanged;
+use crate::peer_messages::{Ask, Said};
 use crate::promise::{Giver, promise};
-use crate::response::{Answer, ReplyFn, Unavailable};
-use crate::shared::{Shared, Stage};
-
-/// A request from another member, in the inbox.
-pub(crate) enum Incoming {
-    /// A command.
-    Command(Forwarded, ReplyFn<Answer>),
-    /// A ReadIndex request.
-    Index(ReplyFn<Option<u64>>),
-    /// Changes to the member's waiters.
-    Roll(Roll, ReplyFn<Heard>),
-    /// A membership change.
-    Members(MemberChange, Ttl, ReplyFn<Changed>),
-}
+use crate::response::{Answer, Unavailable};
+use crate::shared::Shared;
 
 /// Resolves to the response to a request.
 pub(crate) type Serving = Pin<Box<dyn Future<Output = Said> + Send>>;
@@ -91,18 +77,6 @@ impl Shared {
         drop(inbox);
         self.poke();
         refused.into_iter().for_each(|reply| reply(Answer::Unavailable(Unavailable::Stopping)));
-    }
-}
-
-impl Incoming {
-    /// Answers that this member does not lead.
-    pub(crate) fn refuse(self) {
-        match self {
-            Incoming::Command(_, reply) => reply(Answer::Unavailable(Unavailable::NoLeader)),
-            Incoming::Index(reply) => reply(None),
-            Incoming::Roll(_, reply) => reply(Heard::default()),
-            Incoming::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
-        }
     }
 }
 

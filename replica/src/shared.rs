@@ -19,18 +19,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Context;
 
 use futures_util::task::AtomicWaker;
-use lease::{Applied, Batch, QUEUE_MAX, Revision, Table};
+use lease::{Applied, Batch, QUEUE_MAX, Table};
 
 use crate::bootstrap::BootstrapStage;
-use crate::clock::{Clock, Mono};
-use crate::desks::Registration;
-use crate::driver::Changing;
-use crate::events::{Events, Unwatchable, Wake, Watched, Window};
-use crate::queue::{Queue, Via};
+use crate::clock::Clock;
+use crate::events::{Events, Window};
+use crate::inbox::{Inbox, Stage};
+use crate::queue::Queue;
 use crate::raft_types::{LogId, Membership};
-use crate::request::{Proposal, Read};
-use crate::response::{Answer, Reading, ReplyFn};
-use crate::serve::Incoming;
+use crate::response::Reading;
 use crate::status::Status;
 use crate::waits::Waits;
 pub(crate) use asked::RETRY_AFTER;
@@ -62,44 +59,6 @@ pub(crate) struct Shared {
     bootstrap_stage: Mutex<BootstrapStage>,
     /// The fatal error that stopped the member.
     why_ended: Mutex<Option<String>>,
-}
-
-/// The requests that the driver has not yet taken.
-#[derive(Default)]
-pub(crate) struct Inbox {
-    pub(crate) proposals: Vec<(Proposal, Mono)>,
-    pub(crate) reads: Vec<(Read, Mono)>,
-    pub(crate) waits: Vec<u64>,
-    pub(crate) acquires: Vec<u64>,
-    pub(crate) watches: Vec<Watching>,
-    /// From other members.
-    pub(crate) incoming: Vec<Incoming>,
-    /// Answers to followers' acquires, which the driver passes to their sessions.
-    pub(crate) letters: Vec<(Via, Registration, Answer)>,
-    pub(crate) changes: Vec<Changing>,
-    pub(crate) stage: Stage,
-}
-
-/// A watch that waits for its barrier.
-pub(crate) struct Watching {
-    pub(crate) id: u64,
-    pub(crate) watched: Watched,
-    pub(crate) after: Option<Revision>,
-    pub(crate) wake: Wake,
-    pub(crate) due: Mono,
-    pub(crate) reply: ReplyFn<Result<Revision, Unwatchable>>,
-}
-
-/// The replica's lifecycle stage.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Stage {
-    /// It accepts requests.
-    #[default]
-    Running,
-    /// It finishes the commands in flight.
-    Stopping,
-    /// The driver has ended. Requests are rejected at once.
-    Stopped,
 }
 
 impl Shared {

@@ -5,12 +5,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use lease::{Applied, Batch, Claim, Command, Holder, Instance, Key, Table};
+use lease::{Applied, Batch, Claim, Command, Key, Table};
 
 use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
 use crate::peer_messages::{Ask, Change, ask_of, frame_of_said};
+pub use crate::queue::InLine;
 use crate::raft::Answering;
 pub use crate::raft::asks_for_vote;
 use crate::raft_types::{CommittedLeaderId, LogId};
@@ -22,19 +23,6 @@ use crate::{Clock, Handle, Mono, Window};
 pub struct Leader<E: Engine> {
     shared: Arc<Shared>,
     driver: Driver<E>,
-}
-
-/// A waiter in the leader's queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InLine {
-    /// The term in which it joined, and its sequence number.
-    pub ticket: (u64, u64),
-    /// The waiting holder.
-    pub holder: Holder,
-    /// The holder's instance.
-    pub instance: Instance,
-    /// Whether it is connected, and can therefore be granted the lease.
-    pub live: bool,
 }
 
 /// An accepted frame from another member.

@@ -23,10 +23,11 @@ use super::{Driver, TRY_AGAIN};
 use crate::batch::{Asker, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
+use crate::inbox::Watching;
 use crate::queue::{comes_again, confirm};
 use crate::request::{Named, Read, TransferPolicy};
 use crate::response::{Answer, ReplyFn, Unavailable, Whose};
-use crate::shared::{State, Watching};
+use crate::shared::State;
 
 /// A ReadIndex round in progress, and the requests that wait for it.
 pub(super) struct Barrier {

@@ -7,8 +7,8 @@ use crate::batch::Pending;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::Unwatchable;
+use crate::inbox::Stage;
 use crate::response::{Answer, Unavailable, Waited};
-use crate::shared::Stage;
 use crate::waits::Waits;
 
 /// The interval between scans for timeouts while any request waits.

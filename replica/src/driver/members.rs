@@ -11,24 +11,12 @@ use super::Driver;
 use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::inbox::Changing;
+use crate::members::{Changed, MemberChange, Unchanged};
 use crate::peer_messages::{Ask, Said, frame_of, said_of};
-use crate::response::ReplyFn;
-
-/// The members after a change, or why it failed.
-pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;
 
 /// A change in progress.
 type ChangingTo = Pin<Box<dyn Future<Output = Changed> + Send>>;
-
-/// A membership change that has not been answered yet.
-pub(crate) struct Changing {
-    pub(crate) change: MemberChange,
-    pub(crate) due: Mono,
-    /// Another member forwarded the change. It is never forwarded again.
-    pub(crate) is_passed_on: bool,
-    pub(crate) reply: ReplyFn<Changed>,
-}
 
 /// The pause before retrying a change that found no leader.
 const PAUSE: Ttl = Ttl::from_millis(50);

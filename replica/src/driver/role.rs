@@ -2,10 +2,10 @@
 
 use lease::Ttl;
 
-use super::{Behind, Driver, STALLED};
+use super::{Behind, Driver};
 use crate::batch::{Asker, Pending};
 use crate::clock::{LeaseClock, Mono};
-use crate::engine::{Engine, Leadership};
+use crate::engine::{Engine, Leadership, STALLED};
 use crate::events::Unwatchable;
 use crate::response::{Answer, Unavailable, Waited};
 

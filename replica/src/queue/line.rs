@@ -70,3 +70,16 @@ impl Line {
         }
     }
 }
+
+/// A waiter in the leader's queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InLine {
+    /// The term in which it joined, and its sequence number.
+    pub ticket: (u64, u64),
+    /// The waiting holder.
+    pub holder: Holder,
+    /// The holder's instance.
+    pub instance: Instance,
+    /// Whether it is connected, and can therefore be granted the lease.
+    pub live: bool,
+}

@@ -6,11 +6,11 @@ use std::sync::atomic::Ordering;
 
 use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
-use super::{Shared, Stage, State, Watching};
+use super::{Shared, State};
 use crate::desks::Registration;
-use crate::driver::{Changed, Changing};
 use crate::events::{Unwatchable, Wake, Watched};
-use crate::members::{MemberChange, Unchanged};
+use crate::inbox::{Changing, Stage, Watching};
+use crate::members::{Changed, MemberChange, Unchanged};
 use crate::queue::Via;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, Waited};

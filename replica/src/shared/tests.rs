@@ -1,6 +1,8 @@
-use lease::{Key, Name, Namespace};
+use lease::{Key, Name, Namespace, Revision};
 
 use super::*;
+use crate::clock::Mono;
+use crate::events::{Unwatchable, Watched};
 use crate::response::{Unavailable, Waited};
 
 struct Still;

@@ -20,7 +20,7 @@ use openraft_rt::watch::WatchReceiver as _;
 
 use crate::World;
 use crate::bootstrap::{self, BootstrapStage};
-use crate::driver::STALLED;
+use crate::engine::STALLED;
 use crate::log::Log;
 use crate::members::MemberChange;
 use crate::raft::Group;

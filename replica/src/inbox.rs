@@ -1,0 +1,83 @@
+//! The inbox: the requests that the driver has not yet taken, from clients and from other members.
+
+use lease::{Revision, Ttl};
+
+use crate::clock::Mono;
+use crate::desks::Registration;
+use crate::events::{Unwatchable, Wake, Watched};
+use crate::members::{Changed, MemberChange, Unchanged};
+use crate::peer_messages::{Forwarded, Heard, Roll};
+use crate::queue::Via;
+use crate::request::{Proposal, Read};
+use crate::response::{Answer, ReplyFn, Unavailable};
+
+/// The requests that the driver has not yet taken.
+#[derive(Default)]
+pub(crate) struct Inbox {
+    pub(crate) proposals: Vec<(Proposal, Mono)>,
+    pub(crate) reads: Vec<(Read, Mono)>,
+    pub(crate) waits: Vec<u64>,
+    pub(crate) acquires: Vec<u64>,
+    pub(crate) watches: Vec<Watching>,
+    /// From other members.
+    pub(crate) incoming: Vec<Incoming>,
+    /// Answers to followers' acquires, which the driver passes to their sessions.
+    pub(crate) letters: Vec<(Via, Registration, Answer)>,
+    pub(crate) changes: Vec<Changing>,
+    pub(crate) stage: Stage,
+}
+
+/// The replica's lifecycle stage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// It accepts requests.
+    #[default]
+    Running,
+    /// It finishes the commands in flight.
+    Stopping,
+    /// The driver has ended. Requests are rejected at once.
+    Stopped,
+}
+
+/// A watch that waits for its barrier.
+pub(crate) struct Watching {
+    pub(crate) id: u64,
+    pub(crate) watched: Watched,
+    pub(crate) after: Option<Revision>,
+    pub(crate) wake: Wake,
+    pub(crate) due: Mono,
+    pub(crate) reply: ReplyFn<Result<Revision, Unwatchable>>,
+}
+
+/// A membership change that has not been answered yet.
+pub(crate) struct Changing {
+    pub(crate) change: MemberChange,
+    pub(crate) due: Mono,
+    /// Another member forwarded the change. It is never forwarded again.
+    pub(crate) is_passed_on: bool,
+    pub(crate) reply: ReplyFn<Changed>,
+}
+
+/// A request from another member, in the inbox.
+pub(crate) enum Incoming {
+    /// A command.
+    Command(Forwarded, ReplyFn<Answer>),
+    /// A ReadIndex request.
+    Index(ReplyFn<Option<u64>>),
+    /// Changes to the member's waiters.
+    Roll(Roll, ReplyFn<Heard>),
+    /// A membership change.
+    Members(MemberChange, Ttl, ReplyFn<Changed>),
+}
+
+impl Incoming {
+    /// Answers that this member does not lead.
+    pub(crate) fn refuse(self) {
+        match self {
+            Incoming::Command(_, reply) => reply(Answer::Unavailable(Unavailable::NoLeader)),
+            Incoming::Index(reply) => reply(None),
+            Incoming::Roll(_, reply) => reply(Heard::default()),
+            Incoming::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
+        }
+    }
+}
