@@ -1,0 +1,246 @@
+//! Tracks leadership and contact with a quorum, and re-routes waiting requests when either changes.
+
+use lease::Ttl;
+
+use super::role::Role;
+use super::{Behind, Driver};
+use crate::batch::{Asker, Pending};
+use crate::clock::{LeaseClock, Mono};
+use crate::engine::{Engine, STALLED};
+use crate::events::Unwatchable;
+use crate::response::{Answer, Unavailable, Waited};
+
+/// A member answers `behind` after this long without quorum contact. The delay allows for an
+/// election after a leader's death. A member that is cut off answers `behind` at once, because the
+/// others continue without it.
+const BEHIND_AFTER: Ttl = Ttl::from_millis(3_000);
+/// A follower reports no leader after this long without quorum contact. The others may elect a new
+/// one 750 ms after the last heartbeat at the earliest.
+const LEADER_FOR: Ttl = Ttl::from_millis(750);
+/// How long a member is behind before it rejects commands. Its sessions are closed in this time,
+/// and their clients resend unanswered commands elsewhere at once. After a rejection they would
+/// back off first.
+const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
+/// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
+const HEARD_FOR: Ttl = Ttl::from_millis(500);
+/// The interval between an unfit leader's attempts to transfer leadership.
+const HAND_ON_EVERY: Ttl = Ttl::from_millis(1_000);
+/// The same interval for a draining leader. It is longer, because nothing commits during a
+/// transfer.
+const DRAIN_EVERY: Ttl = Ttl::from_millis(5_000);
+
+impl<E: Engine> Driver<E> {
+    /// Handles changes of leadership. A leader anchors the lease clock once the first entry of its
+    /// term is applied, and drops it when the term ends.
+    pub(super) fn follow_leadership(&mut self, now: Mono) {
+        if self.shared.engine_has_ended() && !self.ended {
+            tracing::error!("the consensus engine has ended");
+            self.ended = true;
+        }
+        let before = self.leadership;
+        let leadership = self.engine.leadership();
+        if leadership != before {
+            if leadership.leads {
+                // A quorum has just voted for it.
+                self.news_at = now;
+            }
+            let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
+            tracing::info!(term = leadership.term, %leader, leads = leadership.leads, "leadership");
+            self.leadership = leadership;
+            self.role = Role::of(leadership, self.me);
+            if let Some(leader) = leadership.leader {
+                let again = self.forwarding.take_extends_of_others(leader);
+                self.batcher.put_back(again);
+            }
+            if before.leads && (!leadership.leads || leadership.term != before.term) {
+                self.stop_leading();
+            }
+            if leadership.leads && (!before.leads || leadership.term != before.term) {
+                self.begin_leading(now);
+            } else if !leadership.leads {
+                let due = self.lines.register(leadership.term, &mut self.shared.state().queue);
+                due.into_iter().for_each(|(reply, answer)| reply(answer));
+            }
+        }
+        if leadership.leads && self.clock.is_none() {
+            let mut state = self.shared.state();
+            if state.applied.is_some_and(|id| id.leader_id.term == leadership.term) {
+                state.led = Some(leadership.term);
+                // Read after the entry was applied, under the lock that it was applied under.
+                let now = self.shared.clock.now();
+                self.clock = Some(LeaseClock::anchor(leadership.term, state.table.now(), now));
+                self.last_stamp = state.table.now();
+                self.last_sealed = now;
+            }
+        }
+        self.look_for_news(now);
+    }
+
+    fn begin_leading(&mut self, now: Mono) {
+        let acquires = self.shared.state().queue.lead();
+        self.unchecked.extend(self.batcher.drain());
+        self.claim_acquires(acquires, now);
+    }
+
+    /// Re-routes requests after a loss of leadership. Local commands go to the new leader, acquires
+    /// wait to be registered there, and forwarded requests are rejected.
+    fn stop_leading(&mut self) {
+        if let Some(clock) = self.clock.take() {
+            self.skipped_before = super::sum(self.skipped_before, clock.skipped());
+        }
+        self.lines.close_desks();
+        let due = self.shared.state().queue.follow();
+        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        self.unchecked.extend(self.batcher.drain());
+        let behind = std::mem::take(&mut self.behind_barrier);
+        let under_way = self.barrier.iter_mut().map(|barrier| std::mem::take(&mut barrier.behind));
+        for behind in under_way.collect::<Vec<_>>().into_iter().flatten().chain(behind) {
+            match behind {
+                Behind::Refusal(pending) => self.unchecked.push(pending),
+                Behind::Index(reply, _) => reply(None),
+                behind => self.behind_barrier.push(behind),
+            }
+        }
+        self.barrier = None;
+        self.give_back();
+    }
+
+    /// Leaves only local clients' commands in `unchecked`, on a member that does not lead.
+    pub(super) fn give_back(&mut self) {
+        let mut passed_on = Vec::new();
+        for pending in std::mem::take(&mut self.unchecked) {
+            match pending.asker {
+                // Drop the claim. Its acquire reaches the leader through waiter sync.
+                Asker::Acquire(_) => {}
+                _ if pending.is_passed_on => passed_on.push(pending),
+                _ => self.unchecked.push(pending),
+            }
+        }
+        self.answer_all(passed_on, &Answer::Unavailable(Unavailable::NoLeader));
+    }
+
+    fn look_for_news(&mut self, now: Mono) {
+        if let Some(age) = self.engine.news_age() {
+            let at = Mono(now.0.saturating_sub(age.as_nanos() as u64));
+            self.news_at = self.news_at.max(at);
+            self.shared.note_news(at);
+        }
+        let behind = self.is_behind(now);
+        if behind && !std::mem::replace(&mut self.behind, behind) {
+            self.behind_since = now;
+            tracing::warn!("no contact with a quorum: sending waiting clients to other members");
+            self.tell_behind();
+        }
+        self.behind = behind;
+    }
+
+    /// Whether clients should wait at another member.
+    fn is_behind(&self, now: Mono) -> bool {
+        self.shared.is_cut_off() || self.news_at.after(BEHIND_AFTER) <= now
+    }
+
+    /// Whether this member hears the leader, but its own requests do not reach the leader.
+    pub(super) fn is_unanswered(&self) -> bool {
+        let is_heard = || self.shared.leader_heard_ago().is_some_and(|ago| ago < HEARD_FOR);
+        matches!(self.role, Role::Follows(leader) if self.shared.is_silent(leader)) && is_heard()
+    }
+
+    /// Whether commands can be neither proposed nor forwarded. An early rejection lets their
+    /// callers try another member sooner.
+    pub(super) fn is_stranded(&self, now: Mono) -> bool {
+        let can_forward = matches!(self.role, Role::Follows(leader) if !self.shared.is_silent(leader));
+        self.behind && self.behind_since.after(REFUSE_AFTER) <= now && !can_forward
+    }
+
+    /// Rejects all commands that are not in flight.
+    pub(super) fn refuse_stranded(&mut self) {
+        let mut waiting = std::mem::take(&mut self.unchecked);
+        waiting.extend(self.batcher.drain());
+        let (forwarded, own): (Vec<_>, Vec<_>) =
+            waiting.into_iter().partition(|pending| pending.is_passed_on);
+        // The forwarding member will retry with another leader.
+        self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
+        // An extend may have been sent before, and carried out.
+        let (extends, others): (Vec<_>, Vec<_>) = own.into_iter().partition(Pending::may_repeat);
+        self.answer_all(extends, &Answer::Unknown);
+        self.answer_all(others, &Answer::Unavailable(Unavailable::Behind));
+    }
+
+    /// The leader, if it is confirmed: by a recent heartbeat on a follower, or by a responding
+    /// quorum on the leader.
+    pub(super) fn known_leader(&self, now: Mono) -> Option<u64> {
+        let leader = match self.role {
+            // Use the probes, because slow disks delay log acknowledgements without affecting
+            // leadership.
+            Role::Leads => {
+                let is_followed = !self.shared.lacks_quorum() && !self.shared.is_cut_off();
+                return is_followed.then_some(self.me);
+            }
+            Role::Follows(leader) => Some(leader),
+            Role::Nobody => None,
+        };
+        leader.filter(|_| now < self.news_at.after(LEADER_FOR))
+    }
+
+    /// When a continued lack of quorum contact next changes the status.
+    pub(super) fn behind_at(&self, now: Mono) -> Option<Mono> {
+        let times = [LEADER_FOR, BEHIND_AFTER].map(|after| self.news_at.after(after));
+        times.into_iter().find(|at| now < *at)
+    }
+
+    /// Ends all waits, acquires, watches and reads, because this member may never see further
+    /// entries.
+    fn tell_behind(&mut self) {
+        let mut state = self.shared.state();
+        self.lines.note_told(&mut state.queue);
+        let (waits, acquires, watches) =
+            (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
+        drop(state);
+        acquires.into_iter().for_each(|(reply, answer)| reply(answer));
+        waits.into_iter().for_each(|reply| reply(Waited::Unavailable(Unavailable::Behind)));
+        watches.iter().for_each(|wake| wake());
+        self.refuse_reads(Unavailable::Behind);
+    }
+
+    /// Rejects the requests that wait for a barrier, except commands.
+    pub(super) fn refuse_reads(&mut self, why: Unavailable) {
+        let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.behind));
+        let behind: Vec<Behind> = under_way.chain(std::mem::take(&mut self.behind_barrier)).collect();
+        for behind in behind {
+            match behind {
+                Behind::Read(read, _) => (read.reply)(Err(why)),
+                Behind::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(why))),
+                Behind::Index(reply, _) => reply(None),
+                Behind::Wait(id) => {
+                    let reply = self.shared.state().waits.take(id);
+                    reply.into_iter().for_each(|reply| reply(Waited::Unavailable(why)));
+                }
+                Behind::Refusal(pending) => self.behind_barrier.push(Behind::Refusal(pending)),
+            }
+        }
+    }
+
+    /// Transfers leadership to an up-to-date voter if this leader is cut off, draining or stopping,
+    /// if its disk is stalled or full, or if its clocks disagree.
+    pub(super) async fn transfer_leadership_if_unfit(&mut self, now: Mono) {
+        let stalled = self.engine.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
+        let strays = self.shared.clock.strays();
+        let must = stalled
+            || strays
+            || self.shared.is_cut_off()
+            || self.engine.no_room().is_some()
+            || self.stop_by.is_some();
+        if (must || self.engine.drains()) && self.leadership.leads && self.transfer_not_before <= now {
+            if strays {
+                tracing::warn!(
+                    "the rates of CLOCK_MONOTONIC and CLOCK_MONOTONIC_RAW differ by more than 1 %: \
+                     transferring leadership; fix the program that slews this machine's clock"
+                );
+            }
+            let is_tried = self.engine.transfer_leadership().await;
+            // A draining leader is healthy, so it can keep leading and retry later.
+            let every = if must || !is_tried { HAND_ON_EVERY } else { DRAIN_EVERY };
+            self.transfer_not_before = now.after(every);
+        }
+    }
+}
