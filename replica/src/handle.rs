@@ -16,10 +16,9 @@ use lease::{Claim, Key, Revision, Table, Ttl};
 use crate::events::{Led, Pulled, Unwatchable, Wake, Watched};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
-pub(crate) use crate::response::Reading;
-use crate::response::{Answer, ReplyFn, Waited};
+use crate::response::{Answer, Reading, ReplyFn, Waited};
 use crate::shared::Shared;
-use crate::status::{Age, Status}; // TEMP-ALIAS
+use crate::status::{Age, Status};
 
 /// Sends requests to one replica. It is cheap to clone, and any thread may use it.
 #[derive(Clone)]

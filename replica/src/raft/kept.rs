@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(indexes(&kept, 0, ..), (0..200).collect::<Vec<_>>());
         assert_eq!(indexes(&kept, 0, 130..=140), (130..=140).collect::<Vec<_>>());
         assert_eq!(indexes(&kept, 0, 198..), [198, 199]);
-        assert_eq!(indexes(&kept, 0, 200..), []);
+        assert!(indexes(&kept, 0, 200..).is_empty());
     }
 
     #[test]

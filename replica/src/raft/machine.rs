@@ -18,10 +18,8 @@ use crate::engine::Done;
 use crate::log::is_room;
 use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::shared::{Shared, State};
-use crate::snapshot::{Head, SnapshotFile, Snapshots};
+use crate::snapshot::{Head, Snapshot, SnapshotFile, Snapshots};
 use crate::waits::tell_free;
-
-type Snapshot<R> = openraft::type_config::alias::SnapshotOf<Types<R>, SnapshotFile>;
 
 /// The state machine as openraft sees it.
 pub(crate) struct Machine<W> {
@@ -103,7 +101,7 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
     async fn get_snapshot_builder(&mut self) -> Builder<W> {
         let state = self.shared.state();
         Builder {
-            head: state.head(),
+            head: Head::of(&state),
             table: Some(state.table.freeze()),
             snapshots: self.snapshots.clone(),
             shared: Arc::clone(&self.shared),
@@ -121,10 +119,10 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
         <W::Runtime as AsyncRuntime>::spawn_blocking(move || drop(before)).await
     }
 
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot<W::Runtime>>> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         // The builder runs concurrently and does not report here, so read the folder.
         let newest = self.snapshots.newest_file().map_err(io::Error::other)?;
-        Ok(newest.map(|(meta, snapshot)| Snapshot::<W::Runtime> { meta, snapshot }))
+        Ok(newest.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
 }
 
@@ -158,7 +156,7 @@ pub(crate) struct Builder<W> {
 impl<W: World> RaftSnapshotBuilder<Types<W::Runtime>> for Builder<W> {
     type SnapshotData = SnapshotFile;
 
-    async fn build_snapshot(&mut self) -> io::Result<Snapshot<W::Runtime>> {
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         loop {
             match self.write().await {
                 // An error would stop the member, but a full disk is temporary.
@@ -170,7 +168,7 @@ impl<W: World> RaftSnapshotBuilder<Types<W::Runtime>> for Builder<W> {
                     let failed =
                         |error: &io::Error| tracing::error!(%error, "a snapshot could not be written");
                     let snapshot = written.inspect_err(failed)?;
-                    return Ok(Snapshot::<W::Runtime> { meta: self.head.meta.clone(), snapshot });
+                    return Ok(Snapshot { meta: self.head.meta.clone(), snapshot });
                 }
             }
         }

@@ -31,9 +31,6 @@ pub(crate) mod peers;
 mod reached;
 mod touch;
 
-#[cfg(test)]
-pub(crate) use crate::raft_types::Membership;
-pub(crate) use crate::{codec, raft_types as types}; // TEMP-ALIAS
 pub use peers::{Answering, Connection, Peers, asks_for_vote};
 
 use std::collections::BTreeMap;

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Shared, State};
 use crate::members::MemberView;
-use crate::raft_types::{Membership, Peer, SnapshotMeta};
-use crate::snapshot::Head;
+use crate::raft_types::{Membership, Peer};
 
 impl Shared {
     /// The applied membership, with the leader as this member knows it.
@@ -36,11 +35,5 @@ impl State {
         let gone = &ids(&self.membership) - &ids(&membership);
         self.removed.extend(gone);
         self.membership = membership;
-    }
-
-    /// What a snapshot has of it beside the table.
-    pub(crate) fn head(&self) -> Head {
-        let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
-        Head { meta, removed: self.removed.clone() }
     }
 }

@@ -25,7 +25,7 @@ use lease::{Filter, Recovery, Revision, Table, Token};
 use super::read::Reader;
 use super::{Head, Owner, SnapshotError, Snapshots, VERSION};
 use crate::log::{self, Disk, Identity, Log, LogFile, Record, Vote};
-use crate::raft::types::{LogId, Membership, Peer, SnapshotMeta};
+use crate::raft_types::{LogId, Membership, Peer, SnapshotMeta};
 
 /// A fully validated state, read from a backup file or from a member's data folder.
 pub struct Backup {

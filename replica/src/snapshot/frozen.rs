@@ -8,7 +8,7 @@ use lease::{Frozen, Table};
 use super::write::pieces;
 use super::{Head, Owner};
 use crate::Handle;
-use crate::handle::Reading;
+use crate::response::Reading;
 
 /// The whole state at one applied entry. Drop it soon: while it exists, the table copies each page
 /// that it changes.
@@ -26,7 +26,7 @@ impl Handle {
     /// covers this call.
     pub fn freeze(&self) -> FrozenState {
         let state = self.shared.state();
-        FrozenState { head: state.head(), table: state.table.freeze(), reading: state.reading() }
+        FrozenState { head: Head::of(&state), table: state.table.freeze(), reading: state.reading() }
     }
 }
 

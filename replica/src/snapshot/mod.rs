@@ -47,7 +47,8 @@ pub use error::SnapshotError;
 pub use frozen::FrozenState;
 
 use crate::log::{Disk, LogFile};
-use crate::raft::types::{Snapshot, SnapshotMeta};
+use crate::raft_types::{CommittedLeaderId, Peer, SnapshotMeta};
+use crate::shared::State;
 
 const MAGIC: &[u8; 8] = b"TENUSNAP";
 /// The newest supported format version.
@@ -88,6 +89,17 @@ pub(crate) struct Head {
     /// Ids of members that were removed.
     pub(crate) removed: BTreeSet<u64>,
 }
+
+impl Head {
+    /// The head of a snapshot of `state`.
+    pub(crate) fn of(state: &State) -> Head {
+        let meta = SnapshotMeta { last_log_id: state.applied, last_membership: state.membership.clone() };
+        Head { meta, removed: state.removed.clone() }
+    }
+}
+
+/// A snapshot file with its metadata, as openraft passes it around.
+pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Peer, SnapshotFile>;
 
 /// A folder of snapshots.
 #[derive(Clone)]

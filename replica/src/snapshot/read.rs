@@ -7,10 +7,10 @@ use lease::{DecodeError, Table};
 use super::{
     CHUNK, Head, MAGIC, Owner, SnapshotError, SnapshotFile, TRAILER, VERSION, VERSION_WITHOUT_REMOVALS,
 };
+use crate::codec::decode_membership;
 use crate::log::LogFile;
 use crate::log::format::{u16_at, u32_at, u64_at, u128_at};
-use crate::raft::codec::decode_membership;
-use crate::raft::types::{CommittedLeaderId, LogId, Membership, SnapshotMeta};
+use crate::raft_types::{CommittedLeaderId, LogId, Membership, SnapshotMeta};
 
 /// The longest header: a membership of a few members with long addresses.
 const HEADER_BYTES_MAX: u32 = 1024 * 1024;

@@ -11,9 +11,9 @@ use openraft::EntryPayload;
 
 use super::backup::{Backup, Home, RestoreOptions};
 use super::{Head, Owner, Snapshots};
+use crate::codec::decode_payload;
 use crate::log::{self, Identity};
-use crate::raft::codec::decode_payload;
-use crate::raft::types::{CommittedLeaderId, Data, LogId, Membership, SnapshotMeta};
+use crate::raft_types::{CommittedLeaderId, Data, LogId, Membership, SnapshotMeta};
 use crate::{StartError, check_gap};
 
 impl Backup {

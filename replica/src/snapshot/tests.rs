@@ -14,7 +14,7 @@ use super::write::pieces;
 use super::*;
 use crate::log::MemoryDisk;
 use crate::parsers::edits::{edited, edits, within_bounds};
-use crate::raft::types::{CommittedLeaderId, LogId, Peer};
+use crate::raft_types::{CommittedLeaderId, LogId, Peer};
 
 const OWNER: Owner = Owner { cluster: 7, member: 1 };
 
@@ -49,7 +49,7 @@ fn head(index: u64) -> Head {
     let id = Some(LogId::new(CommittedLeaderId::new(3), index));
     let nodes = [(1, Peer { drains: true, ..Peer::at("a:7401") }), (2, Peer::default())];
     let membership = openraft::Membership::new(vec![BTreeSet::from([1])], BTreeMap::from(nodes)).unwrap();
-    let last_membership = crate::raft::Membership::new(id, membership);
+    let last_membership = crate::raft_types::Membership::new(id, membership);
     Head { meta: SnapshotMeta { last_log_id: id, last_membership }, removed: [4, 9].into() }
 }
 

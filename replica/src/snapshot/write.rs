@@ -8,9 +8,9 @@ use lease::Frozen;
 use super::{
     CHUNK, Head, MAGIC, Owner, SnapshotFile, Snapshots, TRAILER, VERSION, VERSION_WITHOUT_REMOVALS, name_of,
 };
+use crate::codec::encode_membership;
 use crate::log::LogFile;
-use crate::raft::codec::encode_membership;
-use crate::raft::types::LogId;
+use crate::raft_types::LogId;
 
 /// The size of the write buffer.
 const WRITE_BYTES: usize = 256 * 1024;

@@ -5,8 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use super::wire::Piece;
 use crate::log::LogFile;
-use crate::raft_types::{LogId, Snapshot};
-use crate::snapshot::Snapshots;
+use crate::raft_types::LogId;
+use crate::snapshot::{Snapshot, Snapshots};
 
 /// Receives one snapshot at a time; the first chunk of another replaces it. A transfer resumes
 /// after a lost connection, because an out-of-order chunk is answered with the expected offset.
