@@ -8,11 +8,12 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use futures_channel::oneshot;
+
 use crate::bootstrap;
 use crate::inbox::{Incoming, Stage};
 use crate::members::Unchanged;
 use crate::peer_messages::{Ask, Said};
-use crate::promise::{Giver, promise};
 use crate::response::{Answer, Unavailable};
 use crate::shared::Shared;
 
@@ -25,30 +26,30 @@ impl Shared {
         match ask {
             Ask::Commands(commands) => {
                 let count = commands.len();
-                let (giver, answers) = promise();
-                let gather = Gather::new(count, giver);
+                let (sender, answers) = oneshot::channel();
+                let gather = Gather::new(count, sender);
                 let incoming = commands.into_iter().enumerate().map(|(at, command)| {
                     let gather = gather.clone();
                     Incoming::Command(command, Box::new(move |answer| gather.put(at, answer)))
                 });
                 self.come_in(incoming);
                 Box::pin(async move {
-                    Said::Answers(answers.await.unwrap_or_else(|| vec![Answer::Unknown; count]))
+                    Said::Answers(answers.await.unwrap_or_else(|_| vec![Answer::Unknown; count]))
                 })
             }
             Ask::Index => {
-                let (giver, index) = promise();
-                self.come_in([Incoming::Index(Box::new(|index| giver.give(index)))]);
-                Box::pin(async move { Said::Index(index.await.flatten()) })
+                let (sender, index) = oneshot::channel();
+                self.come_in([Incoming::Index(Box::new(|index| _ = sender.send(index)))]);
+                Box::pin(async move { Said::Index(index.await.unwrap_or_default()) })
             }
             Ask::Roll(roll) => {
-                let (giver, heard) = promise();
-                self.come_in([Incoming::Roll(roll, Box::new(|heard| giver.give(heard)))]);
+                let (sender, heard) = oneshot::channel();
+                self.come_in([Incoming::Roll(roll, Box::new(|heard| _ = sender.send(heard)))]);
                 Box::pin(async move { Said::Roll(heard.await.unwrap_or_default()) })
             }
             Ask::Members(change, deadline) => {
-                let (giver, changed) = promise();
-                let reply = Box::new(|changed| giver.give(changed));
+                let (sender, changed) = oneshot::channel();
+                let reply = Box::new(|changed| _ = sender.send(changed));
                 self.come_in([Incoming::Members(change, deadline, reply)]);
                 Box::pin(async move { Said::Members(changed.await.unwrap_or(Err(Unchanged::Unknown))) })
             }
@@ -87,20 +88,20 @@ struct Gather(Arc<Mutex<Gathered>>);
 struct Gathered {
     answers: Vec<Answer>,
     left: usize,
-    giver: Option<Giver<Vec<Answer>>>,
+    sender: Option<oneshot::Sender<Vec<Answer>>>,
 }
 
 impl Gather {
-    fn new(count: usize, giver: Giver<Vec<Answer>>) -> Gather {
+    fn new(count: usize, sender: oneshot::Sender<Vec<Answer>>) -> Gather {
         // An empty frame is complete at once.
-        let giver = match count {
+        let sender = match count {
             0 => {
-                giver.give(Vec::new());
+                _ = sender.send(Vec::new());
                 None
             }
-            _ => Some(giver),
+            _ => Some(sender),
         };
-        Gather(Arc::new(Mutex::new(Gathered { answers: vec![Answer::Unknown; count], left: count, giver })))
+        Gather(Arc::new(Mutex::new(Gathered { answers: vec![Answer::Unknown; count], left: count, sender })))
     }
 
     fn put(&self, at: usize, answer: Answer) {
@@ -109,10 +110,10 @@ impl Gather {
         gathered.left -= 1;
         if gathered.left == 0 {
             let answers = std::mem::take(&mut gathered.answers);
-            let giver = gathered.giver.take();
+            let sender = gathered.sender.take();
             drop(gathered);
-            if let Some(giver) = giver {
-                giver.give(answers);
+            if let Some(sender) = sender {
+                _ = sender.send(answers);
             }
         }
     }
