@@ -5,6 +5,7 @@ use lease::{Revision, Ttl};
 use crate::clock::Mono;
 use crate::desks::Registration;
 use crate::events::{Unwatchable, Wake, Watched};
+use crate::frame_answers::AnswerSlot;
 use crate::members::{Changed, MemberChange, Unchanged};
 use crate::peer_messages::{Forwarded, Heard, Roll};
 use crate::queue::Via;
@@ -54,14 +55,14 @@ pub(crate) struct Changing {
     pub(crate) change: MemberChange,
     pub(crate) due: Mono,
     /// Another member forwarded the change. It is never forwarded again.
-    pub(crate) is_passed_on: bool,
+    pub(crate) is_forwarded: bool,
     pub(crate) reply: ReplyFn<Changed>,
 }
 
 /// A request from another member, in the inbox.
 pub(crate) enum Incoming {
     /// A command.
-    Command(Forwarded, ReplyFn<Answer>),
+    Command(Forwarded, AnswerSlot),
     /// A ReadIndex request.
     Index(ReplyFn<Option<u64>>),
     /// Changes to the member's waiters.
@@ -74,7 +75,7 @@ impl Incoming {
     /// Answers that this member does not lead.
     pub(crate) fn refuse(self) {
         match self {
-            Incoming::Command(_, reply) => reply(Answer::Unavailable(Unavailable::NoLeader)),
+            Incoming::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
             Incoming::Index(reply) => reply(None),
             Incoming::Roll(_, reply) => reply(Heard::default()),
             Incoming::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),

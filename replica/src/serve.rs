@@ -6,11 +6,11 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_channel::oneshot;
 
 use crate::bootstrap;
+use crate::frame_answers::answer_slots;
 use crate::inbox::{Incoming, Stage};
 use crate::members::Unchanged;
 use crate::peer_messages::{Ask, Said};
@@ -25,17 +25,11 @@ impl Shared {
     pub(crate) fn serve(&self, ask: Ask) -> Serving {
         match ask {
             Ask::Commands(commands) => {
-                let count = commands.len();
-                let (sender, answers) = oneshot::channel();
-                let gather = Gather::new(count, sender);
-                let incoming = commands.into_iter().enumerate().map(|(at, command)| {
-                    let gather = gather.clone();
-                    Incoming::Command(command, Box::new(move |answer| gather.put(at, answer)))
-                });
-                self.come_in(incoming);
-                Box::pin(async move {
-                    Said::Answers(answers.await.unwrap_or_else(|_| vec![Answer::Unknown; count]))
-                })
+                let (slots, answers) = answer_slots(commands.len());
+                self.come_in(
+                    commands.into_iter().zip(slots).map(|(command, slot)| Incoming::Command(command, slot)),
+                );
+                Box::pin(async move { Said::Answers(answers.await) })
             }
             Ask::Index => {
                 let (sender, index) = oneshot::channel();
@@ -68,53 +62,12 @@ impl Shared {
         let mut refused = Vec::new();
         for incoming in incoming {
             match incoming {
-                Incoming::Command(command, reply) if !runs => {
-                    drop(command);
-                    refused.push(reply);
-                }
+                Incoming::Command(_, slot) if !runs => refused.push(slot),
                 incoming => inbox.incoming.push(incoming),
             }
         }
         drop(inbox);
         self.poke();
-        refused.into_iter().for_each(|reply| reply(Answer::Unavailable(Unavailable::Stopping)));
-    }
-}
-
-/// Collects the answers to one frame's commands. The last answer sends them all.
-#[derive(Clone)]
-struct Gather(Arc<Mutex<Gathered>>);
-
-struct Gathered {
-    answers: Vec<Answer>,
-    left: usize,
-    sender: Option<oneshot::Sender<Vec<Answer>>>,
-}
-
-impl Gather {
-    fn new(count: usize, sender: oneshot::Sender<Vec<Answer>>) -> Gather {
-        // An empty frame is complete at once.
-        let sender = match count {
-            0 => {
-                _ = sender.send(Vec::new());
-                None
-            }
-            _ => Some(sender),
-        };
-        Gather(Arc::new(Mutex::new(Gathered { answers: vec![Answer::Unknown; count], left: count, sender })))
-    }
-
-    fn put(&self, at: usize, answer: Answer) {
-        let mut gathered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        gathered.answers[at] = answer;
-        gathered.left -= 1;
-        if gathered.left == 0 {
-            let answers = std::mem::take(&mut gathered.answers);
-            let sender = gathered.sender.take();
-            drop(gathered);
-            if let Some(sender) = sender {
-                _ = sender.send(answers);
-            }
-        }
+        refused.into_iter().for_each(|slot| slot.fill(Answer::Unavailable(Unavailable::Stopping)));
     }
 }

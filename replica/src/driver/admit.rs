@@ -20,7 +20,7 @@ use lease::{
 
 use super::role::Role;
 use super::{Driver, TRY_AGAIN};
-use crate::batch::{Asker, Pending};
+use crate::batch::{Origin, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::Watching;
@@ -69,7 +69,7 @@ impl<E: Engine> Driver<E> {
         let unchecked = std::mem::take(&mut self.unchecked);
         state.table.warm(unchecked.iter().map(|pending| &pending.request.command));
         for mut pending in unchecked {
-            if !pending.is_passed_on {
+            if !pending.is_forwarded() {
                 pending.request.not_after = Some(lease_now.after(CLAMP).after(pending.due.since(now)));
             }
             match check(&state, lease_now, in_grace, &mut pending) {
@@ -79,7 +79,7 @@ impl<E: Engine> Driver<E> {
                     answers.extend(full.map(|pending| self.turned_away(pending)));
                 }
                 Check::NotYours { whose, held } => {
-                    answers.push((pending.asker, Answer::NotYours { whose, held, at }));
+                    answers.push((pending.origin, Answer::NotYours { whose, held, at }));
                 }
                 Check::Joins(id) => joining.push(id),
                 Check::Refused(_) | Check::Queued | Check::NotWaiting => {
@@ -89,13 +89,13 @@ impl<E: Engine> Driver<E> {
         }
         drop(state);
         joining.into_iter().for_each(|id| self.join(id));
-        answers.into_iter().for_each(|(asker, answer)| self.answer(asker, answer));
+        answers.into_iter().for_each(|(origin, answer)| self.answer(origin, answer));
     }
 
     /// The rejection of a command that admission control did not accept.
-    pub(super) fn turned_away(&self, pending: Pending) -> (Asker, Answer) {
+    pub(super) fn turned_away(&self, pending: Pending) -> (Origin, Answer) {
         let retry_after = self.batcher.retry_after();
-        (pending.asker, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
+        (pending.origin, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
 
     /// Rejects all unchecked commands.
@@ -200,7 +200,7 @@ impl<E: Engine> Driver<E> {
             Check::Passes => {
                 let full = self.batcher.push(pending, self.shared.clock.now());
                 let turned_away = full.map(|pending| self.turned_away(pending));
-                return turned_away.into_iter().for_each(|(asker, answer)| self.answer(asker, answer));
+                return turned_away.into_iter().for_each(|(origin, answer)| self.answer(origin, answer));
             }
             Check::Joins(id) => return self.join(id),
             Check::NotYours { whose, held } => Answer::NotYours { whose, held, at },
@@ -208,7 +208,7 @@ impl<E: Engine> Driver<E> {
             Check::Queued => Answer::Queued { at },
             Check::Refused(refusal) => Answer::Decided { outcome: Outcome::Refused(refusal), at },
         };
-        self.answer(pending.asker, answer);
+        self.answer(pending.origin, answer);
     }
 }
 
@@ -245,27 +245,27 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
         *ttl = state.table.grant(*token).map_or(TTL_DEFAULT, |(_, grant)| grant.ttl);
     }
     let found = name_heir(state, command);
-    match (state.table.refusal(lease_now, command), &pending.asker) {
-        (Some(refusal), Asker::Acquire(id)) if comes_again(&refusal) => return Check::Joins(*id),
+    match (state.table.refusal(lease_now, command), &pending.origin) {
+        (Some(refusal), Origin::Acquire(id)) if comes_again(&refusal) => return Check::Joins(*id),
         (Some(refusal), _) => return Check::Refused(refusal),
         (None, _) => {}
     }
-    match (command, &pending.asker) {
+    match (command, &pending.origin) {
         (Command::Transfer { .. }, _) if !found && pending.heir == TransferPolicy::Wait => Check::NotWaiting,
-        (Command::Claim(claim), asker) => check_claim(state, lease_now, in_grace, claim, asker),
+        (Command::Claim(claim), origin) => check_claim(state, lease_now, in_grace, claim, origin),
         _ => Check::Passes,
     }
 }
 
 /// Checks a claim that the table would grant against the queue.
-fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim, asker: &Asker) -> Check {
+fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim, origin: &Origin) -> Check {
     let queue = &state.queue;
     // A claim overtakes no waiter if the holder already has the grant, or if a cooldown admits it.
     let is_open = state.table.is_open(lease_now, &claim.key);
-    match asker {
+    match origin {
         // An acquire with a ticket from an earlier leader keeps its position instead of claiming.
         // An abandoned acquire is answered when it tries to join.
-        Asker::Acquire(id) if is_open => {
+        Origin::Acquire(id) if is_open => {
             if in_grace || queue.place(*id).is_some() || queue.is_moot(*id) || queue.bars(claim) {
                 return Check::Joins(*id);
             }
@@ -273,10 +273,10 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
         }
         // The holder's grant may expire before the claim is applied, which would then create a new
         // grant.
-        Asker::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
+        Origin::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
             claim.ttl = until_confirmed(state, claim);
         }
-        Asker::Caller(_) if is_open && queue.bars(claim) => return Check::Queued,
+        Origin::Client(_) | Origin::Follower(_) if is_open && queue.bars(claim) => return Check::Queued,
         _ => {}
     }
     Check::Passes
@@ -289,7 +289,7 @@ fn is_held_at(state: &State, key: &Key, at: Time) -> bool {
 
 /// Records that the acquire behind this claim may now take effect.
 fn note_begun(state: &mut State, pending: &Pending) {
-    if let Asker::Acquire(id) = pending.asker {
+    if let Origin::Acquire(id) = pending.origin {
         state.queue.begin(id);
     }
 }

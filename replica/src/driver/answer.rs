@@ -3,21 +3,22 @@
 use lease::{Granted, Outcome, Refusal, Ttl};
 
 use super::{Driver, acquiring};
-use crate::batch::{Asker, Pending};
+use crate::batch::{Origin, Pending};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{Due, comes_again};
 use crate::response::{Answer, Reading, Unavailable};
 
 impl<E: Engine> Driver<E> {
-    pub(super) fn answer(&mut self, asker: Asker, answer: Answer) {
-        let due = match asker {
-            Asker::Caller(reply) => return reply(answer),
+    pub(super) fn answer(&mut self, origin: Origin, answer: Answer) {
+        let due = match origin {
+            Origin::Client(reply) => return reply(answer),
+            Origin::Follower(slot) => return slot.fill(answer),
             // Send the same claim to the next leader, which reveals the outcome of this one.
-            Asker::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
+            Origin::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
                 self.shared.state().queue.ask_again(id)
             }
-            Asker::Acquire(id) => match &answer {
+            Origin::Acquire(id) => match &answer {
                 Answer::Decided { outcome: Outcome::Refused(refusal), .. } if comes_again(refusal) => {
                     return self.join(id);
                 }
@@ -34,7 +35,7 @@ impl<E: Engine> Driver<E> {
                     state.queue.answer(id, answer, at)
                 }
             },
-            Asker::Line(key) => {
+            Origin::Queue(key) => {
                 let mut state = self.shared.state();
                 match answer {
                     Answer::Decided { outcome: Outcome::Refused(refusal), at } => {
@@ -85,7 +86,7 @@ impl<E: Engine> Driver<E> {
     }
 
     pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = Pending>, answer: &Answer) {
-        pending.into_iter().for_each(|pending| self.answer(pending.asker, answer.clone()));
+        pending.into_iter().for_each(|pending| self.answer(pending.origin, answer.clone()));
     }
 
     /// Puts an acquire into the queue of its lease, or keeps it for the next leader.
@@ -105,7 +106,7 @@ impl<E: Engine> Driver<E> {
     /// that is first by then.
     pub(super) fn ask_again(&mut self, pending: Vec<Pending>) {
         let (lines, others): (Vec<_>, Vec<_>) =
-            pending.into_iter().partition(|pending| matches!(pending.asker, Asker::Line(_)));
+            pending.into_iter().partition(|pending| matches!(pending.origin, Origin::Queue(_)));
         let retry =
             Answer::Decided { outcome: Outcome::Refused(Refusal::Retry), at: self.shared.state().reading() };
         self.answer_all(lines, &retry);

@@ -4,7 +4,7 @@ use lease::Ttl;
 
 use super::role::Role;
 use super::{Behind, Driver};
-use crate::batch::{Asker, Pending};
+use crate::batch::{Origin, Pending};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
 use crate::events::Unwatchable;
@@ -107,16 +107,16 @@ impl<E: Engine> Driver<E> {
 
     /// Leaves only local clients' commands in `unchecked`, on a member that does not lead.
     pub(super) fn give_back(&mut self) {
-        let mut passed_on = Vec::new();
+        let mut forwarded = Vec::new();
         for pending in std::mem::take(&mut self.unchecked) {
-            match pending.asker {
+            match pending.origin {
                 // Drop the claim. Its acquire reaches the leader through waiter sync.
-                Asker::Acquire(_) => {}
-                _ if pending.is_passed_on => passed_on.push(pending),
+                Origin::Acquire(_) => {}
+                _ if pending.is_forwarded() => forwarded.push(pending),
                 _ => self.unchecked.push(pending),
             }
         }
-        self.answer_all(passed_on, &Answer::Unavailable(Unavailable::NoLeader));
+        self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
     }
 
     fn look_for_news(&mut self, now: Mono) {
@@ -156,8 +156,7 @@ impl<E: Engine> Driver<E> {
     pub(super) fn refuse_stranded(&mut self) {
         let mut waiting = std::mem::take(&mut self.unchecked);
         waiting.extend(self.batcher.drain());
-        let (forwarded, own): (Vec<_>, Vec<_>) =
-            waiting.into_iter().partition(|pending| pending.is_passed_on);
+        let (forwarded, own): (Vec<_>, Vec<_>) = waiting.into_iter().partition(Pending::is_forwarded);
         // The forwarding member will retry with another leader.
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
         // An extend may have been sent before, and carried out.

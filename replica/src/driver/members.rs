@@ -70,7 +70,7 @@ impl<E: Engine> Driver<E> {
         for (changing, changed) in std::mem::take(&mut self.changes.ended) {
             match changed {
                 // Nothing was changed, so retry with the next leader.
-                Err(Unchanged::NoLeader) if !changing.is_passed_on => {
+                Err(Unchanged::NoLeader) if !changing.is_forwarded => {
                     self.changes.not_before = now.after(PAUSE);
                     self.changes.waiting.push(changing);
                 }
@@ -86,7 +86,7 @@ impl<E: Engine> Driver<E> {
         for changing in std::mem::take(&mut self.changes.waiting) {
             let done: ChangingTo = match self.role {
                 Role::Leads => self.engine.change(changing.change.clone()),
-                _ if changing.is_passed_on => {
+                _ if changing.is_forwarded => {
                     (changing.reply)(Err(Unchanged::NoLeader));
                     continue;
                 }

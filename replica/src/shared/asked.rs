@@ -205,7 +205,7 @@ impl Shared {
             drop(inbox);
             return reply(Err(Unchanged::NoLeader));
         }
-        inbox.changes.push(Changing { change, due, is_passed_on: false, reply });
+        inbox.changes.push(Changing { change, due, is_forwarded: false, reply });
         drop(inbox);
         self.poke();
     }
