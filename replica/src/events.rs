@@ -324,7 +324,9 @@ impl Events {
             }
             self.bytes -= oldest.size();
             let revision = Revision(self.newest.0 + 1 - self.ring.len() as u64);
-            self.ledger.iter_mut().for_each(|ledger| ledger.lose(revision, oldest));
+            if let Some(ledger) = &mut self.ledger {
+                ledger.lose(revision, oldest);
+            }
             self.ring.pop_front();
         }
     }

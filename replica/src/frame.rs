@@ -109,7 +109,9 @@ pub(crate) fn text<T, E>(
 
 pub(crate) fn put_option<T>(thing: Option<&T>, to: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
     to.push(u8::from(thing.is_some()));
-    thing.into_iter().for_each(|thing| put(thing, to));
+    if let Some(thing) = thing {
+        put(thing, to);
+    }
 }
 
 pub(crate) fn option<T>(

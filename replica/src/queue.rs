@@ -143,7 +143,9 @@ impl Queue {
     }
 
     fn note(&mut self, changed: Changed) {
-        self.changed.iter_mut().for_each(|list| list.push(changed));
+        if let Some(list) = &mut self.changed {
+            list.push(changed);
+        }
     }
 
     /// Drops the queues after a loss of leadership. Local acquires will be sent to the next leader.
@@ -216,7 +218,9 @@ impl Queue {
 
     /// Records the ticket that the leader issued for acquire `id`.
     pub(crate) fn placed(&mut self, id: u64, ticket: Ticket) {
-        self.asks.get_mut(&id).into_iter().for_each(|ask| ask.place = Some(ticket));
+        if let Some(ask) = self.asks.get_mut(&id) {
+            ask.place = Some(ticket);
+        }
     }
 
     /// Starts or stops skipping the waiters that came through `member`.

@@ -126,3 +126,10 @@ pub enum Waited {
     /// This member cannot serve the wait.
     Unavailable(Unavailable),
 }
+
+/// Sends responses that were collected under a lock. The caller must have released that lock.
+pub(crate) fn send_all<T>(due: impl IntoIterator<Item = (ReplyFn<T>, T)>) {
+    for (reply, response) in due {
+        reply(response);
+    }
+}

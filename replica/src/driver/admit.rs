@@ -26,7 +26,7 @@ use crate::engine::Engine;
 use crate::inbox::Watching;
 use crate::queue::{comes_again, confirm};
 use crate::request::{Named, Read, TransferPolicy};
-use crate::response::{Answer, ReplyFn, Unavailable, Whose};
+use crate::response::{Answer, ReplyFn, Unavailable, Whose, send_all};
 use crate::shared::State;
 
 /// A ReadIndex round in progress, and the requests that wait for it.
@@ -92,8 +92,16 @@ impl<E: Engine> Driver<E> {
         answers.into_iter().for_each(|(origin, answer)| self.answer(origin, answer));
     }
 
+    /// Passes a command to the batcher, or rejects it as overloaded.
+    pub(super) fn enqueue(&mut self, pending: Pending, now: Mono) {
+        if let Some(pending) = self.batcher.push(pending, now) {
+            let (origin, answer) = self.turned_away(pending);
+            self.answer(origin, answer);
+        }
+    }
+
     /// The rejection of a command that admission control did not accept.
-    pub(super) fn turned_away(&self, pending: Pending) -> (Origin, Answer) {
+    fn turned_away(&self, pending: Pending) -> (Origin, Answer) {
         let retry_after = self.batcher.retry_after();
         (pending.origin, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
@@ -163,7 +171,7 @@ impl<E: Engine> Driver<E> {
                 let State { table, waits, .. } = &mut *state;
                 let told = waits.admit(id, reading, |key| table.is_free(key));
                 drop(state);
-                told.into_iter().for_each(|(reply, waited)| reply(waited));
+                send_all(told);
             }
             Behind::Watch(Watching { id, watched, after, wake, reply, .. }) => {
                 let mut state = self.shared.state();
@@ -198,9 +206,7 @@ impl<E: Engine> Driver<E> {
         drop(state);
         let answer = match check {
             Check::Passes => {
-                let full = self.batcher.push(pending, self.shared.clock.now());
-                let turned_away = full.map(|pending| self.turned_away(pending));
-                return turned_away.into_iter().for_each(|(origin, answer)| self.answer(origin, answer));
+                return self.enqueue(pending, self.shared.clock.now());
             }
             Check::Joins(id) => return self.join(id),
             Check::NotYours { whose, held } => Answer::NotYours { whose, held, at },

@@ -7,7 +7,7 @@ use crate::batch::{Origin, Pending};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{Due, comes_again};
-use crate::response::{Answer, Reading, Unavailable};
+use crate::response::{Answer, Reading, Unavailable, send_all};
 
 impl<E: Engine> Driver<E> {
     pub(super) fn answer(&mut self, origin: Origin, answer: Answer) {
@@ -49,7 +49,7 @@ impl<E: Engine> Driver<E> {
                 }
             }
         };
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     /// Handles a granted claim of acquire `id`. The first claim lasts only for the confirmation
@@ -99,7 +99,7 @@ impl<E: Engine> Driver<E> {
         };
         drop(state);
         self.tell_place(id);
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter

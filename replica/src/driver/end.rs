@@ -8,7 +8,7 @@ use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::Unwatchable;
 use crate::inbox::Stage;
-use crate::response::{Answer, Unavailable, Waited};
+use crate::response::{Answer, Unavailable, Waited, send_all};
 use crate::waits::Waits;
 
 /// The interval between scans for timeouts while any request waits.
@@ -81,7 +81,7 @@ impl<E: Engine> Driver<E> {
         self.lines.note_told(&mut state.queue);
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));
         drop(state);
-        acquires.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(acquires);
         waits.into_iter().for_each(|reply| reply(Waited::Unavailable(Unavailable::Stopping)));
         self.clock = None;
         self.shared.publish(|status| {

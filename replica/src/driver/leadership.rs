@@ -8,7 +8,7 @@ use crate::batch::{Origin, Pending};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
 use crate::events::Unwatchable;
-use crate::response::{Answer, Unavailable, Waited};
+use crate::response::{Answer, Unavailable, Waited, send_all};
 
 /// A member answers `behind` after this long without quorum contact. The delay allows for an
 /// election after a leader's death. A member that is cut off answers `behind` at once, because the
@@ -59,7 +59,7 @@ impl<E: Engine> Driver<E> {
                 self.begin_leading(now);
             } else if !leadership.leads {
                 let due = self.lines.register(leadership.term, &mut self.shared.state().queue);
-                due.into_iter().for_each(|(reply, answer)| reply(answer));
+                send_all(due);
             }
         }
         if leadership.leads && self.clock.is_none() {
@@ -90,7 +90,7 @@ impl<E: Engine> Driver<E> {
         }
         self.lines.close_desks();
         let due = self.shared.state().queue.follow();
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
         self.unchecked.extend(self.batcher.drain());
         let behind = std::mem::take(&mut self.behind_barrier);
         let under_way = self.barrier.iter_mut().map(|barrier| std::mem::take(&mut barrier.behind));
@@ -195,7 +195,7 @@ impl<E: Engine> Driver<E> {
         let (waits, acquires, watches) =
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
         drop(state);
-        acquires.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(acquires);
         waits.into_iter().for_each(|reply| reply(Waited::Unavailable(Unavailable::Behind)));
         watches.iter().for_each(|wake| wake());
         self.refuse_reads(Unavailable::Behind);
@@ -212,7 +212,9 @@ impl<E: Engine> Driver<E> {
                 Behind::Index(reply, _) => reply(None),
                 Behind::Wait(id) => {
                     let reply = self.shared.state().waits.take(id);
-                    reply.into_iter().for_each(|reply| reply(Waited::Unavailable(why)));
+                    if let Some(reply) = reply {
+                        reply(Waited::Unavailable(why));
+                    }
                 }
                 Behind::Refusal(pending) => self.behind_barrier.push(Behind::Refusal(pending)),
             }

@@ -16,7 +16,7 @@ use crate::engine::Engine;
 use crate::network::Asked;
 use crate::peer_messages::{Ask, Change, Heard, Roll, Said, frame_of, said_of};
 use crate::queue::{Due, Queue};
-use crate::response::{Answer, ReplyFn, Unavailable};
+use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::roster::Roster;
 use crate::shared::RETRY_AFTER;
 
@@ -147,7 +147,7 @@ impl<E: Engine> Driver<E> {
             // On a leader, its own claim will reveal what an earlier leader did.
             true => (!leads).then_some(Answer::Unknown),
         });
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     /// When waiter sync next needs a step.
@@ -194,7 +194,7 @@ impl<E: Engine> Driver<E> {
                     let at = state.reading();
                     let due = state.queue.give_up(id, at);
                     drop(state);
-                    due.into_iter().for_each(|(reply, answer)| reply(answer));
+                    send_all(due);
                 }
                 Errand::Leave(id) => state.queue.leave(id, now),
                 Errand::Silent(member, silent) => {
@@ -240,7 +240,7 @@ impl<E: Engine> Driver<E> {
                 }
             }
             drop(state);
-            due.into_iter().for_each(|(reply, answer)| reply(answer));
+            send_all(due);
         }
     }
 

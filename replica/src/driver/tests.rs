@@ -157,7 +157,9 @@ impl Flood {
     fn read(&self) {
         let note = self.note();
         let reply = Box::new(move |read: Result<(&Table, Reading), Unavailable>| {
-            read.err().into_iter().for_each(|why| note(Answer::Unavailable(why)));
+            if let Some(why) = read.err() {
+                note(Answer::Unavailable(why));
+            }
         });
         self.handle.read(Read { stale: false, deadline: Ttl::from_millis(5_000), reply });
     }

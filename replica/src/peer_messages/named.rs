@@ -13,8 +13,12 @@ pub(super) fn put_named(named: Option<&Named>, to: &mut Vec<u8>) {
     // decode it.
     to.push(1 + u8::from(instance.is_some()) + 2 * u8::from(holder.is_some()));
     put_key(key, to);
-    instance.iter().for_each(|instance| put_u64(instance.0, to));
-    holder.iter().for_each(|holder| put_text(holder.as_str(), to));
+    if let Some(instance) = instance {
+        put_u64(instance.0, to);
+    }
+    if let Some(holder) = holder {
+        put_text(holder.as_str(), to);
+    }
 }
 
 pub(super) fn named(from: &mut Reader<'_>) -> Result<Option<Named>, DecodeError> {

@@ -3,6 +3,7 @@ use std::sync::{Arc, Mutex};
 use lease::{Batch, Command, Name, Namespace, Outcome, Request, SWEEP_MAX, Seq, Time};
 
 use super::*;
+use crate::response::send_all;
 
 /// A leader's table and queue.
 #[derive(Default)]
@@ -42,7 +43,7 @@ impl Rig {
         let batch = Batch { term: 1, stamp: Time::from_nanos(1), sweep: SWEEP_MAX, requests };
         let applied = self.table.apply(1, &batch);
         let due = self.queue.take_in(&applied, &self.table, Reading::default());
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
         applied.outcomes
     }
 
@@ -54,13 +55,13 @@ impl Rig {
 
     fn give_up(&mut self, id: u64) {
         let due = self.queue.give_up(id, Reading::default());
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     fn join(&mut self, id: u64, claim: Claim) {
         self.ask(id, claim);
         let due = self.queue.join(id, 1, Reading::default());
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     fn answers(&self) -> Vec<(u64, Answer)> {
@@ -92,7 +93,7 @@ impl Rig {
 
     fn settle(&mut self, key: &Key, refusal: Option<Refusal>) {
         let due = self.queue.settle(key, refusal, Reading::default());
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     fn release(&mut self) {
@@ -305,7 +306,7 @@ fn cancelled_acquire_is_unknown_after_a_leader_change() {
 fn drain_reports_whether_an_acquire_may_take_effect() {
     let behind = Unavailable::Behind;
     let drained = |rig: &mut Rig| {
-        rig.queue.drain(behind).into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(rig.queue.drain(behind));
         rig.answers()
     };
     let mut rig = Rig::default();
@@ -351,7 +352,7 @@ fn late_acquire_does_not_displace_a_newer_one() {
     let reply = Box::new(move |answer| told.lock().unwrap().push((2, answer)));
     rig.queue.ask(2, claim("h1", 1, 1), None, place, reply);
     let due = rig.queue.join(2, 1, Reading::default());
-    due.into_iter().for_each(|(reply, answer)| reply(answer));
+    send_all(due);
     let told = rig.answers();
     let [(2, Answer::Decided { outcome: Outcome::Refused(Refusal::Late), .. })] = &told[..] else {
         panic!("{told:?}")

@@ -10,6 +10,7 @@ use super::*;
 use crate::clock::Mono;
 use crate::desks::{Desks, Errand, Registration};
 use crate::queue::Via;
+use crate::response::send_all;
 use crate::response::{Reading, Unavailable};
 
 const TERM: u64 = 7;
@@ -134,9 +135,11 @@ impl Rig {
         let is_open =
             |answer: &Answer| matches!(answer, Answer::Unknown | Answer::NotBegun(Unavailable::NoLeader));
         assert!(due.iter().all(|(_, answer)| is_open(answer)), "no leader has reported an outcome");
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
         for (id, answer) in answers {
-            self.queue.take(id).into_iter().for_each(|reply| reply(answer.clone()));
+            if let Some(reply) = self.queue.take(id) {
+                reply(answer.clone());
+            }
         }
     }
 
@@ -164,7 +167,7 @@ impl Rig {
         }
         self.given_up.insert(id);
         let due = self.queue.give_up(id, Reading::default());
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
     }
 
     fn pass(&mut self, millis: u64) {

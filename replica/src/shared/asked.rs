@@ -13,7 +13,7 @@ use crate::inbox::{Changing, Stage, Watching};
 use crate::members::{Changed, MemberChange, Unchanged};
 use crate::queue::Via;
 use crate::request::{Proposal, Read, WaitId};
-use crate::response::{Answer, ReplyFn, Unavailable, Waited};
+use crate::response::{Answer, ReplyFn, Unavailable, Waited, send_all};
 use crate::waits::tell_free;
 
 /// The retry hint when a queue is full.
@@ -143,7 +143,7 @@ impl Shared {
         let at = state.reading();
         let due = state.queue.give_up(acquire.0, at);
         drop(state);
-        due.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(due);
         // A follower must send the cancellation to the leader.
         self.poke();
     }

@@ -8,7 +8,7 @@ use crate::clock::Mono;
 use crate::events::{Events, Wake};
 use crate::queue::{self, Queue};
 use crate::raft_types::{LogId, Membership};
-use crate::response::Reading;
+use crate::response::{Reading, send_all};
 use crate::waits::{self, Waits, tell_free};
 
 /// The applied state, with the waiters and watches that depend on it.
@@ -35,7 +35,7 @@ pub(crate) struct Told {
 
 impl Told {
     pub(crate) fn tell(self, reading: Reading) {
-        self.granted.into_iter().for_each(|(reply, answer)| reply(answer));
+        send_all(self.granted);
         tell_free(self.free, reading);
         self.watches.iter().for_each(|wake| wake());
     }

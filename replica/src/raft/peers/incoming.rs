@@ -272,7 +272,9 @@ impl<R: AsyncRuntime> Queue<R> {
             change(&mut state);
             state.waker.take()
         };
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
     }
 
     fn poll_next(&self, stream: u64, cx: &Context<'_>) -> Poll<Option<(Rpc<R>, ResultTo<R>)>> {
