@@ -77,12 +77,8 @@ impl LeaseClock {
     /// Anchors the clock in a new term: `applied` is the table's time once the term's first entry
     /// is applied, and `mono` is read after that.
     pub fn anchor(term: u64, applied: Time, mono: Mono) -> LeaseClock {
-        let grace = GRACE;
-        #[cfg(planted)]
-        let grace = match lease::planted::is(lease::planted::Bug::GraceOfWholeTtl) {
-            true => lease::TTL_DEFAULT,
-            false => grace,
-        };
+        let mut grace = GRACE;
+        lease::planted!(GraceOfWholeTtl => grace = lease::TTL_DEFAULT);
         LeaseClock { term, now0: applied, mono0: mono, grace, skipped: Ttl::ZERO }
     }
 
@@ -110,12 +106,8 @@ impl LeaseClock {
     /// [`CLAMP`] has passed since, the clock re-anchors there, without a new grace.
     pub fn stamp(&mut self, applied: Time, mono: Mono) -> Time {
         let raw = self.raw(mono);
-        let highest = applied.after(CLAMP);
-        #[cfg(planted)]
-        let highest = match lease::planted::is(lease::planted::Bug::StampNotClamped) {
-            true => raw,
-            false => highest,
-        };
+        let mut highest = applied.after(CLAMP);
+        lease::planted!(StampNotClamped => highest = raw);
         if raw <= highest {
             return raw;
         }
@@ -148,16 +140,9 @@ impl LeaseClock {
     }
 
     fn raw(&self, mono: Mono) -> Time {
-        let counted = mono.since(self.mono0).as_nanos().saturating_sub(self.grace.as_nanos());
-        #[cfg(planted)]
-        let counted = match lease::planted::is(lease::planted::Bug::GraceJumps) && counted > 0 {
-            true => mono.since(self.mono0).as_nanos(),
-            false => counted,
-        };
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::StampOfMachine) {
-            return Time::from_nanos(mono.0);
-        }
+        let mut counted = mono.since(self.mono0).as_nanos().saturating_sub(self.grace.as_nanos());
+        lease::planted!(GraceJumps if counted > 0 => counted = mono.since(self.mono0).as_nanos());
+        lease::planted!(StampOfMachine => return Time::from_nanos(mono.0));
         self.now0.after(Ttl::from_nanos(counted))
     }
 }

@@ -288,10 +288,7 @@ impl Queue {
 
     /// Whether a claim of a free lease would overtake a waiter.
     pub(crate) fn bars(&self, claim: &Claim) -> bool {
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::ClaimPastQueue) {
-            return false;
-        }
+        lease::planted!(ClaimPastQueue => return false);
         let first = self.lines.get(&claim.key).and_then(Line::first);
         first.is_some_and(|(_, waiter)| waiter.who.0 != claim.holder || waiter.who.1 != claim.instance)
     }

@@ -121,12 +121,8 @@ impl Waits {
 
     /// Checks every wait again after a snapshot has replaced the state.
     pub(crate) fn recheck(&mut self, revision: Revision, is_free: impl Fn(&Key) -> bool) -> Due {
-        let keys: Vec<Key> = self.by_key.keys().cloned().collect();
-        #[cfg(planted)]
-        let keys = match lease::planted::is(lease::planted::Bug::WaitsNotRechecked) {
-            true => Vec::new(),
-            false => keys,
-        };
+        let mut keys: Vec<Key> = self.by_key.keys().cloned().collect();
+        lease::planted!(WaitsNotRechecked => keys = Vec::new());
         self.batch_applied(&keys, revision, is_free)
     }
 
@@ -158,10 +154,7 @@ impl Waits {
 
     fn watch_or_answer(&mut self, id: u64, is_free: impl Fn(&Key) -> bool) -> Option<ReplyFn<Waited>> {
         let wait = self.waits.get(&id)?;
-        let free = is_free(&wait.key);
-        #[cfg(planted)]
-        let free = free && !lease::planted::is(lease::planted::Bug::WaitAfterRead);
-        if free {
+        if is_free(&wait.key) && !lease::planted!(WaitAfterRead) {
             return self.waits.remove(&id).map(|wait| wait.reply);
         }
         self.by_key.entry(wait.key.clone()).or_default().insert(id);

@@ -67,10 +67,7 @@ fn add(standing: &Standing, id: u64, address: &str) -> Planned {
 }
 
 fn was_removed(standing: &Standing, id: u64) -> bool {
-    #[cfg(planted)]
-    if lease::planted::is(lease::planted::Bug::RemovedIdTaken) {
-        return false;
-    }
+    lease::planted!(RemovedIdTaken => return false);
     standing.removed.contains(&id)
 }
 

@@ -180,8 +180,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             committed: vote.committed,
         };
         self.memory().vote = Some(*vote);
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::VoteNotSynced) {
+        if lease::planted!(VoteNotSynced) {
             self.inner.log.append(vec![Record::Vote(record)], Box::new(drop));
             return Ok(());
         }
@@ -218,8 +217,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             records.push(Record::Entry { id: record_id(entry.log_id), payload });
             memory.entries.push(entry);
         }
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::AckBeforeSync) {
+        if lease::planted!(AckBeforeSync) {
             self.inner.log.append(records, Box::new(drop));
             callback.io_completed(Ok(()));
             return Ok(());
@@ -236,14 +234,11 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             let kept = last.map_or(0, |id| (id.index + 1).saturating_sub(first) as usize);
             memory.entries.truncate(kept);
         }
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::TruncationNotWritten) {
-            return Ok(());
-        }
+        lease::planted!(TruncationNotWritten => return Ok(()));
         self.write(Record::Truncate { after: last.map(|id| id.index) }).await
     }
 
-    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+    async fn purge(&mut self, mut upto: LogId) -> io::Result<()> {
         {
             let mut memory = self.memory();
             let gone = (upto.index + 1).saturating_sub(memory.first()) as usize;
@@ -251,11 +246,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             memory.entries.forget(gone);
             memory.purged = memory.purged.max(Some(upto));
         }
-        #[cfg(planted)]
-        let upto = match lease::planted::is(lease::planted::Bug::PurgeBeyondSnapshot) {
-            true => self.memory().entries.get(2)?.map_or(upto, |entry| entry.log_id),
-            false => upto,
-        };
+        lease::planted!(PurgeBeyondSnapshot => upto = self.memory().entries.get(2)?.map_or(upto, |it| it.log_id));
         self.write(Record::Purge { upto: record_id(upto) }).await
     }
 }

@@ -47,13 +47,9 @@ impl<W: World> Machine<W> {
     }
 
     /// Replaces the state with a snapshot's, and returns the old table.
-    fn take(&self, meta: &SnapshotMeta, head: Head, table: lease::Table) -> lease::Table {
+    fn take(&self, meta: &SnapshotMeta, head: Head, mut table: lease::Table) -> lease::Table {
         let mut state = self.shared.state();
-        #[cfg(planted)]
-        let table = match lease::planted::is(lease::planted::Bug::InstallKeepsState) {
-            true => std::mem::take(&mut state.table),
-            false => table,
-        };
+        lease::planted!(InstallKeepsState => table = std::mem::take(&mut state.table));
         let before = std::mem::replace(&mut state.table, table);
         state.removed = head.removed;
         state.applied = meta.last_log_id;
@@ -86,9 +82,8 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
         S: Stream<Item = io::Result<EntryResponder<Types<W::Runtime>>>> + Unpin + OptionalSend,
     {
         while let Some(item) = entries.next().await {
-            let (entry, responder) = item?;
-            #[cfg(planted)]
-            let entry = in_other_order(entry, responder.is_some());
+            let (mut entry, responder) = item?;
+            lease::planted!(OtherOrder if responder.is_none() => reverse_commands(&mut entry));
             let done = self.apply_entry(entry);
             if let Some(responder) = responder {
                 responder.send(done);
@@ -124,20 +119,6 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
         let newest = self.snapshots.newest_file().map_err(io::Error::other)?;
         Ok(newest.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
-}
-
-/// A planted bug: reverses an entry's commands on members that do not answer them.
-#[cfg(planted)]
-fn in_other_order(mut entry: Entry, answers: bool) -> Entry {
-    if let EntryPayload::Normal(Data(batch)) = &mut entry.payload
-        && !answers
-        && lease::planted::is(lease::planted::Bug::OtherOrder)
-    {
-        let mut turned = lease::Batch::clone(batch);
-        turned.requests.reverse();
-        *batch = Arc::new(turned);
-    }
-    entry
 }
 
 /// The pause before a snapshot is retried on a full disk.
@@ -198,5 +179,12 @@ impl<W: World> Builder<W> {
             self.shared.set_snapshot_waits(true);
         }
         W::Runtime::sleep(ROOM_RETRY).await;
+    }
+}
+
+/// Implements the planted bug `OtherOrder`.
+fn reverse_commands(entry: &mut Entry) {
+    if let EntryPayload::Normal(Data(batch)) = &mut entry.payload {
+        Arc::make_mut(batch).requests.reverse();
     }
 }

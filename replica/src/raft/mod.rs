@@ -211,10 +211,7 @@ impl<W: World> Engine for Raft<W> {
     }
 
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::ReadWithoutIndex) {
-            return Box::pin(std::future::ready(true));
-        }
+        lease::planted!(ReadWithoutIndex => return Box::pin(std::future::ready(true)));
         let raft = self.raft.clone();
         Box::pin(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok() })
     }

@@ -87,8 +87,7 @@ impl Shared {
             reply(Waited::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER }));
             return WaitId(id);
         }
-        #[cfg(planted)]
-        if lease::planted::is(lease::planted::Bug::WaitAfterRead) && state.table.is_free(&key) {
+        if lease::planted!(WaitAfterRead) && state.table.is_free(&key) {
             reply(Waited::Free(state.reading()));
             return WaitId(id);
         }
