@@ -44,14 +44,18 @@ struct Desk {
     registration: Registration,
     /// The session's serial number on this leader.
     opened: u64,
+    /// All changes before this number have been handled.
     taken: u64,
     /// Maps the follower's acquire ids to the leader's.
     asks: BTreeMap<u64, u64>,
+    /// The updates that the follower has not acknowledged.
     news: VecDeque<News>,
     /// The sequence number of the first element of `news`.
     first: u64,
+    /// When the last request arrived.
     heard: Mono,
     silent: bool,
+    /// The open long poll, and when it arrived.
     held: Option<(Mono, ReplyFn<Heard>)>,
 }
 

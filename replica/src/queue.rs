@@ -64,11 +64,15 @@ pub(crate) enum Changed {
 
 /// All acquires of one member and, on the leader, the queue of each lease.
 pub(crate) struct Queue {
+    /// The unanswered acquires, by id.
     asks: BTreeMap<u64, Ask>,
+    /// The queue of each lease that has waiters or a `GrantNext` in flight. Empty on a follower.
     lines: BTreeMap<Key, Line>,
+    /// The keys that must be checked for a grant.
     ready: BTreeSet<Key>,
     /// When each absent waiter expires, in order of time.
     absent: VecDeque<(Mono, Key, Ticket)>,
+    /// The number of the last ticket that this member issued.
     last_ticket: u64,
     /// The changes not yet sent to the leader; `None` while this member leads.
     changed: Option<Vec<Changed>>,

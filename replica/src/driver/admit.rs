@@ -37,7 +37,9 @@ pub(super) struct Barrier {
     pub(super) sealed: u64,
     /// Resolves to the index that this member must apply, or to `None` if the barrier failed.
     pub(super) passed: Pin<Box<dyn Future<Output = Option<u64>> + Send>>,
+    /// The output of `passed`, once it has resolved.
     pub(super) done: Option<Option<u64>>,
+    /// The requests that arrived before the barrier started.
     pub(super) behind: Vec<Behind>,
 }
 
@@ -116,7 +118,7 @@ impl<E: Engine> Driver<E> {
         if now < self.barrier_not_before || self.barrier.is_some() || self.behind_barrier.is_empty() {
             return;
         }
-        if self.behind {
+        if self.behind_since.is_some() {
             return self.refuse_reads(Unavailable::Behind);
         }
         let (of, passed): (_, Pin<Box<dyn Future<Output = Option<u64>> + Send>>) = match self.role {

@@ -125,13 +125,13 @@ impl<E: Engine> Driver<E> {
             self.news_at = self.news_at.max(at);
             self.shared.note_news(at);
         }
-        let behind = self.is_behind(now);
-        if behind && !std::mem::replace(&mut self.behind, behind) {
-            self.behind_since = now;
+        if !self.is_behind(now) {
+            self.behind_since = None;
+        } else if self.behind_since.is_none() {
+            self.behind_since = Some(now);
             tracing::warn!("no contact with a quorum: sending waiting clients to other members");
             self.tell_behind();
         }
-        self.behind = behind;
     }
 
     /// Whether clients should wait at another member.
@@ -149,7 +149,7 @@ impl<E: Engine> Driver<E> {
     /// callers try another member sooner.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
         let can_forward = matches!(self.role, Role::Follows(leader) if !self.shared.is_silent(leader));
-        self.behind && self.behind_since.after(REFUSE_AFTER) <= now && !can_forward
+        self.behind_since.is_some_and(|since| since.after(REFUSE_AFTER) <= now) && !can_forward
     }
 
     /// Rejects all commands that are not in flight.

@@ -4,6 +4,7 @@ mod acquires;
 
 use std::future::{Pending as Never, pending, ready};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use lease::{
     Batch, Claim, Holder, Instance, Key, Name, Namespace, READS_PRESSED_MAX, RETRY_AFTER_MIN, Seq, Table,
