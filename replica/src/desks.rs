@@ -70,7 +70,7 @@ pub(crate) struct Registration {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Errand {
     /// A new acquire, whose answer goes to [`Desks::answered`].
-    Ask {
+    Acquire {
         id: u64,
         via: Via,
         registration: Registration,
@@ -208,7 +208,7 @@ impl Desk {
                 let ours = new_id();
                 self.asks.insert(id, ours);
                 let via = Via { member, id };
-                Some(Errand::Ask { id: ours, via, registration: self.registration, claim, ticket })
+                Some(Errand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
             }
             // Keep the id: the acquire will still be answered.
             Change::GivenUp(id) => self.asks.get(&id).copied().map(Errand::GiveUp),

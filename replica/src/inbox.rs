@@ -7,7 +7,7 @@ use crate::desks::Registration;
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{Changed, MemberChange, Unchanged};
-use crate::peer_messages::{Forwarded, Heard, Roll};
+use crate::peer_messages::{ForwardedCommand, Heard, Roll};
 use crate::queue::Via;
 use crate::request::{Proposal, Read};
 use crate::response::{Answer, ReplyFn, Unavailable};
@@ -21,7 +21,7 @@ pub(crate) struct Inbox {
     pub(crate) acquires: Vec<u64>,
     pub(crate) watches: Vec<Watching>,
     /// From other members.
-    pub(crate) incoming: Vec<Incoming>,
+    pub(crate) incoming: Vec<InboundRequest>,
     /// Answers to followers' acquires, which the driver passes to their sessions.
     pub(crate) letters: Vec<(Via, Registration, Answer)>,
     pub(crate) changes: Vec<Changing>,
@@ -60,25 +60,25 @@ pub(crate) struct Changing {
 }
 
 /// A request from another member, in the inbox.
-pub(crate) enum Incoming {
+pub(crate) enum InboundRequest {
     /// A command.
-    Command(Forwarded, AnswerSlot),
+    Command(ForwardedCommand, AnswerSlot),
     /// A ReadIndex request.
-    Index(ReplyFn<Option<u64>>),
+    ReadIndex(ReplyFn<Option<u64>>),
     /// Changes to the member's waiters.
-    Roll(Roll, ReplyFn<Heard>),
+    Sync(Roll, ReplyFn<Heard>),
     /// A membership change.
     Members(MemberChange, Ttl, ReplyFn<Changed>),
 }
 
-impl Incoming {
+impl InboundRequest {
     /// Answers that this member does not lead.
     pub(crate) fn refuse(self) {
         match self {
-            Incoming::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
-            Incoming::Index(reply) => reply(None),
-            Incoming::Roll(_, reply) => reply(Heard::default()),
-            Incoming::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
+            InboundRequest::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
+            InboundRequest::ReadIndex(reply) => reply(None),
+            InboundRequest::Sync(_, reply) => reply(Heard::default()),
+            InboundRequest::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
         }
     }
 }

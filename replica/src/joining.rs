@@ -7,7 +7,7 @@ use lease::Ttl;
 
 use crate::members::{MemberChange, Unchanged};
 use crate::network::{Link, Unreached};
-use crate::peer_messages::{Ask, Said, frame_of, said_of};
+use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,9 +35,9 @@ pub async fn ask_to_join(
         Asks::First => MemberChange::Join { id, address },
         Asks::Again => MemberChange::Add { id, address },
     };
-    let bytes = link.ask(frame_of(&Ask::Members(change, within))).await?;
-    match said_of(&bytes) {
-        Ok(Said::Members(done)) => Ok(done.map(drop)),
+    let bytes = link.ask(encode_request(&PeerRequest::Members(change, within))).await?;
+    match decode_response(&bytes) {
+        Ok(PeerResponse::Members(done)) => Ok(done.map(drop)),
         _ => Err(Unreached::unanswered("this version cannot decode the member's response")),
     }
 }

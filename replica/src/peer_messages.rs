@@ -34,12 +34,12 @@
 //!
 //! A field marked `?` is optional, and preceded by a presence byte. Integers are little-endian.
 
+mod grant_identity;
 mod members;
-mod named;
 
 use lease::{Claim, Command, DecodeError, Holder, Key, Name, Outcome, Request, Revision, Time, Token, Ttl};
 
-use named::{named, put_named};
+use grant_identity::{named, put_named};
 
 use crate::bootstrap::BootstrapStage;
 use crate::codec::Reader;
@@ -54,27 +54,27 @@ use crate::response::{Answer, Reading, Unavailable, Whose};
 
 /// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Ask {
+pub(crate) enum PeerRequest {
     /// Forwards commands.
-    Commands(Vec<Forwarded>),
+    Commands(Vec<ForwardedCommand>),
     /// Requests the index that a linearizable read must wait for.
-    Index,
+    ReadIndex,
     /// Syncs the sender's waiters.
-    Roll(Roll),
+    Sync(Roll),
     /// Forwards a membership change, with its timeout.
     Members(MemberChange, Ttl),
     /// Requests the bootstrap stage.
     BootstrapStage,
     /// Requests the highest supported cluster version. Also serves as the failure detector's probe.
-    Knows,
+    Version,
     /// Reports that the receiver lacks entries it acknowledged up to this index. It responds with
     /// its bootstrap stage.
-    Lost(u64),
+    DataLost(u64),
 }
 
 /// A command that a follower forwards for its client.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Forwarded {
+pub(crate) struct ForwardedCommand {
     pub(crate) request: Request,
     pub(crate) named: Option<Named>,
     pub(crate) heir: TransferPolicy,
@@ -111,15 +111,15 @@ pub(crate) enum Change {
     Left(u64),
 }
 
-/// The response to a [`Ask`].
+/// The response to a [`PeerRequest`].
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Said {
+pub(crate) enum PeerResponse {
     Answers(Vec<Answer>),
-    Index(Option<u64>),
-    Roll(Heard),
+    ReadIndex(Option<u64>),
+    Sync(Heard),
     Members(Result<Vec<MemberView>, Unchanged>),
     BootstrapStage(BootstrapStage),
-    Knows(u32),
+    Version(u32),
     /// The responder has applied the caller's removal, and did not handle the request.
     Removed,
 }
@@ -149,24 +149,24 @@ pub(crate) enum News {
 
 const COMMANDS: u8 = 16;
 const INDEX: u8 = 17;
-const ROLL: u8 = 18;
+const SYNC: u8 = 18;
 const MEMBERS: u8 = 19;
 const BOOTSTRAP_STAGE: u8 = 20;
 const LOST: u8 = 21;
 const REMOVED: u8 = 22;
-const KNOWS: u8 = 23;
+const VERSION: u8 = 23;
 
-impl Ask {
+impl PeerRequest {
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
         match self {
-            Ask::Commands(commands) => {
+            PeerRequest::Commands(commands) => {
                 to.push(COMMANDS);
                 put_u32(commands.len(), to);
                 commands.iter().for_each(|command| put_forwarded(command, to));
             }
-            Ask::Index => to.push(INDEX),
-            Ask::Roll(roll) => {
-                to.push(ROLL);
+            PeerRequest::ReadIndex => to.push(INDEX),
+            PeerRequest::Sync(roll) => {
+                to.push(SYNC);
                 put_u64(roll.member, to);
                 put_u64(roll.incarnation, to);
                 put_u32(roll.desk as usize, to);
@@ -176,14 +176,14 @@ impl Ask {
                 put_u32(roll.changes.len(), to);
                 roll.changes.iter().for_each(|change| put_change(change, to));
             }
-            Ask::Members(change, deadline) => {
+            PeerRequest::Members(change, deadline) => {
                 to.push(MEMBERS);
                 put_u64(deadline.as_nanos(), to);
                 members::put_change(change, to);
             }
-            Ask::BootstrapStage => to.push(BOOTSTRAP_STAGE),
-            Ask::Knows => to.push(KNOWS),
-            Ask::Lost(had) => {
+            PeerRequest::BootstrapStage => to.push(BOOTSTRAP_STAGE),
+            PeerRequest::Version => to.push(VERSION),
+            PeerRequest::DataLost(had) => {
                 to.push(LOST);
                 put_u64(*had, to);
             }
@@ -191,11 +191,11 @@ impl Ask {
     }
 
     /// Decodes a request. Returns `None` if `kind` is unknown.
-    pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<Ask>, DecodeError> {
+    pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<PeerRequest>, DecodeError> {
         Ok(Some(match kind {
-            COMMANDS => Ask::Commands(many(from, forwarded)?),
-            INDEX => Ask::Index,
-            ROLL => Ask::Roll(Roll {
+            COMMANDS => PeerRequest::Commands(many(from, forwarded)?),
+            INDEX => PeerRequest::ReadIndex,
+            SYNC => PeerRequest::Sync(Roll {
                 member: from.u64()?,
                 incarnation: from.u64()?,
                 desk: from.u32()?,
@@ -207,75 +207,75 @@ impl Ask {
             }),
             MEMBERS => {
                 let deadline = Ttl::from_nanos(from.u64()?);
-                Ask::Members(members::change(from)?, deadline)
+                PeerRequest::Members(members::change(from)?, deadline)
             }
-            BOOTSTRAP_STAGE => Ask::BootstrapStage,
-            KNOWS => Ask::Knows,
-            LOST => Ask::Lost(from.u64()?),
+            BOOTSTRAP_STAGE => PeerRequest::BootstrapStage,
+            VERSION => PeerRequest::Version,
+            LOST => PeerRequest::DataLost(from.u64()?),
             _ => return Ok(None),
         }))
     }
 }
 
-impl Said {
+impl PeerResponse {
     pub(crate) fn put(&self, to: &mut Vec<u8>) {
         match self {
-            Said::Answers(answers) => {
+            PeerResponse::Answers(answers) => {
                 to.push(COMMANDS);
                 put_u32(answers.len(), to);
                 answers.iter().for_each(|answer| put_sized(to, |to| put_answer(answer, to)));
             }
-            Said::Index(index) => {
+            PeerResponse::ReadIndex(index) => {
                 to.push(INDEX);
                 put_option(index.as_ref(), to, |index, to| put_u64(*index, to));
             }
-            Said::Roll(heard) => {
-                to.push(ROLL);
+            PeerResponse::Sync(heard) => {
+                to.push(SYNC);
                 to.push(u8::from(heard.known));
                 [heard.opened, heard.taken, heard.from].into_iter().for_each(|number| put_u64(number, to));
                 put_u32(heard.news.len(), to);
                 heard.news.iter().for_each(|news| put_news(news, to));
             }
-            Said::Members(done) => {
+            PeerResponse::Members(result) => {
                 to.push(MEMBERS);
-                members::put_done(done, to);
+                members::put_result(result, to);
             }
-            Said::BootstrapStage(stage) => to.extend([BOOTSTRAP_STAGE, stage.number()]),
-            Said::Knows(version) => {
-                to.push(KNOWS);
+            PeerResponse::BootstrapStage(stage) => to.extend([BOOTSTRAP_STAGE, stage.number()]),
+            PeerResponse::Version(version) => {
+                to.push(VERSION);
                 to.extend(version.to_le_bytes());
             }
-            Said::Removed => to.push(REMOVED),
+            PeerResponse::Removed => to.push(REMOVED),
         }
     }
 
     /// Decodes a response. Returns `None` if `kind` is unknown.
-    pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<Said>, DecodeError> {
+    pub(crate) fn read(kind: u8, from: &mut Reader<'_>) -> Result<Option<PeerResponse>, DecodeError> {
         Ok(Some(match kind {
-            COMMANDS => Said::Answers(many(from, |from| sized(from, answer))?),
-            INDEX => Said::Index(option(from, |from| from.u64())?),
-            ROLL => Said::Roll(Heard {
+            COMMANDS => PeerResponse::Answers(many(from, |from| sized(from, answer))?),
+            INDEX => PeerResponse::ReadIndex(option(from, |from| from.u64())?),
+            SYNC => PeerResponse::Sync(Heard {
                 known: from.flag()?,
                 opened: from.u64()?,
                 taken: from.u64()?,
                 from: from.u64()?,
                 news: many(from, news)?,
             }),
-            MEMBERS => Said::Members(members::done(from)?),
-            BOOTSTRAP_STAGE => {
-                Said::BootstrapStage(BootstrapStage::numbered(from.u8()?).ok_or_else(|| from.damaged())?)
-            }
-            KNOWS => Said::Knows(from.u32()?),
-            REMOVED => Said::Removed,
+            MEMBERS => PeerResponse::Members(members::result(from)?),
+            BOOTSTRAP_STAGE => PeerResponse::BootstrapStage(
+                BootstrapStage::numbered(from.u8()?).ok_or_else(|| from.damaged())?,
+            ),
+            VERSION => PeerResponse::Version(from.u32()?),
+            REMOVED => PeerResponse::Removed,
             _ => return Ok(None),
         }))
     }
 }
 
 /// Encodes a request as a frame.
-pub(crate) fn frame_of(ask: &Ask) -> Vec<u8> {
+pub(crate) fn encode_request(request: &PeerRequest) -> Vec<u8> {
     let mut to = new_frame();
-    ask.put(&mut to);
+    request.put(&mut to);
     to
 }
 
@@ -283,18 +283,18 @@ pub(crate) fn frame_of(ask: &Ask) -> Vec<u8> {
 ///
 /// # Errors
 /// [`WireError`], also for a Raft message.
-pub(crate) fn ask_of(bytes: &[u8]) -> Result<Ask, WireError> {
+pub(crate) fn decode_request(bytes: &[u8]) -> Result<PeerRequest, WireError> {
     let mut from = read_header(bytes)?;
     let kind = from.u8()?;
-    let ask = Ask::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
+    let request = PeerRequest::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
     expect_end(&from)?;
-    Ok(ask)
+    Ok(request)
 }
 
 /// Encodes a response as a frame.
-pub(crate) fn frame_of_said(said: &Said) -> Vec<u8> {
+pub(crate) fn encode_response(response: &PeerResponse) -> Vec<u8> {
     let mut to = new_frame();
-    said.put(&mut to);
+    response.put(&mut to);
     to
 }
 
@@ -302,32 +302,32 @@ pub(crate) fn frame_of_said(said: &Said) -> Vec<u8> {
 ///
 /// # Errors
 /// [`WireError`], also for a Raft message.
-pub(crate) fn said_of(bytes: &[u8]) -> Result<Said, WireError> {
+pub(crate) fn decode_response(bytes: &[u8]) -> Result<PeerResponse, WireError> {
     let mut from = read_header(bytes)?;
     let kind = from.u8()?;
-    let said = Said::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
+    let response = PeerResponse::read(kind, &mut from)?.ok_or_else(|| from.damaged())?;
     expect_end(&from)?;
-    Ok(said)
+    Ok(response)
 }
 
 /// Whether a response says that the caller was removed.
 pub(crate) fn says_removed(bytes: &[u8]) -> bool {
-    matches!(said_of(bytes), Ok(Said::Removed))
+    matches!(decode_response(bytes), Ok(PeerResponse::Removed))
 }
 
-fn put_forwarded(command: &Forwarded, to: &mut Vec<u8>) {
+fn put_forwarded(command: &ForwardedCommand, to: &mut Vec<u8>) {
     put_u64(command.deadline.as_nanos(), to);
     to.push(u8::from(command.heir == TransferPolicy::Claim));
     put_named(command.named.as_ref(), to);
     put_sized(to, |to| command.request.encode(to));
 }
 
-fn forwarded(from: &mut Reader<'_>) -> Result<Forwarded, DecodeError> {
+fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
     let deadline = Ttl::from_nanos(from.u64()?);
     let heir = if from.flag()? { TransferPolicy::Claim } else { TransferPolicy::Wait };
     let named = named(from)?;
     let length = from.u32()? as usize;
-    Ok(Forwarded { request: Request::decode(from.take(length)?)?, named, heir, deadline })
+    Ok(ForwardedCommand { request: Request::decode(from.take(length)?)?, named, heir, deadline })
 }
 
 fn put_change(change: &Change, to: &mut Vec<u8>) {

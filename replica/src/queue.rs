@@ -65,7 +65,7 @@ pub(crate) enum Changed {
 /// All acquires of one member and, on the leader, the queue of each lease.
 pub(crate) struct Queue {
     /// The unanswered acquires, by id.
-    asks: BTreeMap<u64, Ask>,
+    asks: BTreeMap<u64, Acquire>,
     /// The queue of each lease that has waiters or a `GrantNext` in flight. Empty on a follower.
     lines: BTreeMap<Key, Line>,
     /// The keys that must be checked for a grant.
@@ -82,7 +82,7 @@ pub(crate) struct Queue {
 }
 
 /// An acquire that is not answered yet.
-struct Ask {
+struct Acquire {
     claim: Claim,
     reply: ReplyFn<Answer>,
     /// The position in this member's queue, or in the leader's.
@@ -96,7 +96,7 @@ struct Ask {
     won: Option<Granted>,
 }
 
-impl Ask {
+impl Acquire {
     /// Whether the acquire may take effect.
     fn is_known(&self) -> bool {
         self.is_begun || self.place.is_some()
@@ -142,7 +142,7 @@ impl Queue {
         reply: ReplyFn<Answer>,
     ) {
         let (given_up, is_begun, won) = (false, false, None);
-        self.asks.insert(id, Ask { claim, reply, place, via, given_up, is_begun, won });
+        self.asks.insert(id, Acquire { claim, reply, place, via, given_up, is_begun, won });
         self.note(Changed::Asked(id));
     }
 
@@ -204,7 +204,7 @@ impl Queue {
     /// Whether acquire `id` has a ticket from an earlier leader, or one is kept for its holder and
     /// instance.
     pub(crate) fn has_place(&self, id: u64) -> bool {
-        self.asks.get(&id).is_some_and(|Ask { claim, place, .. }| {
+        self.asks.get(&id).is_some_and(|Acquire { claim, place, .. }| {
             let kept = |line: &Line| line.places.contains_key(&(claim.holder.clone(), claim.instance));
             place.is_some() || self.lines.get(&claim.key).is_some_and(kept)
         })
@@ -264,7 +264,7 @@ impl Queue {
             return self.take(id).map(|reply| (reply, Answer::NotItsTurn { at }));
         }
         let Queue { asks, lines, ready, last_ticket, .. } = self;
-        let Ask { claim, place, is_begun, .. } = asks.get_mut(&id)?;
+        let Acquire { claim, place, is_begun, .. } = asks.get_mut(&id)?;
         *is_begun = true;
         let who = (claim.holder.clone(), claim.instance);
         let line = lines.entry(claim.key.clone()).or_default();
@@ -412,7 +412,7 @@ impl Queue {
         waiters.map(shown).collect()
     }
 
-    fn remove(&mut self, id: u64) -> Option<Ask> {
+    fn remove(&mut self, id: u64) -> Option<Acquire> {
         let ask = self.asks.remove(&id)?;
         // A later acquire of the same holder and instance may have taken over the position.
         let line = self.lines.get_mut(&ask.claim.key).zip(ask.place);

@@ -10,7 +10,7 @@ use lease::{Applied, Batch, Claim, Command, Key, Table};
 use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
-use crate::peer_messages::{Ask, Change, ask_of, frame_of_said};
+use crate::peer_messages::{Change, PeerRequest, decode_request, encode_response};
 pub use crate::queue::InLine;
 use crate::raft::Answering;
 pub use crate::raft::asks_for_vote;
@@ -71,15 +71,17 @@ impl<E: Engine> Leader<E> {
     /// # Errors
     /// The frame is not one that [`Engine::ask`] sends.
     pub fn serve(&self, frame: &[u8]) -> Result<Served, WireError> {
-        let ask = ask_of(frame)?;
+        let ask = decode_request(frame)?;
         let leaves = |change: &Change| !matches!(change, Change::Joins { .. });
-        let takes_out = matches!(&ask, Ask::Roll(roll) if roll.changes.iter().any(leaves));
+        let takes_out = matches!(&ask, PeerRequest::Sync(roll) if roll.changes.iter().any(leaves));
         let claims = match &ask {
-            Ask::Commands(commands) => commands.iter().filter_map(|it| claim(&it.request.command)).collect(),
+            PeerRequest::Commands(commands) => {
+                commands.iter().filter_map(|it| claim(&it.request.command)).collect()
+            }
             _ => Vec::new(),
         };
         let said = self.shared.serve(ask);
-        Ok(Served { answering: Box::pin(async move { frame_of_said(&said.await) }), takes_out, claims })
+        Ok(Served { answering: Box::pin(async move { encode_response(&said.await) }), takes_out, claims })
     }
 
     /// Whether the waiters of a silent follower are being skipped.

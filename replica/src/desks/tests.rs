@@ -5,7 +5,7 @@ use lease::{Holder, Instance, Key, Name, Namespace, Seq};
 use super::*;
 use crate::response::Reading;
 
-type Said = Arc<Mutex<Vec<Heard>>>;
+type Responses = Arc<Mutex<Vec<Heard>>>;
 
 fn claim() -> Claim {
     Claim {
@@ -33,33 +33,33 @@ fn roll(incarnation: u64, desk: u32, from: u64, changes: Vec<Change>) -> Roll {
 
 struct Rig {
     desks: Desks,
-    said: Said,
+    responses: Responses,
     next: u64,
 }
 
 impl Rig {
     fn new() -> Rig {
-        Rig { desks: Desks::default(), said: Said::default(), next: 100 }
+        Rig { desks: Desks::default(), responses: Responses::default(), next: 100 }
     }
 
     fn take(&mut self, roll: Roll, now: Mono) -> Vec<Errand> {
-        let said = Arc::clone(&self.said);
+        let responses = Arc::clone(&self.responses);
         let next = &mut self.next;
         let new_id = || {
             *next += 1;
             *next
         };
-        self.desks.take(roll, now, new_id, Box::new(move |heard| said.lock().unwrap().push(heard)))
+        self.desks.take(roll, now, new_id, Box::new(move |heard| responses.lock().unwrap().push(heard)))
     }
 
-    fn said(&self) -> Vec<Heard> {
-        std::mem::take(&mut *self.said.lock().unwrap())
+    fn responses(&self) -> Vec<Heard> {
+        std::mem::take(&mut *self.responses.lock().unwrap())
     }
 }
 
 fn asked(errands: &[Errand]) -> Vec<u64> {
     let asked = |errand: &Errand| match errand {
-        Errand::Ask { via, .. } => Some(via.id),
+        Errand::Acquire { via, .. } => Some(via.id),
         _ => None,
     };
     errands.iter().filter_map(asked).collect()
@@ -69,14 +69,14 @@ fn asked(errands: &[Errand]) -> Vec<u64> {
 fn long_poll_ends_with_an_update_or_a_timeout() {
     let mut rig = Rig::new();
     assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5)]), at(0))), [5]);
-    assert!(rig.said().is_empty() && rig.desks.look(at(99)).is_empty() && rig.said().is_empty());
+    assert!(rig.responses().is_empty() && rig.desks.look(at(99)).is_empty() && rig.responses().is_empty());
     assert!(rig.desks.look(at(100)).is_empty());
-    assert_eq!(rig.said(), [Heard { known: true, opened: 1, taken: 1, from: 0, news: Vec::new() }]);
+    assert_eq!(rig.responses(), [Heard { known: true, opened: 1, taken: 1, from: 0, news: Vec::new() }]);
     rig.take(roll(1, 1, 1, Vec::new()), at(110));
     let answer = Answer::Queued { at: Reading::default() };
     rig.desks.answered(Via { member: 2, id: 5 }, Registration { incarnation: 1, number: 1 }, answer.clone());
     assert_eq!(
-        rig.said(),
+        rig.responses(),
         [Heard { known: true, opened: 1, taken: 1, from: 0, news: vec![News::Answer(5, answer)] }]
     );
 }
@@ -87,9 +87,9 @@ fn duplicate_changes_are_ignored_and_gaps_rejected() {
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
     assert!(rig.take(roll(1, 1, 0, vec![joins(5)]), at(1)).is_empty());
     assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5), joins(6)]), at(2))), [6]);
-    rig.said();
+    rig.responses();
     assert!(rig.take(roll(1, 1, 4, vec![joins(9)]), at(3)).is_empty());
-    assert_eq!(rig.said(), [Heard::default()]);
+    assert_eq!(rig.responses(), [Heard::default()]);
 }
 
 #[test]
@@ -112,17 +112,17 @@ fn only_a_newer_registration_replaces_a_session() {
     let errands = rig.take(roll(9, 1, 0, vec![joins(5)]), at(1));
     assert_eq!(errands[0], Errand::Leave(101));
     assert_eq!(asked(&errands), [5]);
-    rig.said();
+    rig.responses();
     // An unknown registration must start with its first change.
     assert!(rig.take(roll(9, 3, 4, vec![joins(8)]), at(2)).is_empty());
-    assert_eq!(rig.said(), [Heard::default()]);
+    assert_eq!(rig.responses(), [Heard::default()]);
     rig.take(roll(9, 2, 0, vec![joins(5)]), at(3));
-    rig.said();
+    rig.responses();
     assert!(
         rig.take(roll(9, 1, 0, vec![joins(7)]), at(4)).is_empty(),
         "an older registration of the same incarnation"
     );
-    assert_eq!(rig.said(), [Heard::default()]);
+    assert_eq!(rig.responses(), [Heard::default()]);
 }
 
 #[test]
@@ -130,6 +130,6 @@ fn closing_rejects_held_requests() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
     rig.desks.close();
-    assert_eq!(rig.said(), [Heard::default()]);
+    assert_eq!(rig.responses(), [Heard::default()]);
     assert_eq!(rig.desks.next_look(), None);
 }

@@ -14,7 +14,7 @@ use crate::clock::Mono;
 use crate::desks::{Desks, Errand, HELD};
 use crate::engine::Engine;
 use crate::network::Asked;
-use crate::peer_messages::{Ask, Change, Heard, Roll, Said, frame_of, said_of};
+use crate::peer_messages::{Change, Heard, PeerRequest, PeerResponse, Roll, decode_response, encode_request};
 use crate::queue::{Due, Queue};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::roster::Roster;
@@ -92,8 +92,8 @@ impl Lines {
                     Err(error) if !error.may_have_arrived => (Vec::new(), tells),
                     _ => (tells, Vec::new()),
                 };
-                let heard = match answer.map(|bytes| said_of(&bytes)) {
-                    Ok(Ok(Said::Roll(heard))) => Some(heard),
+                let heard = match answer.map(|bytes| decode_response(&bytes)) {
+                    Ok(Ok(PeerResponse::Sync(heard))) => Some(heard),
                     _ => None,
                 };
                 back.push(Back { desk: roll.desk, told, untold, heard });
@@ -171,7 +171,7 @@ impl<E: Engine> Driver<E> {
         for errand in errands {
             let mut state = self.shared.state();
             match errand {
-                Errand::Ask { id, via, registration, claim, ticket } => {
+                Errand::Acquire { id, via, registration, claim, ticket } => {
                     if state.queue.len() >= ACQUIRES_MAX {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
@@ -250,7 +250,7 @@ impl<E: Engine> Driver<E> {
             let Some(roll) = roll else { return };
             let desk = self.lines.roster.desk();
             let tells = roll.changes.iter().filter_map(joins).collect();
-            let asked = self.engine.ask(leader, frame_of(&Ask::Roll(roll)), PATIENCE);
+            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(roll)), PATIENCE);
             self.lines.rolls.push(OnItsWay { desk, tells, asked });
         }
     }

@@ -13,7 +13,7 @@ use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::inbox::Changing;
 use crate::members::{Changed, MemberChange, Unchanged};
-use crate::peer_messages::{Ask, Said, frame_of, said_of};
+use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// A change in progress.
 type ChangingTo = Pin<Box<dyn Future<Output = Changed> + Send>>;
@@ -110,12 +110,12 @@ impl<E: Engine> Driver<E> {
 
     fn ask_change(&self, leader: u64, changing: &Changing, now: Mono) -> ChangingTo {
         let deadline = changing.due.since(now);
-        let ask = Ask::Members(changing.change.clone(), deadline);
-        let asked = self.engine.ask(leader, frame_of(&ask), Duration::from_nanos(deadline.as_nanos()));
+        let ask = PeerRequest::Members(changing.change.clone(), deadline);
+        let asked = self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));
         Box::pin(async move {
             match asked.await {
-                Ok(bytes) => match said_of(&bytes) {
-                    Ok(Said::Members(changed)) => changed,
+                Ok(bytes) => match decode_response(&bytes) {
+                    Ok(PeerResponse::Members(changed)) => changed,
                     _ => Err(Unchanged::Unknown),
                 },
                 Err(error) if !error.may_have_arrived => Err(Unchanged::NoLeader),

@@ -18,7 +18,7 @@ use crate::handle::Handle;
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::network::Asked;
-use crate::peer_messages::{Ask, ask_of};
+use crate::peer_messages::{PeerRequest, decode_request};
 
 /// An engine that records requests and never responds.
 #[derive(Default)]
@@ -227,8 +227,8 @@ fn overload_rejects_reads_then_claims_but_not_extends() {
     step(&mut driver);
     assert_eq!(flood.count(), 0, "extends and releases have their own queues");
     let frames = std::mem::take(&mut *asked.lock().unwrap());
-    let commands = frames.iter().filter_map(|frame| match ask_of(frame).unwrap() {
-        Ask::Commands(commands) => Some(commands.len()),
+    let commands = frames.iter().filter_map(|frame| match decode_request(frame).unwrap() {
+        PeerRequest::Commands(commands) => Some(commands.len()),
         _ => None,
     });
     assert_eq!(

@@ -16,9 +16,8 @@ use lease::{DecodeError, Ttl};
 
 use crate::codec::Reader;
 use crate::frame::{many, option, put_option, put_text, put_u32, put_u64, text};
+use crate::members::Changed;
 use crate::members::{MemberChange, MemberView, Unchanged};
-
-pub(super) type Done = Result<Vec<MemberView>, Unchanged>;
 
 /// Refusal messages and addresses are truncated to this many bytes.
 const WHY_BYTES_MAX: usize = 4_096;
@@ -68,8 +67,8 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<MemberChange, DecodeError>
     })
 }
 
-pub(super) fn put_done(done: &Done, to: &mut Vec<u8>) {
-    match done {
+pub(super) fn put_result(result: &Changed, to: &mut Vec<u8>) {
+    match result {
         Ok(members) => {
             to.push(1);
             put_u32(members.len(), to);
@@ -84,7 +83,7 @@ pub(super) fn put_done(done: &Done, to: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn done(from: &mut Reader<'_>) -> Result<Done, DecodeError> {
+pub(super) fn result(from: &mut Reader<'_>) -> Result<Changed, DecodeError> {
     Ok(match from.u8()? {
         1 => Ok(many(from, member)?),
         2 => Err(Unchanged::NoLeader),
@@ -187,9 +186,9 @@ mod tests {
         ];
         for it in all {
             let mut bytes = Vec::new();
-            put_done(&it, &mut bytes);
+            put_result(&it, &mut bytes);
             let mut from = Reader::new(&bytes, "a test");
-            assert_eq!((done(&mut from), from.is_at_end()), (Ok(it), true));
+            assert_eq!((result(&mut from), from.is_at_end()), (Ok(it), true));
         }
     }
 }

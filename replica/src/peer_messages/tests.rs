@@ -20,9 +20,9 @@ fn claim() -> Claim {
     }
 }
 
-pub(crate) fn asks() -> Vec<Ask> {
+pub(crate) fn requests() -> Vec<PeerRequest> {
     let extend = Command::Extend { token: Token::from_u64(9), ttl: Ttl::from_millis(1) };
-    let forwarded = |command, named, heir| Forwarded {
+    let forwarded = |command, named, heir| ForwardedCommand {
         request: Request { not_after: Some(Time::from_nanos(1)), command },
         named,
         heir,
@@ -47,17 +47,17 @@ pub(crate) fn asks() -> Vec<Ask> {
     ];
     let roll = Roll { member: 1, incarnation: 2, desk: 3, term: 4, opened: 7, heard: 5, from: 6, changes };
     vec![
-        Ask::Commands(Vec::new()),
-        Ask::Commands(commands),
-        Ask::Index,
-        Ask::Roll(roll),
-        Ask::BootstrapStage,
-        Ask::Knows,
-        Ask::Members(MemberChange::Knows(3), Ttl::from_millis(5)),
-        Ask::Lost(7),
-        Ask::Members(MemberChange::List, Ttl::from_millis(5)),
-        Ask::Members(MemberChange::Remove([3, 9].into()), Ttl::from_millis(5)),
-        Ask::Members(MemberChange::Drain { id: 2, on: true }, Ttl::from_millis(5)),
+        PeerRequest::Commands(Vec::new()),
+        PeerRequest::Commands(commands),
+        PeerRequest::ReadIndex,
+        PeerRequest::Sync(roll),
+        PeerRequest::BootstrapStage,
+        PeerRequest::Version,
+        PeerRequest::Members(MemberChange::Knows(3), Ttl::from_millis(5)),
+        PeerRequest::DataLost(7),
+        PeerRequest::Members(MemberChange::List, Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::Remove([3, 9].into()), Ttl::from_millis(5)),
+        PeerRequest::Members(MemberChange::Drain { id: 2, on: true }, Ttl::from_millis(5)),
     ]
 }
 
@@ -88,23 +88,23 @@ fn answers() -> Vec<Answer> {
     others.into_iter().chain(unavailable.map(Answer::Unavailable)).collect()
 }
 
-pub(crate) fn said() -> Vec<Said> {
+pub(crate) fn responses() -> Vec<PeerResponse> {
     let news = answers().into_iter().zip(1..).map(|(answer, id)| News::Answer(id, answer));
     let news = news.chain([News::Ticket(9, TICKET)]).collect();
     vec![
-        Said::Answers(answers()),
-        Said::Index(None),
-        Said::Index(Some(5)),
-        Said::Roll(Heard { known: true, opened: 3, taken: 1, from: 2, news }),
-        Said::Roll(Heard::default()),
-        Said::BootstrapStage(BootstrapStage::Waiting),
-        Said::BootstrapStage(BootstrapStage::Forming),
-        Said::BootstrapStage(BootstrapStage::Ready),
-        Said::BootstrapStage(BootstrapStage::Begun),
-        Said::Knows(7),
-        Said::Removed,
-        Said::Members(Err(Unchanged::Unknown)),
-        Said::Members(Ok(vec![MemberView {
+        PeerResponse::Answers(answers()),
+        PeerResponse::ReadIndex(None),
+        PeerResponse::ReadIndex(Some(5)),
+        PeerResponse::Sync(Heard { known: true, opened: 3, taken: 1, from: 2, news }),
+        PeerResponse::Sync(Heard::default()),
+        PeerResponse::BootstrapStage(BootstrapStage::Waiting),
+        PeerResponse::BootstrapStage(BootstrapStage::Forming),
+        PeerResponse::BootstrapStage(BootstrapStage::Ready),
+        PeerResponse::BootstrapStage(BootstrapStage::Begun),
+        PeerResponse::Version(7),
+        PeerResponse::Removed,
+        PeerResponse::Members(Err(Unchanged::Unknown)),
+        PeerResponse::Members(Ok(vec![MemberView {
             id: 1,
             address: "a:7401".to_owned(),
             is_voter: true,
@@ -116,15 +116,15 @@ pub(crate) fn said() -> Vec<Said> {
     ]
 }
 
-fn bytes_of_ask(ask: &Ask) -> Vec<u8> {
+fn request_bytes(message: &PeerRequest) -> Vec<u8> {
     let mut bytes = Vec::new();
-    ask.put(&mut bytes);
+    message.put(&mut bytes);
     bytes
 }
 
-fn bytes_of_said(said: &Said) -> Vec<u8> {
+fn response_bytes(message: &PeerResponse) -> Vec<u8> {
     let mut bytes = Vec::new();
-    said.put(&mut bytes);
+    message.put(&mut bytes);
     bytes
 }
 
@@ -136,21 +136,21 @@ fn read<T>(bytes: &[u8], read: impl Fn(u8, &mut Reader<'_>) -> Result<Option<T>,
 
 #[test]
 fn messages_round_trip_and_truncation_is_rejected() {
-    for ask in asks() {
-        let bytes = bytes_of_ask(&ask);
-        assert_eq!(read(&bytes, Ask::read), Some(ask));
-        assert!((0..bytes.len()).all(|length| read(&bytes[..length], Ask::read).is_none()));
+    for message in requests() {
+        let bytes = request_bytes(&message);
+        assert_eq!(read(&bytes, PeerRequest::read), Some(message));
+        assert!((0..bytes.len()).all(|length| read(&bytes[..length], PeerRequest::read).is_none()));
     }
-    for said in said() {
-        let bytes = bytes_of_said(&said);
-        assert_eq!(read(&bytes, Said::read), Some(said));
-        assert!((0..bytes.len()).all(|length| read(&bytes[..length], Said::read).is_none()));
+    for message in responses() {
+        let bytes = response_bytes(&message);
+        assert_eq!(read(&bytes, PeerResponse::read), Some(message));
+        assert!((0..bytes.len()).all(|length| read(&bytes[..length], PeerResponse::read).is_none()));
     }
 }
 
 #[test]
 fn waiter_must_join_with_a_claim() {
-    let ask = Ask::Roll(Roll {
+    let message = PeerRequest::Sync(Roll {
         member: 1,
         incarnation: 1,
         desk: 1,
@@ -160,46 +160,46 @@ fn waiter_must_join_with_a_claim() {
         from: 0,
         changes: vec![Change::Joins { id: 1, claim: claim(), ticket: None }],
     });
-    let mut bytes = bytes_of_ask(&ask);
+    let mut bytes = request_bytes(&message);
     let mut request = Vec::new();
     Request { not_after: None, command: Command::Claim(claim()) }.encode(&mut request);
     let mut other = Vec::new();
     Request { not_after: None, command: Command::Release { token: Token::from_u64(1) } }.encode(&mut other);
     bytes.truncate(bytes.len() - request.len() - 4);
     put_sized(&mut bytes, |to| to.extend_from_slice(&other));
-    assert_eq!(read(&bytes, Ask::read), None);
+    assert_eq!(read(&bytes, PeerRequest::read), None);
 }
 
 #[test]
 fn non_canonical_encodings_are_rejected() {
-    let refused = |said: &Said, from_end: usize, with: u8| {
-        let mut bytes = bytes_of_said(said);
+    let refused = |message: &PeerResponse, from_end: usize, with: u8| {
+        let mut bytes = response_bytes(message);
         let at = bytes.len() - from_end;
         bytes[at] = with;
-        assert_eq!(read(&bytes, Said::read), None, "{said:?} with {with} {from_end} from its end");
+        assert_eq!(read(&bytes, PeerResponse::read), None, "{message:?} with {with} {from_end} from its end");
     };
     // Only `Overloaded` has a retry hint.
-    refused(&Said::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
+    refused(&PeerResponse::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
     // A waiter's claim has no `not_after`.
     let changes = vec![Change::Left(1)];
     let roll = Roll { member: 1, incarnation: 1, desk: 1, term: 1, opened: 0, heard: 0, from: 0, changes };
-    let mut bytes = bytes_of_ask(&Ask::Roll(roll));
+    let mut bytes = request_bytes(&PeerRequest::Sync(roll));
     bytes.truncate(bytes.len() - 9);
     bytes.extend([1, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
     let command = Command::Claim(claim());
     put_sized(&mut bytes, |to| Request { not_after: Some(Time::from_nanos(1)), command }.encode(to));
-    assert_eq!(read(&bytes, Ask::read), None);
+    assert_eq!(read(&bytes, PeerRequest::read), None);
     // A set is strictly ascending.
     for (second, is_right) in [(4, true), (3, false), (2, false)] {
-        let mut bytes = bytes_of_ask(&Ask::Members(MemberChange::Remove([3].into()), Ttl::ZERO));
+        let mut bytes = request_bytes(&PeerRequest::Members(MemberChange::Remove([3].into()), Ttl::ZERO));
         let count = bytes.len() - 12;
         bytes[count] = 2;
         put_u64(second, &mut bytes);
-        assert_eq!(read(&bytes, Ask::read).is_some(), is_right, "3, {second}");
+        assert_eq!(read(&bytes, PeerRequest::read).is_some(), is_right, "3, {second}");
     }
     // A text cannot exceed the sender's limit.
-    let mut bytes = bytes_of_said(&Said::Members(Err(Unchanged::Refused(String::new()))));
+    let mut bytes = response_bytes(&PeerResponse::Members(Err(Unchanged::Refused(String::new()))));
     bytes.truncate(bytes.len() - 2);
     put_text(&"w".repeat(4_097), &mut bytes);
-    assert_eq!(read(&bytes, Said::read), None);
+    assert_eq!(read(&bytes, PeerResponse::read), None);
 }

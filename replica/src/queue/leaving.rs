@@ -13,7 +13,7 @@
 use lease::{Granted, Outcome};
 
 use super::line::{Presence, Waiter};
-use super::{Ask, Changed, Due, PLACE_KEPT, Queue};
+use super::{Acquire, Changed, Due, PLACE_KEPT, Queue};
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, Unavailable};
 
@@ -94,7 +94,7 @@ impl Queue {
         if self.is_given_up(id) {
             return drop(self.remove(id));
         }
-        let Some(Ask { claim, place, .. }) = self.asks.remove(&id) else { return };
+        let Some(Acquire { claim, place, .. }) = self.asks.remove(&id) else { return };
         self.note(Changed::Left(id));
         let Some(ticket) = place else { return };
         let line = self.lines.get_mut(&claim.key);
@@ -129,10 +129,10 @@ impl Queue {
         let ids: Vec<u64> = self.asks.keys().copied().collect();
         ids.iter().for_each(|id| self.note(Changed::GivenUp(*id)));
         let asks = ids.into_iter().filter_map(|id| self.remove(id));
-        let due = |ask: Ask| match ask {
-            Ask { is_begun: false, .. } => (ask.reply, Answer::NotBegun(why)),
+        let due = |ask: Acquire| match ask {
+            Acquire { is_begun: false, .. } => (ask.reply, Answer::NotBegun(why)),
             // Its claim may be in flight or applied.
-            Ask { given_up: true, .. } | Ask { place: None, .. } => (ask.reply, Answer::Unknown),
+            Acquire { given_up: true, .. } | Acquire { place: None, .. } => (ask.reply, Answer::Unknown),
             _ => (ask.reply, Answer::Unavailable(why)),
         };
         asks.map(due).collect()

@@ -21,7 +21,7 @@ use openraft_rt::watch::WatchReceiver as _;
 
 use super::Raft;
 use crate::World;
-use crate::peer_messages::{Ask, frame_of};
+use crate::peer_messages::{PeerRequest, encode_request};
 use crate::shared::Shared;
 
 /// How long a member hears no leader before it polls the others.
@@ -78,7 +78,7 @@ impl<W: World> Raft<W> {
             }
             if let Some((id, address)) = self.another(turn) {
                 // Any request can get the response `removed`, and all versions understand this one.
-                drop(self.ask_at(id, &address, frame_of(&Ask::Index), PATIENCE).await);
+                drop(self.ask_at(id, &address, encode_request(&PeerRequest::ReadIndex), PATIENCE).await);
             }
         }
     }

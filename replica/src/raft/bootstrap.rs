@@ -9,7 +9,7 @@ use openraft::async_runtime::AsyncRuntime;
 
 use super::{CatchUpState, Raft};
 use crate::bootstrap::{BootstrapStage, OnBegun, lost, lost_vote};
-use crate::peer_messages::{Ask, Said, frame_of, said_of};
+use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::raft_types::Peer;
 use crate::shared::Shared;
 use crate::{First, StartError, World};
@@ -160,9 +160,9 @@ pub(crate) async fn request_stage<W: World>(
     member: u64,
     address: &str,
 ) -> Option<BootstrapStage> {
-    let asked = raft.ask_at(member, address, frame_of(&Ask::BootstrapStage), PATIENCE).await;
-    match said_of(&asked.ok()?) {
-        Ok(Said::BootstrapStage(stage)) => Some(stage),
+    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::BootstrapStage), PATIENCE).await;
+    match decode_response(&asked.ok()?) {
+        Ok(PeerResponse::BootstrapStage(stage)) => Some(stage),
         _ => None,
     }
 }
@@ -170,9 +170,9 @@ pub(crate) async fn request_stage<W: World>(
 /// Requests the highest cluster version that another member supports. Returns `None` if it does not
 /// respond.
 pub(crate) async fn request_version<W: World>(raft: &Raft<W>, member: u64, address: &str) -> Option<u32> {
-    let asked = raft.ask_at(member, address, frame_of(&Ask::Knows), PATIENCE).await;
-    match said_of(&asked.ok()?) {
-        Ok(Said::Knows(version)) => Some(version),
+    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::Version), PATIENCE).await;
+    match decode_response(&asked.ok()?) {
+        Ok(PeerResponse::Version(version)) => Some(version),
         _ => None,
     }
 }

@@ -9,7 +9,7 @@ use super::Raft;
 use crate::World;
 use crate::members::Unchanged;
 use crate::network::Link as _;
-use crate::peer_messages::{Ask, frame_of, said_of};
+use crate::peer_messages::{PeerRequest, decode_response, encode_request};
 
 /// The timeout of one attempt, including connection and handshake.
 const PATIENCE: Duration = Duration::from_millis(2_500);
@@ -24,9 +24,9 @@ impl<W: World> Raft<W> {
         let mut why = String::new();
         for _ in 0..TRIES {
             // All versions understand this request.
-            let asked = link.ask(frame_of(&Ask::Index));
+            let asked = link.ask(encode_request(&PeerRequest::ReadIndex));
             match <W::Runtime as AsyncRuntime>::timeout(PATIENCE, asked).await {
-                Ok(Ok(bytes)) if said_of(&bytes).is_ok() => return Ok(()),
+                Ok(Ok(bytes)) if decode_response(&bytes).is_ok() => return Ok(()),
                 Ok(Ok(_)) => why = format!("member {member} at {address}: unexpected response"),
                 Ok(Err(error)) => {
                     why = error.why;

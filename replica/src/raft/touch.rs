@@ -14,7 +14,7 @@ use openraft_rt::watch::WatchReceiver as _;
 use super::Raft;
 use crate::World;
 use crate::contact::{Contacts, ROUND, SILENT_ROUNDS};
-use crate::peer_messages::{Ask, frame_of};
+use crate::peer_messages::{PeerRequest, encode_request};
 
 /// The timeout of a probe. A response that is a few rounds late still proves connectivity.
 const PATIENCE: Duration = ROUND.saturating_mul(SILENT_ROUNDS);
@@ -31,7 +31,8 @@ impl<W: World> Raft<W> {
             for (id, address) in voters.iter().filter(|(id, _)| **id != me) {
                 // All versions answer this request at once, without their driver and without side
                 // effects.
-                let (id, answer) = (*id, self.ask_at(*id, address, frame_of(&Ask::Knows), PATIENCE));
+                let (id, answer) =
+                    (*id, self.ask_at(*id, address, encode_request(&PeerRequest::Version), PATIENCE));
                 asked.push(async move { answer.await.is_ok().then_some(id) });
             }
             let is_alone = voters.keys().all(|id| *id == me);

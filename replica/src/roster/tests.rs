@@ -104,7 +104,7 @@ impl Rig {
         };
         for errand in desks.take(roll, self.now, new_id, Box::new(reply)) {
             match errand {
-                Errand::Ask { id, via, registration, ticket, .. } => {
+                Errand::Acquire { id, via, registration, ticket, .. } => {
                     books.insert(id, (via, registration, ticket));
                     if via.id.is_multiple_of(3) {
                         desks.placed(via, Ticket { term: TERM, number: via.id });
@@ -280,11 +280,11 @@ fn rejected_acquire_is_not_resent() {
 
 #[derive(Clone, Debug)]
 enum Step {
-    Ask,
+    Acquire,
     GiveUp(usize, bool),
     Send,
     Deliver(usize, bool),
-    LoseRoll,
+    LoseRequest,
     ComeBack(usize, bool),
     Answer(usize),
     Pass(u64),
@@ -292,11 +292,11 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        3 => Just(Step::Ask),
+        3 => Just(Step::Acquire),
         1 => (any::<usize>(), any::<bool>()).prop_map(|(at, leaves)| Step::GiveUp(at, leaves)),
         4 => Just(Step::Send),
         4 => (any::<usize>(), prop::bool::weighted(0.2)).prop_map(|(at, again)| Step::Deliver(at, again)),
-        1 => Just(Step::LoseRoll),
+        1 => Just(Step::LoseRequest),
         4 => (any::<usize>(), prop::bool::weighted(0.2)).prop_map(|(at, lost)| Step::ComeBack(at, lost)),
         2 => any::<usize>().prop_map(Step::Answer),
         1 => prop_oneof![Just(10_u64), Just(150), Just(600), Just(6_000)].prop_map(Step::Pass),
@@ -313,11 +313,11 @@ proptest! {
         let mut rig = Rig::new();
         for step in steps {
             match step {
-                Step::Ask => rig.ask(),
+                Step::Acquire => rig.ask(),
                 Step::GiveUp(at, leaves) => rig.give_up(at, leaves),
                 Step::Send => rig.send(),
                 Step::Deliver(at, again) => rig.deliver(at, again),
-                Step::LoseRoll => {
+                Step::LoseRequest => {
                     if let Some(roll) = rig.rolls.pop() {
                         rig.roster.came_back(roll.desk, None, &mut rig.queue);
                     }

@@ -15,7 +15,7 @@ use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender as _}
 use super::arriving::Arriving;
 use super::wire::{Lane, Piece, Reply, Request};
 use crate::frame::WireError;
-use crate::peer_messages::{Ask, Said};
+use crate::peer_messages::{PeerRequest, PeerResponse};
 use openraft_rt::watch::WatchReceiver as _;
 
 use crate::World;
@@ -115,12 +115,12 @@ pub struct Connection<W: World> {
 fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
     match request {
         // A joining member has no replica to stop, and gets a more detailed refusal.
-        Request::Ask(Ask::Members(MemberChange::Join { .. }, _)) => false,
-        Request::Ask(Ask::Members(MemberChange::Add { id, .. }, _)) if *id == caller => false,
+        Request::Peer(PeerRequest::Members(MemberChange::Join { .. }, _)) => false,
+        Request::Peer(PeerRequest::Members(MemberChange::Add { id, .. }, _)) if *id == caller => false,
         // A removed leader is deposed by a higher term. Its frames are too frequent to check each
         // one.
         Request::Append(..) | Request::Piece(_) => false,
-        Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Ask(_) => true,
+        Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Peer(_) => true,
     }
 }
 
@@ -145,7 +145,7 @@ impl<W: World> Connection<W> {
                 if tells_removed(&request, self.caller)
                     && peers.shared.state().removed.contains(&self.caller) =>
             {
-                answering(async { Reply::<W::Runtime>::Said(Said::Removed) })
+                answering(async { Reply::<W::Runtime>::Peer(PeerResponse::Removed) })
             }
             Request::Append(..) | Request::Piece(_)
                 if peers.shared.bootstrap_stage() == BootstrapStage::Ready =>
@@ -191,12 +191,12 @@ impl<W: World> Connection<W> {
                 }
             }),
             Request::Piece(piece) => answering(async move { peers.take_piece(piece).await }),
-            Request::Ask(ask) => {
-                if ask == Ask::Knows {
+            Request::Peer(request) => {
+                if request == PeerRequest::Version {
                     peers.shared.note_asked(self.caller);
                 }
-                let said = peers.shared.serve(ask);
-                answering(async move { Reply::<W::Runtime>::Said(said.await) })
+                let response = peers.shared.serve(request);
+                answering(async move { Reply::<W::Runtime>::Peer(response.await) })
             }
         })
     }
@@ -208,7 +208,7 @@ fn caller<R: AsyncRuntime>(request: &Request<R>) -> Option<u64> {
         Request::Append(_, append) => Some(append.vote.leader_id.voted_for),
         Request::Vote(vote) | Request::PreVote(vote) => Some(vote.vote.leader_id.voted_for),
         Request::Piece(piece) => Some(piece.vote.leader_id.voted_for),
-        Request::Lead(_) | Request::Ask(_) => None,
+        Request::Lead(_) | Request::Peer(_) => None,
     }
 }
 

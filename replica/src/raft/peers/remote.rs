@@ -25,7 +25,7 @@ use openraft_rt::Select2;
 use super::acknowledged::Acknowledged;
 use super::wire::{Lane, Piece, Reply, Request};
 use crate::network::{Link, Network};
-use crate::peer_messages::{Ask, Said, frame_of};
+use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::belonging::Belonging;
 use crate::raft::links::{Links, Way};
 use crate::raft_types::{Peer, Types, Vote};
@@ -107,7 +107,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             let bytes = answer.map_err(|error| not_reached(error.why))?;
             match Reply::decode(&bytes) {
                 Ok(Reply::NotNow(why)) => Err(failed(why)),
-                Ok(Reply::Said(Said::Removed)) => {
+                Ok(Reply::Peer(PeerResponse::Removed)) => {
                     belonging.is_over();
                     Err(failed("this member was removed".to_owned()))
                 }
@@ -190,7 +190,8 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
                     "A MEMBER HAS LOST ACKNOWLEDGED ENTRIES and is being stopped: its data folder is \
                      an older copy, or was empty"
                 );
-                let told = R::timeout(TOLD_WITHIN, self.way.ask(frame_of(&Ask::Lost(had)))).await;
+                let told =
+                    R::timeout(TOLD_WITHIN, self.way.ask(encode_request(&PeerRequest::DataLost(had)))).await;
                 drop(told);
                 Err(failed(format!("member {target} has lost entry {} of the log", at.index)))
             }

@@ -33,7 +33,7 @@ use crate::codec::{Reader, decode_payload, encode_payload};
 use crate::frame::{
     PEER_FRAME_BYTES_MAX, WireError, expect_end, new_frame, put_sized, put_u32, put_u64, read_header,
 };
-use crate::peer_messages::{Ask, Said};
+use crate::peer_messages::{PeerRequest, PeerResponse};
 use crate::raft::ENTRIES_MAX;
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 
@@ -59,7 +59,7 @@ pub(crate) enum Request<R: AsyncRuntime> {
     PreVote(VoteRequest<Types<R>>),
     Lead(TransferLeaderRequest<Types<R>>),
     Piece(Piece),
-    Ask(Ask),
+    Peer(PeerRequest),
 }
 
 /// A chunk of a snapshot.
@@ -85,7 +85,7 @@ pub(crate) enum Reply<R: AsyncRuntime> {
     Have(u64),
     Installed(SnapshotResponse<Types<R>>),
     NotNow(String),
-    Said(Said),
+    Peer(PeerResponse),
 }
 
 impl<R: AsyncRuntime> Request<R> {
@@ -103,8 +103,8 @@ impl<R: AsyncRuntime> Request<R> {
                     put_entry(entry, &mut to);
                 }
             }
-            Request::Vote(vote) => put_ask(2, vote, &mut to),
-            Request::PreVote(vote) => put_ask(3, vote, &mut to),
+            Request::Vote(vote) => put_vote_request(2, vote, &mut to),
+            Request::PreVote(vote) => put_vote_request(3, vote, &mut to),
             Request::Lead(lead) => {
                 to.push(4);
                 put_vote(lead.from_leader(), &mut to);
@@ -119,7 +119,7 @@ impl<R: AsyncRuntime> Request<R> {
                 put_u64(piece.offset, &mut to);
                 to.extend_from_slice(&piece.bytes);
             }
-            Request::Ask(ask) => ask.put(&mut to),
+            Request::Peer(request) => request.put(&mut to),
         }
         to
     }
@@ -141,8 +141,8 @@ impl<R: AsyncRuntime> Request<R> {
                 let entries = entries(&mut from)?;
                 Request::Append(lane, AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
             }
-            2 => Request::Vote(ask(&mut from)?),
-            3 => Request::PreVote(ask(&mut from)?),
+            2 => Request::Vote(vote_request(&mut from)?),
+            3 => Request::PreVote(vote_request(&mut from)?),
             4 => {
                 let (vote, to) = (vote(&mut from)?, from.u64()?);
                 Request::Lead(TransferLeaderRequest::new(vote, to, id(&mut from)?))
@@ -154,7 +154,7 @@ impl<R: AsyncRuntime> Request<R> {
                 offset: from.u64()?,
                 bytes: from.rest().to_vec(),
             }),
-            kind => Request::Ask(Ask::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
+            kind => Request::Peer(PeerRequest::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
         };
         expect_end(&from)?;
         Ok(request)
@@ -200,7 +200,7 @@ impl<R: AsyncRuntime> Reply<R> {
                 to.push(9);
                 to.extend_from_slice(why.as_bytes());
             }
-            Reply::Said(said) => said.put(&mut to),
+            Reply::Peer(response) => response.put(&mut to),
         }
         to
     }
@@ -225,7 +225,7 @@ impl<R: AsyncRuntime> Reply<R> {
             7 => Reply::Have(from.u64()?),
             8 => Reply::Installed(SnapshotResponse::new(vote(&mut from)?)),
             9 => Reply::NotNow(text(&mut from)?),
-            kind => Reply::Said(Said::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
+            kind => Reply::Peer(PeerResponse::read(kind, &mut from)?.ok_or_else(|| from.damaged())?),
         };
         expect_end(&from)?;
         Ok(reply)
@@ -242,14 +242,14 @@ fn text(from: &mut Reader<'_>) -> Result<String, WireError> {
     text.map(str::to_owned).map_err(|_| from.damaged().into())
 }
 
-fn put_ask<R: AsyncRuntime>(kind: u8, ask: &VoteRequest<Types<R>>, to: &mut Vec<u8>) {
+fn put_vote_request<R: AsyncRuntime>(kind: u8, request: &VoteRequest<Types<R>>, to: &mut Vec<u8>) {
     to.push(kind);
-    put_vote(&ask.vote, to);
-    put_id(ask.last_log_id.as_ref(), to);
-    to.push(u8::from(ask.leadership_transfer));
+    put_vote(&request.vote, to);
+    put_id(request.last_log_id.as_ref(), to);
+    to.push(u8::from(request.leadership_transfer));
 }
 
-fn ask<R: AsyncRuntime>(from: &mut Reader<'_>) -> Result<VoteRequest<Types<R>>, WireError> {
+fn vote_request<R: AsyncRuntime>(from: &mut Reader<'_>) -> Result<VoteRequest<Types<R>>, WireError> {
     let (vote, last_log_id) = (vote(from)?, id(from)?);
     Ok(VoteRequest { vote, last_log_id, leadership_transfer: from.flag()? })
 }

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use lease::{Batch, Request as Asked, SWEEP_MAX, Time};
+use lease::{Batch, Request as LeaseRequest, SWEEP_MAX, Time};
 use openraft::EntryPayload;
 use proptest::prelude::*;
 
@@ -8,7 +8,7 @@ use super::super::parsers;
 use super::*;
 use crate::frame::VERSION;
 use crate::parsers::edits::{edited, edits, within_bounds};
-use crate::peer_messages::{frame_of, frame_of_said, tests as asks_tests};
+use crate::peer_messages::{encode_request, encode_response, tests as message_tests};
 use crate::raft_types::Data;
 
 type Runtime = openraft_rt_tokio::TokioRuntime;
@@ -21,7 +21,7 @@ fn at(index: u64) -> LogId {
 
 fn requests() -> Vec<Request<Runtime>> {
     let command = lease::Command::Release { token: lease::Token::from_u64(9) };
-    let requests = vec![Asked { not_after: Some(Time::from_nanos(8)), command }];
+    let requests = vec![LeaseRequest { not_after: Some(Time::from_nanos(8)), command }];
     let batch = Batch { term: 6, stamp: Time::from_nanos(5), sweep: SWEEP_MAX, requests };
     let entries = [EntryPayload::Blank, EntryPayload::Normal(Data(Arc::new(batch)))];
     let entries = entries.into_iter().zip(12..).map(|(payload, index)| Entry { log_id: at(index), payload });
@@ -108,12 +108,20 @@ fn version_error_names_both_versions() {
 
 /// Every kind of request frame, including those outside Raft.
 fn request_frames() -> Vec<Vec<u8>> {
-    requests().iter().map(Request::encode).chain(asks_tests::asks().iter().map(frame_of)).collect()
+    requests()
+        .iter()
+        .map(Request::encode)
+        .chain(message_tests::requests().iter().map(encode_request))
+        .collect()
 }
 
 /// Every kind of reply frame.
 fn reply_frames() -> Vec<Vec<u8>> {
-    replies().iter().map(Reply::encode).chain(asks_tests::said().iter().map(frame_of_said)).collect()
+    replies()
+        .iter()
+        .map(Reply::encode)
+        .chain(message_tests::responses().iter().map(encode_response))
+        .collect()
 }
 
 #[test]
