@@ -3,7 +3,6 @@
 use lease::{Revision, Ttl};
 
 use crate::clock::Mono;
-use crate::desks::Registration;
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{Changed, MemberChange, Unchanged};
@@ -11,6 +10,7 @@ use crate::peer_messages::{ForwardedCommand, Heard, Roll};
 use crate::queue::Via;
 use crate::request::{Proposal, Read};
 use crate::response::{Answer, ReplyFn, Unavailable};
+use crate::waiter_sessions::Registration;
 
 /// The requests that the driver has not yet taken.
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(crate) struct Inbox {
     /// From other members.
     pub(crate) incoming: Vec<InboundRequest>,
     /// Answers to followers' acquires, which the driver passes to their sessions.
-    pub(crate) letters: Vec<(Via, Registration, Answer)>,
+    pub(crate) follower_answers: Vec<(Via, Registration, Answer)>,
     pub(crate) changes: Vec<Changing>,
     pub(crate) stage: Stage,
 }

@@ -89,13 +89,13 @@ pub(crate) struct Roll {
     /// The follower's incarnation. Its counters restart in each one.
     pub(crate) incarnation: u64,
     /// The number of the registration within that incarnation.
-    pub(crate) desk: u32,
+    pub(crate) registration: u32,
     /// The leader's term, as the member knows it.
     pub(crate) term: u64,
     /// The leader's session that responded before; 0 if none has.
-    pub(crate) opened: u64,
+    pub(crate) session_id: u64,
     /// Acknowledges all updates before this number.
-    pub(crate) heard: u64,
+    pub(crate) next_update: u64,
     /// The number of the first change.
     pub(crate) from: u64,
     pub(crate) changes: Vec<Change>,
@@ -131,7 +131,7 @@ pub(crate) struct Heard {
     pub(crate) known: bool,
     /// The session's serial number, which distinguishes it from a dropped session of the same
     /// registration.
-    pub(crate) opened: u64,
+    pub(crate) session_id: u64,
     /// Acknowledges all changes before this number.
     pub(crate) taken: u64,
     /// The number of the first update.
@@ -169,8 +169,8 @@ impl PeerRequest {
                 to.push(SYNC);
                 put_u64(roll.member, to);
                 put_u64(roll.incarnation, to);
-                put_u32(roll.desk as usize, to);
-                [roll.term, roll.opened, roll.heard, roll.from]
+                put_u32(roll.registration as usize, to);
+                [roll.term, roll.session_id, roll.next_update, roll.from]
                     .into_iter()
                     .for_each(|number| put_u64(number, to));
                 put_u32(roll.changes.len(), to);
@@ -198,10 +198,10 @@ impl PeerRequest {
             SYNC => PeerRequest::Sync(Roll {
                 member: from.u64()?,
                 incarnation: from.u64()?,
-                desk: from.u32()?,
+                registration: from.u32()?,
                 term: from.u64()?,
-                opened: from.u64()?,
-                heard: from.u64()?,
+                session_id: from.u64()?,
+                next_update: from.u64()?,
                 from: from.u64()?,
                 changes: many(from, change)?,
             }),
@@ -232,7 +232,9 @@ impl PeerResponse {
             PeerResponse::Sync(heard) => {
                 to.push(SYNC);
                 to.push(u8::from(heard.known));
-                [heard.opened, heard.taken, heard.from].into_iter().for_each(|number| put_u64(number, to));
+                [heard.session_id, next_update.taken, heard.from]
+                    .into_iter()
+                    .for_each(|number| put_u64(number, to));
                 put_u32(heard.news.len(), to);
                 heard.news.iter().for_each(|news| put_news(news, to));
             }
@@ -256,7 +258,7 @@ impl PeerResponse {
             INDEX => PeerResponse::ReadIndex(option(from, |from| from.u64())?),
             SYNC => PeerResponse::Sync(Heard {
                 known: from.flag()?,
-                opened: from.u64()?,
+                session_id: from.u64()?,
                 taken: from.u64()?,
                 from: from.u64()?,
                 news: many(from, news)?,

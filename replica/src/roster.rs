@@ -1,5 +1,5 @@
 //! The follower's side of waiter sync: keeps its waiters in the leader's queues.
-//! [`desks`](crate::desks) is the leader's side.
+//! [`waiter_sessions`](crate::waiter_sessions) is the leader's side.
 //!
 //! Each sync request carries the numbered changes that the leader has not acknowledged. While there
 //! are waiters, one request is always in flight as a long poll, so that grants arrive without
@@ -23,10 +23,10 @@ const ROLLS_MAX: usize = 3;
 pub(crate) struct Roster {
     member: u64,
     incarnation: u64,
-    desk: u32,
+    registration: u32,
     term: u64,
     /// The leader's session; 0 until one has responded.
-    opened: u64,
+    session_id: u64,
     /// The changes that the leader has not acknowledged.
     unknown: VecDeque<Change>,
     /// The number of the first unacknowledged change.
@@ -34,7 +34,7 @@ pub(crate) struct Roster {
     /// The number of the first unsent change.
     sent: u64,
     /// All updates before this number have been handled.
-    heard: u64,
+    next_update: u64,
     on_their_way: usize,
 }
 
@@ -43,21 +43,21 @@ impl Roster {
         Roster {
             member,
             incarnation,
-            desk: 0,
+            registration: 0,
             term: 0,
-            opened: 0,
+            session_id: 0,
             unknown: VecDeque::new(),
             from: 0,
             sent: 0,
-            heard: 0,
+            next_update: 0,
             on_their_way: 0,
         }
     }
 
     /// Starts a new registration with the leader of `term`, which resends all waiters.
     pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
-        let desk = self.desk.wrapping_add(1);
-        *self = Roster { desk, term, ..Roster::new(self.member, self.incarnation) };
+        let registration = self.registration.wrapping_add(1);
+        *self = Roster { registration, term, ..Roster::new(self.member, self.incarnation) };
         queue.ask_all_again()
     }
 
@@ -81,8 +81,8 @@ impl Roster {
         let changes: Vec<Change> = self.unknown.iter().take(CHANGES_MAX).cloned().collect();
         self.sent = self.sent.max(self.from + changes.len() as u64);
         self.on_their_way += 1;
-        let Roster { member, incarnation, desk, term, opened, heard, from, .. } = *self;
-        Some(Roll { member, incarnation, desk, term, opened, heard, from, changes })
+        let Roster { member, incarnation, registration, term, session_id, next_update, from, .. } = *self;
+        Some(Roll { member, incarnation, registration, term, session_id, next_update, from, changes })
     }
 
     /// Withdraws the unacknowledged join of an acquire that is answered or gone. Otherwise the
@@ -93,16 +93,16 @@ impl Roster {
         self.unknown.iter_mut().filter(joins).for_each(|change| *change = Change::GivenUp(id));
     }
 
-    /// Handles the response to a request of registration `desk`, or its loss. Returns the leader's
-    /// answers by acquire id, and the answers for cancelled acquires that the leader can no longer
-    /// report on.
+    /// Handles the response to a request of registration `registration`, or its loss. Returns the
+    /// leader's answers by acquire id, and the answers for cancelled acquires that the leader can
+    /// no longer report on.
     pub(crate) fn came_back(
         &mut self,
-        desk: u32,
+        registration: u32,
         heard: Option<Heard>,
         queue: &mut Queue,
     ) -> (Vec<(u64, Answer)>, Vec<Due>) {
-        if desk != self.desk {
+        if registration != self.registration {
             return Default::default();
         }
         self.on_their_way = self.on_their_way.saturating_sub(1);
@@ -114,26 +114,26 @@ impl Roster {
         if !heard.known {
             return (Vec::new(), self.register(self.term, queue));
         }
-        match self.opened {
-            0 => self.opened = heard.opened,
+        match self.session_id {
+            0 => self.session_id = heard.session_id,
             // The response is from an earlier or later session.
-            opened if opened != heard.opened => return Default::default(),
+            session_id if session_id != heard.session_id => return Default::default(),
             _ => {}
         }
         let known = heard.taken.saturating_sub(self.from).min(self.unknown.len() as u64);
         self.unknown.drain(..known as usize);
         self.from += known;
         self.sent = self.sent.max(self.from);
-        if heard.from > self.heard {
+        if heard.from > self.next_update {
             // Some updates are missing. The leader still has them and will resend them.
             return Default::default();
         }
         let mut answers = Vec::new();
         for (news, number) in heard.news.into_iter().zip(heard.from..) {
-            if number < self.heard {
+            if number < self.next_update {
                 continue;
             }
-            self.heard = number + 1;
+            self.next_update = number + 1;
             match news {
                 News::Ticket(id, ticket) => queue.placed(id, ticket),
                 News::Answer(id, answer) => answers.push((id, answer)),
@@ -143,8 +143,8 @@ impl Roster {
     }
 
     /// The number of the current registration.
-    pub(crate) fn desk(&self) -> u32 {
-        self.desk
+    pub(crate) fn registration(&self) -> u32 {
+        self.registration
     }
 }
 

@@ -74,7 +74,7 @@ impl<E: Engine> Driver<E> {
         let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, _)| pending);
         let mut unknown: Vec<Pending> = in_flight.chain(completed).flatten().collect();
         unknown.extend(self.forwarding.drain());
-        self.lines.close_desks();
+        self.lines.close_sessions();
         self.changes.drain().into_iter().for_each(|(changing, changed)| (changing.reply)(changed));
         self.answer_all(unknown, &Answer::Unknown);
         let mut state = self.shared.state();

@@ -88,7 +88,7 @@ impl<E: Engine> Driver<E> {
         if let Some(clock) = self.clock.take() {
             self.skipped_before = super::sum(self.skipped_before, clock.skipped());
         }
-        self.lines.close_desks();
+        self.lines.close_sessions();
         let due = self.shared.state().queue.follow();
         send_all(due);
         self.unchecked.extend(self.batcher.drain());

@@ -11,7 +11,6 @@ use lease::{ACQUIRES_MAX, Ttl};
 use super::role::Role;
 use super::{Driver, Me};
 use crate::clock::Mono;
-use crate::desks::{Desks, Errand, HELD};
 use crate::engine::Engine;
 use crate::network::Asked;
 use crate::peer_messages::{Change, Heard, PeerRequest, PeerResponse, Roll, decode_response, encode_request};
@@ -19,16 +18,17 @@ use crate::queue::{Due, Queue};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::roster::Roster;
 use crate::shared::RETRY_AFTER;
+use crate::waiter_sessions::{LONG_POLL, QueueCommand, WaiterSessions};
 
 /// The pause after a lost or rejected sync request.
 const PAUSE: Ttl = Ttl::from_millis(20);
 /// The timeout of a sync request. It must outlast the long poll, but one lost request must not make
 /// this member seem silent.
-const PATIENCE: Duration = Duration::from_nanos(2 * HELD.as_nanos());
+const PATIENCE: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
 
 pub(super) struct Lines {
     roster: Roster,
-    desks: Desks,
+    sessions: WaiterSessions,
     rolls: Vec<OnItsWay>,
     back: Vec<Back>,
     not_before: Mono,
@@ -36,14 +36,14 @@ pub(super) struct Lines {
 
 /// A sync request in flight, with its registration and the acquires that it announces.
 struct OnItsWay {
-    desk: u32,
+    registration: u32,
     tells: Vec<u64>,
     asked: Asked,
 }
 
 /// A completed sync request, with its response if there was one.
 struct Back {
-    desk: u32,
+    registration: u32,
     /// The announced acquires, if the request may have arrived.
     told: Vec<u64>,
     /// The announced acquires, if the request was never sent.
@@ -55,7 +55,7 @@ impl Lines {
     pub(super) fn new(me: Me) -> Lines {
         Lines {
             roster: Roster::new(me.member, me.incarnation),
-            desks: Desks::default(),
+            sessions: WaiterSessions::default(),
             rolls: Vec::new(),
             back: Vec::new(),
             not_before: Mono(0),
@@ -77,8 +77,8 @@ impl Lines {
     }
 
     /// Closes the followers' sessions after a loss of leadership.
-    pub(super) fn close_desks(&mut self) {
-        self.desks.close();
+    pub(super) fn close_sessions(&mut self) {
+        self.sessions.close();
     }
 
     /// Collects the completed sync requests, and returns whether there are any.
@@ -96,7 +96,7 @@ impl Lines {
                     Ok(Ok(PeerResponse::Sync(heard))) => Some(heard),
                     _ => None,
                 };
-                back.push(Back { desk: roll.desk, told, untold, heard });
+                back.push(Back { registration: roll.registration, told, untold, heard });
                 false
             }
         });
@@ -112,19 +112,19 @@ impl Lines {
 impl<E: Engine> Driver<E> {
     /// Whether the waiters of a silent follower are being skipped; for simulations.
     pub(crate) fn passes_over(&self) -> bool {
-        self.lines.desks.has_silent()
+        self.lines.sessions.has_silent()
     }
 
     /// Advances waiter sync, as the leader or as a follower.
     pub(super) fn keep_lines(&mut self, now: Mono) {
-        let letters = std::mem::take(&mut self.shared.inbox().letters);
-        for (via, registration, answer) in letters {
-            self.lines.desks.answered(via, registration, answer);
+        let follower_answers = std::mem::take(&mut self.shared.inbox().follower_answers);
+        for (via, registration, answer) in follower_answers {
+            self.lines.sessions.answered(via, registration, answer);
         }
         match self.role {
             Role::Leads => {
-                let errands = self.lines.desks.look(now);
-                self.run_errands(errands, now);
+                let commands = self.lines.sessions.handle_timeouts(now);
+                self.run_queue_commands(commands, now);
             }
             Role::Follows(leader) => {
                 self.take_heard(now);
@@ -153,7 +153,7 @@ impl<E: Engine> Driver<E> {
     /// When waiter sync next needs a step.
     pub(super) fn lines_at(&self, now: Mono) -> Option<Mono> {
         match self.role {
-            Role::Leads => self.lines.desks.next_look(),
+            Role::Leads => self.lines.sessions.next_timeout(),
             _ => Some(self.lines.not_before).filter(|at| now < *at),
         }
     }
@@ -163,15 +163,15 @@ impl<E: Engine> Driver<E> {
         if roll.term != self.leadership.term || self.role != Role::Leads {
             return reply(Heard::default());
         }
-        let errands = self.lines.desks.take(roll, now, || self.shared.new_id(), reply);
-        self.run_errands(errands, now);
+        let commands = self.lines.sessions.take(roll, now, || self.shared.new_id(), reply);
+        self.run_queue_commands(commands, now);
     }
 
-    fn run_errands(&mut self, errands: Vec<Errand>, now: Mono) {
-        for errand in errands {
+    fn run_queue_commands(&mut self, commands: Vec<QueueCommand>, now: Mono) {
+        for command in commands {
             let mut state = self.shared.state();
-            match errand {
-                Errand::Acquire { id, via, registration, claim, ticket } => {
+            match command {
+                QueueCommand::Acquire { id, via, registration, claim, ticket } => {
                     if state.queue.len() >= ACQUIRES_MAX {
                         drop(state);
                         let full = Unavailable::Overloaded { retry_after: RETRY_AFTER };
@@ -190,14 +190,14 @@ impl<E: Engine> Driver<E> {
                     // The next step checks the claim.
                     self.shared.poke();
                 }
-                Errand::GiveUp(id) => {
+                QueueCommand::GiveUp(id) => {
                     let at = state.reading();
                     let due = state.queue.give_up(id, at);
                     drop(state);
                     send_all(due);
                 }
-                Errand::Leave(id) => state.queue.leave(id, now),
-                Errand::Silent(member, silent) => {
+                QueueCommand::Leave(id) => state.queue.leave(id, now),
+                QueueCommand::Silent(member, silent) => {
                     state.queue.set_silent(member, silent);
                     drop(state);
                     self.shared.poke();
@@ -212,18 +212,18 @@ impl<E: Engine> Driver<E> {
         let placed = state.queue.via(id).zip(state.queue.place(id));
         drop(state);
         if let Some((via, ticket)) = placed {
-            self.lines.desks.placed(via, ticket);
+            self.lines.sessions.placed(via, ticket);
         }
     }
 
     fn take_heard(&mut self, now: Mono) {
-        for Back { desk, told, untold, heard } in std::mem::take(&mut self.lines.back) {
+        for Back { registration, told, untold, heard } in std::mem::take(&mut self.lines.back) {
             if heard.as_ref().is_none_or(|heard| !heard.known) {
                 self.lines.not_before = now.after(PAUSE);
             }
             let mut state = self.shared.state();
             told.into_iter().for_each(|id| _ = state.queue.begin(id));
-            let (answers, mut due) = self.lines.roster.came_back(desk, heard, &mut state.queue);
+            let (answers, mut due) = self.lines.roster.came_back(registration, heard, &mut state.queue);
             // A cancelled acquire does not wait for an unreachable leader.
             due.extend(state.queue.end_given_up(|id, is_begun| {
                 let is_untold = !is_begun && untold.contains(&id) && !self.lines.is_telling(id);
@@ -248,10 +248,10 @@ impl<E: Engine> Driver<E> {
         while self.lines.not_before <= now {
             let roll = self.lines.roster.next_roll(&mut self.shared.state().queue);
             let Some(roll) = roll else { return };
-            let desk = self.lines.roster.desk();
+            let registration = self.lines.roster.registration();
             let tells = roll.changes.iter().filter_map(joins).collect();
             let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(roll)), PATIENCE);
-            self.lines.rolls.push(OnItsWay { desk, tells, asked });
+            self.lines.rolls.push(OnItsWay { registration, tells, asked });
         }
     }
 }

@@ -45,7 +45,16 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         Change::GivenUp(3),
         Change::Left(4),
     ];
-    let roll = Roll { member: 1, incarnation: 2, desk: 3, term: 4, opened: 7, heard: 5, from: 6, changes };
+    let roll = Roll {
+        member: 1,
+        incarnation: 2,
+        registration: 3,
+        term: 4,
+        session_id: 7,
+        next_update: 5,
+        from: 6,
+        changes,
+    };
     vec![
         PeerRequest::Commands(Vec::new()),
         PeerRequest::Commands(commands),
@@ -95,7 +104,7 @@ pub(crate) fn responses() -> Vec<PeerResponse> {
         PeerResponse::Answers(answers()),
         PeerResponse::ReadIndex(None),
         PeerResponse::ReadIndex(Some(5)),
-        PeerResponse::Sync(Heard { known: true, opened: 3, taken: 1, from: 2, news }),
+        PeerResponse::Sync(Heard { known: true, session_id: 3, taken: 1, from: 2, news }),
         PeerResponse::Sync(Heard::default()),
         PeerResponse::BootstrapStage(BootstrapStage::Waiting),
         PeerResponse::BootstrapStage(BootstrapStage::Forming),
@@ -153,10 +162,10 @@ fn waiter_must_join_with_a_claim() {
     let message = PeerRequest::Sync(Roll {
         member: 1,
         incarnation: 1,
-        desk: 1,
+        registration: 1,
         term: 1,
-        opened: 0,
-        heard: 0,
+        session_id: 0,
+        next_update: 0,
         from: 0,
         changes: vec![Change::Joins { id: 1, claim: claim(), ticket: None }],
     });
@@ -182,7 +191,16 @@ fn non_canonical_encodings_are_rejected() {
     refused(&PeerResponse::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
     // A waiter's claim has no `not_after`.
     let changes = vec![Change::Left(1)];
-    let roll = Roll { member: 1, incarnation: 1, desk: 1, term: 1, opened: 0, heard: 0, from: 0, changes };
+    let roll = Roll {
+        member: 1,
+        incarnation: 1,
+        registration: 1,
+        term: 1,
+        session_id: 0,
+        next_update: 0,
+        from: 0,
+        changes,
+    };
     let mut bytes = request_bytes(&PeerRequest::Sync(roll));
     bytes.truncate(bytes.len() - 9);
     bytes.extend([1, 1, 0, 0, 0, 0, 0, 0, 0, 0]);

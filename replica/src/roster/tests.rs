@@ -8,10 +8,10 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::clock::Mono;
-use crate::desks::{Desks, Errand, Registration};
 use crate::queue::Via;
 use crate::response::send_all;
 use crate::response::{Reading, Unavailable};
+use crate::waiter_sessions::{QueueCommand, Registration, WaiterSessions};
 
 const TERM: u64 = 7;
 const MEMBER: u64 = 2;
@@ -32,7 +32,7 @@ type Replies = Arc<Mutex<Vec<(u32, Heard)>>>;
 /// The leader's sessions, and its acquires by its own ids.
 #[derive(Default)]
 struct Leader {
-    desks: Desks,
+    sessions: WaiterSessions,
     books: BTreeMap<u64, (Via, Registration, Option<Ticket>)>,
     next: u64,
 }
@@ -95,34 +95,34 @@ impl Rig {
         }
         let at = at % self.rolls.len();
         let roll = if again { self.rolls[at].clone() } else { self.rolls.remove(at) };
-        let (desk, replies) = (roll.desk, Arc::clone(&self.replies));
-        let reply = move |heard| replies.lock().unwrap().push((desk, heard));
-        let Leader { desks, books, next } = &mut self.leader;
+        let (registration, replies) = (roll.registration, Arc::clone(&self.replies));
+        let reply = move |heard| replies.lock().unwrap().push((registration, heard));
+        let Leader { sessions, books, next } = &mut self.leader;
         let new_id = || {
             *next += 1;
             *next
         };
-        for errand in desks.take(roll, self.now, new_id, Box::new(reply)) {
-            match errand {
-                Errand::Acquire { id, via, registration, ticket, .. } => {
+        for command in sessions.take(roll, self.now, new_id, Box::new(reply)) {
+            match command {
+                QueueCommand::Acquire { id, via, registration, ticket, .. } => {
                     books.insert(id, (via, registration, ticket));
                     if via.id.is_multiple_of(3) {
-                        desks.placed(via, Ticket { term: TERM, number: via.id });
+                        sessions.placed(via, Ticket { term: TERM, number: via.id });
                     }
                 }
-                Errand::GiveUp(id) => {
+                QueueCommand::GiveUp(id) => {
                     if let Some((via, registration, _)) = books.remove(&id) {
-                        desks.answered(via, registration, Answer::NotItsTurn { at: Reading::default() });
+                        sessions.answered(via, registration, Answer::NotItsTurn { at: Reading::default() });
                     }
                 }
-                Errand::Leave(id) => drop(books.remove(&id)),
-                Errand::Silent(..) => {}
+                QueueCommand::Leave(id) => drop(books.remove(&id)),
+                QueueCommand::Silent(..) => {}
             }
         }
     }
 
     fn come_back(&mut self, at: usize, lost: bool) {
-        let (desk, heard) = {
+        let (registration, heard) = {
             let mut replies = self.replies.lock().unwrap();
             if replies.is_empty() {
                 return;
@@ -131,7 +131,7 @@ impl Rig {
             replies.remove(at)
         };
         let heard = (!lost).then_some(heard);
-        let (answers, due) = self.roster.came_back(desk, heard, &mut self.queue);
+        let (answers, due) = self.roster.came_back(registration, heard, &mut self.queue);
         let is_open =
             |answer: &Answer| matches!(answer, Answer::Unknown | Answer::NotBegun(Unavailable::NoLeader));
         assert!(due.iter().all(|(_, answer)| is_open(answer)), "no leader has reported an outcome");
@@ -151,7 +151,7 @@ impl Rig {
         }
         let id = ids[at % ids.len()];
         if let Some((via, registration, _)) = self.leader.books.remove(&id) {
-            self.leader.desks.answered(via, registration, Answer::Queued { at: Reading::default() });
+            self.leader.sessions.answered(via, registration, Answer::Queued { at: Reading::default() });
         }
     }
 
@@ -172,8 +172,8 @@ impl Rig {
 
     fn pass(&mut self, millis: u64) {
         self.now = self.now.after(Ttl::from_millis(millis));
-        for errand in self.leader.desks.look(self.now) {
-            if let Errand::GiveUp(id) | Errand::Leave(id) = errand {
+        for command in self.leader.sessions.handle_timeouts(self.now) {
+            if let QueueCommand::GiveUp(id) | QueueCommand::Leave(id) = command {
                 self.leader.books.remove(&id);
             }
         }
@@ -222,7 +222,7 @@ fn waiter_receives_its_ticket_and_answer() {
     rig.settle();
     rig.check();
     let (via, ..) = *rig.leader.books.values().next().unwrap();
-    rig.leader.desks.placed(via, Ticket { term: TERM, number: 5 });
+    rig.leader.sessions.placed(via, Ticket { term: TERM, number: 5 });
     rig.settle();
     assert_eq!(rig.queue.place(1), Some(Ticket { term: TERM, number: 5 }));
     rig.answer(0);
@@ -270,7 +270,7 @@ fn rejected_acquire_is_not_resent() {
         1,
         "the request carried the join"
     );
-    rig.roster.came_back(rig.roster.desk(), None, &mut rig.queue);
+    rig.roster.came_back(rig.roster.registration(), None, &mut rig.queue);
     let sent_away = rig.queue.drain(Unavailable::Behind);
     assert_eq!(sent_away.len(), 1);
     rig.settle();
@@ -319,7 +319,7 @@ proptest! {
                 Step::Deliver(at, again) => rig.deliver(at, again),
                 Step::LoseRequest => {
                     if let Some(roll) = rig.rolls.pop() {
-                        rig.roster.came_back(roll.desk, None, &mut rig.queue);
+                        rig.roster.came_back(roll.registration, None, &mut rig.queue);
                     }
                 }
                 Step::ComeBack(at, lost) => rig.come_back(at, lost),

@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
-use crate::desks::Registration;
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::inbox::{Changing, Stage, Watching};
 use crate::members::{Changed, MemberChange, Unchanged};
 use crate::queue::Via;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, Waited, send_all};
+use crate::waiter_sessions::Registration;
 use crate::waits::tell_free;
 
 /// The retry hint when a queue is full.
@@ -154,7 +154,7 @@ impl Shared {
 
     /// Stores the answer to a follower's acquire until the driver sends it.
     pub(crate) fn post(&self, via: Via, registration: Registration, answer: Answer) {
-        self.inbox().letters.push((via, registration, answer));
+        self.inbox().follower_answers.push((via, registration, answer));
         self.poke();
     }
 

@@ -27,29 +27,29 @@ fn at(millis: u64) -> Mono {
 }
 
 /// A sync request from member 2.
-fn roll(incarnation: u64, desk: u32, from: u64, changes: Vec<Change>) -> Roll {
-    Roll { member: 2, incarnation, desk, term: 1, opened: 0, heard: 0, from, changes }
+fn roll(incarnation: u64, registration: u32, from: u64, changes: Vec<Change>) -> Roll {
+    Roll { member: 2, incarnation, registration, term: 1, session_id: 0, next_update: 0, from, changes }
 }
 
 struct Rig {
-    desks: Desks,
+    sessions: WaiterSessions,
     responses: Responses,
     next: u64,
 }
 
 impl Rig {
     fn new() -> Rig {
-        Rig { desks: Desks::default(), responses: Responses::default(), next: 100 }
+        Rig { sessions: WaiterSessions::default(), responses: Responses::default(), next: 100 }
     }
 
-    fn take(&mut self, roll: Roll, now: Mono) -> Vec<Errand> {
+    fn take(&mut self, roll: Roll, now: Mono) -> Vec<QueueCommand> {
         let responses = Arc::clone(&self.responses);
         let next = &mut self.next;
         let new_id = || {
             *next += 1;
             *next
         };
-        self.desks.take(roll, now, new_id, Box::new(move |heard| responses.lock().unwrap().push(heard)))
+        self.sessions.take(roll, now, new_id, Box::new(move |heard| responses.lock().unwrap().push(heard)))
     }
 
     fn responses(&self) -> Vec<Heard> {
@@ -57,27 +57,35 @@ impl Rig {
     }
 }
 
-fn asked(errands: &[Errand]) -> Vec<u64> {
-    let asked = |errand: &Errand| match errand {
-        Errand::Acquire { via, .. } => Some(via.id),
+fn asked(commands: &[QueueCommand]) -> Vec<u64> {
+    let asked = |command: &QueueCommand| match command {
+        QueueCommand::Acquire { via, .. } => Some(via.id),
         _ => None,
     };
-    errands.iter().filter_map(asked).collect()
+    commands.iter().filter_map(asked).collect()
 }
 
 #[test]
 fn long_poll_ends_with_an_update_or_a_timeout() {
     let mut rig = Rig::new();
     assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5)]), at(0))), [5]);
-    assert!(rig.responses().is_empty() && rig.desks.look(at(99)).is_empty() && rig.responses().is_empty());
-    assert!(rig.desks.look(at(100)).is_empty());
-    assert_eq!(rig.responses(), [Heard { known: true, opened: 1, taken: 1, from: 0, news: Vec::new() }]);
+    assert!(
+        rig.responses().is_empty()
+            && rig.sessions.handle_timeouts(at(99)).is_empty()
+            && rig.responses().is_empty()
+    );
+    assert!(rig.sessions.handle_timeouts(at(100)).is_empty());
+    assert_eq!(rig.responses(), [Heard { known: true, session_id: 1, taken: 1, from: 0, news: Vec::new() }]);
     rig.take(roll(1, 1, 1, Vec::new()), at(110));
     let answer = Answer::Queued { at: Reading::default() };
-    rig.desks.answered(Via { member: 2, id: 5 }, Registration { incarnation: 1, number: 1 }, answer.clone());
+    rig.sessions.answered(
+        Via { member: 2, id: 5 },
+        Registration { incarnation: 1, number: 1 },
+        answer.clone(),
+    );
     assert_eq!(
         rig.responses(),
-        [Heard { known: true, opened: 1, taken: 1, from: 0, news: vec![News::Answer(5, answer)] }]
+        [Heard { known: true, session_id: 1, taken: 1, from: 0, news: vec![News::Answer(5, answer)] }]
     );
 }
 
@@ -96,22 +104,22 @@ fn duplicate_changes_are_ignored_and_gaps_rejected() {
 fn silent_member_is_skipped_then_dropped() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
-    assert_eq!(rig.desks.look(at(500)), [Errand::Silent(2, true)]);
-    assert_eq!(rig.desks.look(at(501)), []);
-    assert_eq!(rig.take(roll(1, 1, 1, Vec::new()), at(600)), [Errand::Silent(2, false)]);
-    assert_eq!(rig.desks.look(at(1_100)), [Errand::Silent(2, true)]);
-    assert_eq!(rig.desks.next_look(), Some(at(5_600)));
-    assert_eq!(rig.desks.look(at(5_600)), [Errand::GiveUp(101)]);
-    assert_eq!(rig.desks.next_look(), None);
+    assert_eq!(rig.sessions.handle_timeouts(at(500)), [QueueCommand::Silent(2, true)]);
+    assert_eq!(rig.sessions.handle_timeouts(at(501)), []);
+    assert_eq!(rig.take(roll(1, 1, 1, Vec::new()), at(600)), [QueueCommand::Silent(2, false)]);
+    assert_eq!(rig.sessions.handle_timeouts(at(1_100)), [QueueCommand::Silent(2, true)]);
+    assert_eq!(rig.sessions.next_timeout(), Some(at(5_600)));
+    assert_eq!(rig.sessions.handle_timeouts(at(5_600)), [QueueCommand::GiveUp(101)]);
+    assert_eq!(rig.sessions.next_timeout(), None);
 }
 
 #[test]
 fn only_a_newer_registration_replaces_a_session() {
     let mut rig = Rig::new();
     rig.take(roll(1, 2, 0, vec![joins(5)]), at(0));
-    let errands = rig.take(roll(9, 1, 0, vec![joins(5)]), at(1));
-    assert_eq!(errands[0], Errand::Leave(101));
-    assert_eq!(asked(&errands), [5]);
+    let commands = rig.take(roll(9, 1, 0, vec![joins(5)]), at(1));
+    assert_eq!(commands[0], QueueCommand::Leave(101));
+    assert_eq!(asked(&commands), [5]);
     rig.responses();
     // An unknown registration must start with its first change.
     assert!(rig.take(roll(9, 3, 4, vec![joins(8)]), at(2)).is_empty());
@@ -129,7 +137,7 @@ fn only_a_newer_registration_replaces_a_session() {
 fn closing_rejects_held_requests() {
     let mut rig = Rig::new();
     rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
-    rig.desks.close();
+    rig.sessions.close();
     assert_eq!(rig.responses(), [Heard::default()]);
-    assert_eq!(rig.desks.next_look(), None);
+    assert_eq!(rig.sessions.next_timeout(), None);
 }

@@ -26,34 +26,34 @@ use crate::queue::{PLACE_KEPT, Ticket, Via};
 use crate::response::{Answer, ReplyFn};
 
 /// How long a request is held while there is no update. The follower then sends the next one.
-pub(crate) const HELD: Ttl = Ttl::from_millis(100);
+pub(crate) const LONG_POLL: Ttl = Ttl::from_millis(100);
 /// A follower's waiters are skipped after this long without a request.
 pub(crate) const SILENT_AFTER: Ttl = Ttl::from_millis(500);
 
 const _: () =
-    assert!(3 * HELD.as_nanos() < SILENT_AFTER.as_nanos(), "a sync request may be late, or lost once");
+    assert!(3 * LONG_POLL.as_nanos() < SILENT_AFTER.as_nanos(), "a sync request may be late, or lost once");
 
 /// The sessions of one leader's term, by member id.
 #[derive(Default)]
-pub(crate) struct Desks {
-    desks: BTreeMap<u64, Desk>,
-    opened: u64,
+pub(crate) struct WaiterSessions {
+    sessions: BTreeMap<u64, Session>,
+    last_session_id: u64,
 }
 
-struct Desk {
+struct Session {
     registration: Registration,
     /// The session's serial number on this leader.
-    opened: u64,
+    session_id: u64,
     /// All changes before this number have been handled.
     taken: u64,
     /// Maps the follower's acquire ids to the leader's.
-    asks: BTreeMap<u64, u64>,
+    acquires: BTreeMap<u64, u64>,
     /// The updates that the follower has not acknowledged.
     news: VecDeque<News>,
     /// The sequence number of the first element of `news`.
     first: u64,
     /// When the last request arrived.
-    heard: Mono,
+    last_request: Mono,
     silent: bool,
     /// The open long poll, and when it arrived.
     held: Option<(Mono, ReplyFn<Heard>)>,
@@ -68,8 +68,8 @@ pub(crate) struct Registration {
 
 /// A change that the driver must make to the queue.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Errand {
-    /// A new acquire, whose answer goes to [`Desks::answered`].
+pub(crate) enum QueueCommand {
+    /// A new acquire, whose answer goes to [`WaiterSessions::answered`].
     Acquire {
         id: u64,
         via: Via,
@@ -83,7 +83,7 @@ pub(crate) enum Errand {
     Silent(u64, bool),
 }
 
-impl Desks {
+impl WaiterSessions {
     /// Handles a sync request. Calls `reply` now, or when the long poll ends.
     pub(crate) fn take(
         &mut self,
@@ -91,159 +91,161 @@ impl Desks {
         now: Mono,
         mut new_id: impl FnMut() -> u64,
         reply: ReplyFn<Heard>,
-    ) -> Vec<Errand> {
-        let registration = Registration { incarnation: roll.incarnation, number: roll.desk };
-        let mut errands = Vec::new();
-        match self.desks.get(&roll.member).map(|desk| desk.registration) {
+    ) -> Vec<QueueCommand> {
+        let registration = Registration { incarnation: roll.incarnation, number: roll.registration };
+        let mut commands = Vec::new();
+        match self.sessions.get(&roll.member).map(|session| session.registration) {
             Some(known) if known == registration => {}
             // A delayed request from an older registration of the same incarnation.
             Some(known) if known.incarnation == registration.incarnation && registration < known => {
                 reply(Heard::default());
-                return errands;
+                return commands;
             }
             // The follower continues a dropped session. It must register again, because responses
             // of that session may still be in flight.
-            _ if roll.opened > 0 || roll.from > 0 => {
+            _ if roll.session_id > 0 || roll.from > 0 => {
                 reply(Heard::default());
-                return errands;
+                return commands;
             }
             _ => {
-                self.opened += 1;
-                let before = self.desks.insert(roll.member, Desk::new(registration, self.opened, now));
-                errands.extend(before.into_iter().flat_map(Desk::close).map(Errand::Leave));
+                self.last_session_id += 1;
+                let before =
+                    self.sessions.insert(roll.member, Session::new(registration, self.last_session_id, now));
+                commands.extend(before.into_iter().flat_map(Session::close).map(QueueCommand::Leave));
             }
         }
-        let Some(desk) = self.desks.get_mut(&roll.member) else { return errands };
-        if roll.from > desk.taken || (roll.opened > 0 && roll.opened != desk.opened) {
+        let Some(session) = self.sessions.get_mut(&roll.member) else { return commands };
+        if roll.from > session.taken || (roll.session_id > 0 && roll.session_id != session.session_id) {
             reply(Heard::default());
-            return errands;
+            return commands;
         }
-        desk.heard = now;
-        if std::mem::take(&mut desk.silent) {
-            errands.push(Errand::Silent(roll.member, false));
+        session.last_request = now;
+        if std::mem::take(&mut session.silent) {
+            commands.push(QueueCommand::Silent(roll.member, false));
         }
-        let new = roll.changes.into_iter().zip(roll.from..).filter(|(_, number)| *number >= desk.taken);
+        let new = roll.changes.into_iter().zip(roll.from..).filter(|(_, number)| *number >= session.taken);
         for (change, number) in new.collect::<Vec<_>>() {
-            desk.taken = number + 1;
-            errands.extend(desk.change(roll.member, change, &mut new_id));
+            session.taken = number + 1;
+            commands.extend(session.change(roll.member, change, &mut new_id));
         }
-        desk.forget_heard(roll.heard);
-        if let Some((_, held)) = desk.held.take() {
-            held(desk.say());
+        session.drop_acknowledged(roll.next_update);
+        if let Some((_, held)) = session.held.take() {
+            held(session.response());
         }
-        desk.held = Some((now, reply));
-        desk.say_news();
-        errands
+        session.held = Some((now, reply));
+        session.flush();
+        commands
     }
 
     /// Sends the answer to an acquire to the follower that it came through.
     pub(crate) fn answered(&mut self, via: Via, registration: Registration, answer: Answer) {
-        let desk = self.desks.get_mut(&via.member).filter(|desk| desk.registration == registration);
-        if let Some(desk) = desk.filter(|desk| desk.asks.contains_key(&via.id)) {
-            desk.asks.remove(&via.id);
-            desk.tell(News::Answer(via.id, answer));
+        let session =
+            self.sessions.get_mut(&via.member).filter(|session| session.registration == registration);
+        if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
+            session.acquires.remove(&via.id);
+            session.push_update(News::Answer(via.id, answer));
         }
     }
 
     /// Sends the ticket of a queued acquire to the follower that it came through.
     pub(crate) fn placed(&mut self, via: Via, ticket: Ticket) {
-        let desk = self.desks.get_mut(&via.member);
-        if let Some(desk) = desk.filter(|desk| desk.asks.contains_key(&via.id)) {
-            desk.tell(News::Ticket(via.id, ticket));
+        let session = self.sessions.get_mut(&via.member);
+        if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
+            session.push_update(News::Ticket(via.id, ticket));
         }
     }
 
     /// Handles timeouts: ends long polls, marks followers as silent, and drops dead sessions.
-    pub(crate) fn look(&mut self, now: Mono) -> Vec<Errand> {
-        let mut errands = Vec::new();
-        for (member, desk) in &mut self.desks {
-            if let Some((_, reply)) = desk.held.take_if(|(since, _)| since.after(HELD) <= now) {
-                reply(desk.say());
+    pub(crate) fn handle_timeouts(&mut self, now: Mono) -> Vec<QueueCommand> {
+        let mut commands = Vec::new();
+        for (member, session) in &mut self.sessions {
+            if let Some((_, reply)) = session.held.take_if(|(since, _)| since.after(LONG_POLL) <= now) {
+                reply(session.response());
             }
-            if !desk.silent && desk.heard.after(SILENT_AFTER) <= now {
-                desk.silent = true;
-                errands.push(Errand::Silent(*member, true));
+            if !session.silent && session.last_request.after(SILENT_AFTER) <= now {
+                session.silent = true;
+                commands.push(QueueCommand::Silent(*member, true));
             }
         }
-        let dead = self.desks.extract_if(.., |_, desk| desk.heard.after(PLACE_KEPT) <= now);
-        errands.extend(dead.flat_map(|(_, desk)| desk.close()).map(Errand::GiveUp));
-        errands
+        let dead = self.sessions.extract_if(.., |_, session| session.last_request.after(PLACE_KEPT) <= now);
+        commands.extend(dead.flat_map(|(_, session)| session.close()).map(QueueCommand::GiveUp));
+        commands
     }
 
     /// Whether any follower is silent.
     pub(crate) fn has_silent(&self) -> bool {
-        self.desks.values().any(|desk| desk.silent)
+        self.sessions.values().any(|session| session.silent)
     }
 
     /// When the next timeout is due.
-    pub(crate) fn next_look(&self) -> Option<Mono> {
-        self.desks.values().map(Desk::next_look).min()
+    pub(crate) fn next_timeout(&self) -> Option<Mono> {
+        self.sessions.values().map(Session::next_timeout).min()
     }
 
     /// Closes all sessions after a loss of leadership, so that the followers register with the next
     /// leader.
     pub(crate) fn close(&mut self) {
-        std::mem::take(&mut self.desks).into_values().for_each(|desk| drop(desk.close()));
+        std::mem::take(&mut self.sessions).into_values().for_each(|session| drop(session.close()));
     }
 }
 
-impl Desk {
-    fn new(registration: Registration, opened: u64, now: Mono) -> Desk {
-        Desk {
+impl Session {
+    fn new(registration: Registration, session_id: u64, now: Mono) -> Session {
+        Session {
             registration,
-            opened,
+            session_id,
             taken: 0,
-            asks: BTreeMap::new(),
+            acquires: BTreeMap::new(),
             news: VecDeque::new(),
             first: 0,
-            heard: now,
+            last_request: now,
             silent: false,
             held: None,
         }
     }
 
-    fn change(&mut self, member: u64, change: Change, new_id: impl FnOnce() -> u64) -> Option<Errand> {
+    fn change(&mut self, member: u64, change: Change, new_id: impl FnOnce() -> u64) -> Option<QueueCommand> {
         match change {
             Change::Joins { id, claim, ticket } => {
                 let ours = new_id();
-                self.asks.insert(id, ours);
+                self.acquires.insert(id, ours);
                 let via = Via { member, id };
-                Some(Errand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
+                Some(QueueCommand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
             }
             // Keep the id: the acquire will still be answered.
-            Change::GivenUp(id) => self.asks.get(&id).copied().map(Errand::GiveUp),
-            Change::Left(id) => self.asks.remove(&id).map(Errand::Leave),
+            Change::GivenUp(id) => self.acquires.get(&id).copied().map(QueueCommand::GiveUp),
+            Change::Left(id) => self.acquires.remove(&id).map(QueueCommand::Leave),
         }
     }
 
     /// Drops the updates that the follower has acknowledged.
-    fn forget_heard(&mut self, heard: u64) {
-        let known = heard.saturating_sub(self.first).min(self.news.len() as u64);
+    fn drop_acknowledged(&mut self, next_update: u64) {
+        let known = next_update.saturating_sub(self.first).min(self.news.len() as u64);
         self.news.drain(..known as usize);
         self.first += known;
     }
 
-    fn tell(&mut self, news: News) {
+    fn push_update(&mut self, news: News) {
         self.news.push_back(news);
-        self.say_news();
+        self.flush();
     }
 
-    fn say_news(&mut self) {
+    fn flush(&mut self) {
         if !self.news.is_empty()
             && let Some((_, reply)) = self.held.take()
         {
-            reply(self.say());
+            reply(self.response());
         }
     }
 
-    fn say(&self) -> Heard {
+    fn response(&self) -> Heard {
         let news = self.news.iter().take(NEWS_MAX).cloned().collect();
-        Heard { known: true, opened: self.opened, taken: self.taken, from: self.first, news }
+        Heard { known: true, session_id: self.session_id, taken: self.taken, from: self.first, news }
     }
 
-    fn next_look(&self) -> Mono {
-        let held = self.held.as_ref().map(|(since, _)| since.after(HELD));
-        let next = self.heard.after(if self.silent { PLACE_KEPT } else { SILENT_AFTER });
+    fn next_timeout(&self) -> Mono {
+        let held = self.held.as_ref().map(|(since, _)| since.after(LONG_POLL));
+        let next = self.last_request.after(if self.silent { PLACE_KEPT } else { SILENT_AFTER });
         held.map_or(next, |held| held.min(next))
     }
 
@@ -252,7 +254,7 @@ impl Desk {
         if let Some((_, reply)) = self.held.take() {
             reply(Heard::default());
         }
-        self.asks.into_values().collect()
+        self.acquires.into_values().collect()
     }
 }
 
