@@ -6,7 +6,7 @@ use crate::clock::Mono;
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{Changed, MemberChange, Unchanged};
-use crate::peer_messages::{ForwardedCommand, Heard, Roll};
+use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::Via;
 use crate::request::{Proposal, Read};
 use crate::response::{Answer, ReplyFn, Unavailable};
@@ -66,7 +66,7 @@ pub(crate) enum InboundRequest {
     /// A ReadIndex request.
     ReadIndex(ReplyFn<Option<u64>>),
     /// Changes to the member's waiters.
-    Sync(Roll, ReplyFn<Heard>),
+    Sync(SyncRequest, ReplyFn<SyncResponse>),
     /// A membership change.
     Members(MemberChange, Ttl, ReplyFn<Changed>),
 }
@@ -77,7 +77,7 @@ impl InboundRequest {
         match self {
             InboundRequest::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
             InboundRequest::ReadIndex(reply) => reply(None),
-            InboundRequest::Sync(_, reply) => reply(Heard::default()),
+            InboundRequest::Sync(_, reply) => reply(SyncResponse::default()),
             InboundRequest::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
         }
     }

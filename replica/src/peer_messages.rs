@@ -60,7 +60,7 @@ pub(crate) enum PeerRequest {
     /// Requests the index that a linearizable read must wait for.
     ReadIndex,
     /// Syncs the sender's waiters.
-    Sync(Roll),
+    Sync(SyncRequest),
     /// Forwards a membership change, with its timeout.
     Members(MemberChange, Ttl),
     /// Requests the bootstrap stage.
@@ -84,7 +84,7 @@ pub(crate) struct ForwardedCommand {
 
 /// The changes to a follower's waiters that the leader has not acknowledged.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Roll {
+pub(crate) struct SyncRequest {
     pub(crate) member: u64,
     /// The follower's incarnation. Its counters restart in each one.
     pub(crate) incarnation: u64,
@@ -98,11 +98,11 @@ pub(crate) struct Roll {
     pub(crate) next_update: u64,
     /// The number of the first change.
     pub(crate) from: u64,
-    pub(crate) changes: Vec<Change>,
+    pub(crate) changes: Vec<WaiterChange>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Change {
+pub(crate) enum WaiterChange {
     /// A new acquire, with its ticket from an earlier leader if it has one.
     Joins { id: u64, claim: Claim, ticket: Option<Ticket> },
     /// The acquire was cancelled.
@@ -116,7 +116,7 @@ pub(crate) enum Change {
 pub(crate) enum PeerResponse {
     Answers(Vec<Answer>),
     ReadIndex(Option<u64>),
-    Sync(Heard),
+    Sync(SyncResponse),
     Members(Result<Vec<MemberView>, Unchanged>),
     BootstrapStage(BootstrapStage),
     Version(u32),
@@ -126,21 +126,21 @@ pub(crate) enum PeerResponse {
 
 /// The leader's updates for a follower's waiters.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Heard {
+pub(crate) struct SyncResponse {
     /// Whether the leader knows the registration. If not, the follower must register again.
     pub(crate) known: bool,
     /// The session's serial number, which distinguishes it from a dropped session of the same
     /// registration.
     pub(crate) session_id: u64,
     /// Acknowledges all changes before this number.
-    pub(crate) taken: u64,
+    pub(crate) next_change: u64,
     /// The number of the first update.
     pub(crate) from: u64,
-    pub(crate) news: Vec<News>,
+    pub(crate) updates: Vec<WaiterUpdate>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum News {
+pub(crate) enum WaiterUpdate {
     /// The acquire was queued with this ticket.
     Ticket(u64, Ticket),
     /// The acquire was answered.
@@ -165,16 +165,16 @@ impl PeerRequest {
                 commands.iter().for_each(|command| put_forwarded(command, to));
             }
             PeerRequest::ReadIndex => to.push(INDEX),
-            PeerRequest::Sync(roll) => {
+            PeerRequest::Sync(request) => {
                 to.push(SYNC);
-                put_u64(roll.member, to);
-                put_u64(roll.incarnation, to);
-                put_u32(roll.registration as usize, to);
-                [roll.term, roll.session_id, roll.next_update, roll.from]
+                put_u64(request.member, to);
+                put_u64(request.incarnation, to);
+                put_u32(request.registration as usize, to);
+                [request.term, request.session_id, request.next_update, request.from]
                     .into_iter()
                     .for_each(|number| put_u64(number, to));
-                put_u32(roll.changes.len(), to);
-                roll.changes.iter().for_each(|change| put_change(change, to));
+                put_u32(request.changes.len(), to);
+                request.changes.iter().for_each(|change| put_change(change, to));
             }
             PeerRequest::Members(change, deadline) => {
                 to.push(MEMBERS);
@@ -195,7 +195,7 @@ impl PeerRequest {
         Ok(Some(match kind {
             COMMANDS => PeerRequest::Commands(many(from, forwarded)?),
             INDEX => PeerRequest::ReadIndex,
-            SYNC => PeerRequest::Sync(Roll {
+            SYNC => PeerRequest::Sync(SyncRequest {
                 member: from.u64()?,
                 incarnation: from.u64()?,
                 registration: from.u32()?,
@@ -229,14 +229,14 @@ impl PeerResponse {
                 to.push(INDEX);
                 put_option(index.as_ref(), to, |index, to| put_u64(*index, to));
             }
-            PeerResponse::Sync(heard) => {
+            PeerResponse::Sync(response) => {
                 to.push(SYNC);
-                to.push(u8::from(heard.known));
-                [heard.session_id, next_update.taken, heard.from]
+                to.push(u8::from(response.known));
+                [response.session_id, response.next_change, response.from]
                     .into_iter()
                     .for_each(|number| put_u64(number, to));
-                put_u32(heard.news.len(), to);
-                heard.news.iter().for_each(|news| put_news(news, to));
+                put_u32(response.updates.len(), to);
+                response.updates.iter().for_each(|update| put_update(update, to));
             }
             PeerResponse::Members(result) => {
                 to.push(MEMBERS);
@@ -256,12 +256,12 @@ impl PeerResponse {
         Ok(Some(match kind {
             COMMANDS => PeerResponse::Answers(many(from, |from| sized(from, answer))?),
             INDEX => PeerResponse::ReadIndex(option(from, |from| from.u64())?),
-            SYNC => PeerResponse::Sync(Heard {
+            SYNC => PeerResponse::Sync(SyncResponse {
                 known: from.flag()?,
                 session_id: from.u64()?,
-                taken: from.u64()?,
+                next_change: from.u64()?,
                 from: from.u64()?,
-                news: many(from, news)?,
+                updates: many(from, update)?,
             }),
             MEMBERS => PeerResponse::Members(members::result(from)?),
             BOOTSTRAP_STAGE => PeerResponse::BootstrapStage(
@@ -332,27 +332,27 @@ fn forwarded(from: &mut Reader<'_>) -> Result<ForwardedCommand, DecodeError> {
     Ok(ForwardedCommand { request: Request::decode(from.take(length)?)?, named, heir, deadline })
 }
 
-fn put_change(change: &Change, to: &mut Vec<u8>) {
+fn put_change(change: &WaiterChange, to: &mut Vec<u8>) {
     match change {
-        Change::Joins { id, claim, ticket } => {
+        WaiterChange::Joins { id, claim, ticket } => {
             to.push(1);
             put_u64(*id, to);
             put_option(ticket.as_ref(), to, put_ticket);
             let request = Request { not_after: None, command: Command::Claim(claim.clone()) };
             put_sized(to, |to| request.encode(to));
         }
-        Change::GivenUp(id) => {
+        WaiterChange::GivenUp(id) => {
             to.push(2);
             put_u64(*id, to);
         }
-        Change::Left(id) => {
+        WaiterChange::Left(id) => {
             to.push(3);
             put_u64(*id, to);
         }
     }
 }
 
-fn change(from: &mut Reader<'_>) -> Result<Change, DecodeError> {
+fn change(from: &mut Reader<'_>) -> Result<WaiterChange, DecodeError> {
     let (kind, id) = (from.u8()?, from.u64()?);
     Ok(match kind {
         1 => {
@@ -360,25 +360,25 @@ fn change(from: &mut Reader<'_>) -> Result<Change, DecodeError> {
             let length = from.u32()? as usize;
             match Request::decode(from.take(length)?)? {
                 Request { not_after: None, command: Command::Claim(claim) } => {
-                    Change::Joins { id, claim, ticket }
+                    WaiterChange::Joins { id, claim, ticket }
                 }
                 _ => return Err(from.damaged()),
             }
         }
-        2 => Change::GivenUp(id),
-        3 => Change::Left(id),
+        2 => WaiterChange::GivenUp(id),
+        3 => WaiterChange::Left(id),
         _ => return Err(from.damaged()),
     })
 }
 
-fn put_news(news: &News, to: &mut Vec<u8>) {
-    match news {
-        News::Ticket(id, ticket) => {
+fn put_update(update: &WaiterUpdate, to: &mut Vec<u8>) {
+    match update {
+        WaiterUpdate::Ticket(id, ticket) => {
             to.push(1);
             put_u64(*id, to);
             put_ticket(ticket, to);
         }
-        News::Answer(id, answer) => {
+        WaiterUpdate::Answer(id, answer) => {
             to.push(2);
             put_u64(*id, to);
             put_sized(to, |to| put_answer(answer, to));
@@ -386,11 +386,11 @@ fn put_news(news: &News, to: &mut Vec<u8>) {
     }
 }
 
-fn news(from: &mut Reader<'_>) -> Result<News, DecodeError> {
+fn update(from: &mut Reader<'_>) -> Result<WaiterUpdate, DecodeError> {
     let (kind, id) = (from.u8()?, from.u64()?);
     Ok(match kind {
-        1 => News::Ticket(id, ticket(from)?),
-        2 => News::Answer(id, sized(from, answer)?),
+        1 => WaiterUpdate::Ticket(id, ticket(from)?),
+        2 => WaiterUpdate::Answer(id, sized(from, answer)?),
         _ => return Err(from.damaged()),
     })
 }

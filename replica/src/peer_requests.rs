@@ -41,13 +41,13 @@ impl Shared {
                 }))]);
                 Box::pin(async move { PeerResponse::ReadIndex(index.await.unwrap_or_default()) })
             }
-            PeerRequest::Sync(roll) => {
-                let (sender, heard) = oneshot::channel();
+            PeerRequest::Sync(request) => {
+                let (sender, response) = oneshot::channel();
                 self.push_peer_requests([InboundRequest::Sync(
-                    roll,
-                    Box::new(|heard| _ = sender.send(heard)),
+                    request,
+                    Box::new(|response| _ = sender.send(response)),
                 )]);
-                Box::pin(async move { PeerResponse::Sync(heard.await.unwrap_or_default()) })
+                Box::pin(async move { PeerResponse::Sync(response.await.unwrap_or_default()) })
             }
             PeerRequest::Members(change, deadline) => {
                 let (sender, changed) = oneshot::channel();

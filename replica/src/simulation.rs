@@ -10,7 +10,7 @@ use lease::{Applied, Batch, Claim, Command, Key, Table};
 use crate::driver::{Driver, Me, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
-use crate::peer_messages::{Change, PeerRequest, decode_request, encode_response};
+use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
 pub use crate::queue::InLine;
 use crate::raft::Answering;
 pub use crate::raft::asks_for_vote;
@@ -72,8 +72,8 @@ impl<E: Engine> Leader<E> {
     /// The frame is not one that [`Engine::ask`] sends.
     pub fn serve(&self, frame: &[u8]) -> Result<Served, WireError> {
         let ask = decode_request(frame)?;
-        let leaves = |change: &Change| !matches!(change, Change::Joins { .. });
-        let takes_out = matches!(&ask, PeerRequest::Sync(roll) if roll.changes.iter().any(leaves));
+        let leaves = |change: &WaiterChange| !matches!(change, WaiterChange::Joins { .. });
+        let takes_out = matches!(&ask, PeerRequest::Sync(request) if request.changes.iter().any(leaves));
         let claims = match &ask {
             PeerRequest::Commands(commands) => {
                 commands.iter().filter_map(|it| claim(&it.request.command)).collect()

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use lease::{Claim, Ttl};
 
 use crate::clock::Mono;
-use crate::peer_messages::{Change, Heard, News, Roll};
+use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
 use crate::queue::{PLACE_KEPT, Ticket, Via};
 use crate::response::{Answer, ReplyFn};
 
@@ -45,18 +45,18 @@ struct Session {
     /// The session's serial number on this leader.
     session_id: u64,
     /// All changes before this number have been handled.
-    taken: u64,
+    next_change: u64,
     /// Maps the follower's acquire ids to the leader's.
     acquires: BTreeMap<u64, u64>,
     /// The updates that the follower has not acknowledged.
-    news: VecDeque<News>,
-    /// The sequence number of the first element of `news`.
+    updates: VecDeque<WaiterUpdate>,
+    /// The sequence number of the first element of `updates`.
     first: u64,
     /// When the last request arrived.
     last_request: Mono,
     silent: bool,
     /// The open long poll, and when it arrived.
-    held: Option<(Mono, ReplyFn<Heard>)>,
+    held: Option<(Mono, ReplyFn<SyncResponse>)>,
 }
 
 /// Identifies one registration of a follower: its incarnation, and a counter within it.
@@ -87,48 +87,55 @@ impl WaiterSessions {
     /// Handles a sync request. Calls `reply` now, or when the long poll ends.
     pub(crate) fn take(
         &mut self,
-        roll: Roll,
+        request: SyncRequest,
         now: Mono,
         mut new_id: impl FnMut() -> u64,
-        reply: ReplyFn<Heard>,
+        reply: ReplyFn<SyncResponse>,
     ) -> Vec<QueueCommand> {
-        let registration = Registration { incarnation: roll.incarnation, number: roll.registration };
+        let registration = Registration { incarnation: request.incarnation, number: request.registration };
         let mut commands = Vec::new();
-        match self.sessions.get(&roll.member).map(|session| session.registration) {
+        match self.sessions.get(&request.member).map(|session| session.registration) {
             Some(known) if known == registration => {}
             // A delayed request from an older registration of the same incarnation.
             Some(known) if known.incarnation == registration.incarnation && registration < known => {
-                reply(Heard::default());
+                reply(SyncResponse::default());
                 return commands;
             }
             // The follower continues a dropped session. It must register again, because responses
             // of that session may still be in flight.
-            _ if roll.session_id > 0 || roll.from > 0 => {
-                reply(Heard::default());
+            _ if request.session_id > 0 || request.from > 0 => {
+                reply(SyncResponse::default());
                 return commands;
             }
             _ => {
                 self.last_session_id += 1;
-                let before =
-                    self.sessions.insert(roll.member, Session::new(registration, self.last_session_id, now));
+                let before = self
+                    .sessions
+                    .insert(request.member, Session::new(registration, self.last_session_id, now));
                 commands.extend(before.into_iter().flat_map(Session::close).map(QueueCommand::Leave));
             }
         }
-        let Some(session) = self.sessions.get_mut(&roll.member) else { return commands };
-        if roll.from > session.taken || (roll.session_id > 0 && roll.session_id != session.session_id) {
-            reply(Heard::default());
+        let Some(session) = self.sessions.get_mut(&request.member) else { return commands };
+        if request.from > session.next_change
+            || (request.session_id > 0 && request.session_id != session.session_id)
+        {
+            reply(SyncResponse::default());
             return commands;
         }
         session.last_request = now;
         if std::mem::take(&mut session.silent) {
-            commands.push(QueueCommand::Silent(roll.member, false));
+            commands.push(QueueCommand::Silent(request.member, false));
         }
-        let new = roll.changes.into_iter().zip(roll.from..).filter(|(_, number)| *number >= session.taken);
+        let new = request
+            .changes
+            .into_iter()
+            .zip(request.from..)
+            .filter(|(_, number)| *number >= session.next_change);
         for (change, number) in new.collect::<Vec<_>>() {
-            session.taken = number + 1;
-            commands.extend(session.change(roll.member, change, &mut new_id));
+            session.next_change = number + 1;
+            commands.extend(session.change(request.member, change, &mut new_id));
         }
-        session.drop_acknowledged(roll.next_update);
+        session.drop_acknowledged(request.next_update);
         if let Some((_, held)) = session.held.take() {
             held(session.response());
         }
@@ -143,7 +150,7 @@ impl WaiterSessions {
             self.sessions.get_mut(&via.member).filter(|session| session.registration == registration);
         if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
             session.acquires.remove(&via.id);
-            session.push_update(News::Answer(via.id, answer));
+            session.push_update(WaiterUpdate::Answer(via.id, answer));
         }
     }
 
@@ -151,7 +158,7 @@ impl WaiterSessions {
     pub(crate) fn placed(&mut self, via: Via, ticket: Ticket) {
         let session = self.sessions.get_mut(&via.member);
         if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
-            session.push_update(News::Ticket(via.id, ticket));
+            session.push_update(WaiterUpdate::Ticket(via.id, ticket));
         }
     }
 
@@ -194,9 +201,9 @@ impl Session {
         Session {
             registration,
             session_id,
-            taken: 0,
+            next_change: 0,
             acquires: BTreeMap::new(),
-            news: VecDeque::new(),
+            updates: VecDeque::new(),
             first: 0,
             last_request: now,
             silent: false,
@@ -204,43 +211,54 @@ impl Session {
         }
     }
 
-    fn change(&mut self, member: u64, change: Change, new_id: impl FnOnce() -> u64) -> Option<QueueCommand> {
+    fn change(
+        &mut self,
+        member: u64,
+        change: WaiterChange,
+        new_id: impl FnOnce() -> u64,
+    ) -> Option<QueueCommand> {
         match change {
-            Change::Joins { id, claim, ticket } => {
+            WaiterChange::Joins { id, claim, ticket } => {
                 let ours = new_id();
                 self.acquires.insert(id, ours);
                 let via = Via { member, id };
                 Some(QueueCommand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
             }
             // Keep the id: the acquire will still be answered.
-            Change::GivenUp(id) => self.acquires.get(&id).copied().map(QueueCommand::GiveUp),
-            Change::Left(id) => self.acquires.remove(&id).map(QueueCommand::Leave),
+            WaiterChange::GivenUp(id) => self.acquires.get(&id).copied().map(QueueCommand::GiveUp),
+            WaiterChange::Left(id) => self.acquires.remove(&id).map(QueueCommand::Leave),
         }
     }
 
     /// Drops the updates that the follower has acknowledged.
     fn drop_acknowledged(&mut self, next_update: u64) {
-        let known = next_update.saturating_sub(self.first).min(self.news.len() as u64);
-        self.news.drain(..known as usize);
+        let known = next_update.saturating_sub(self.first).min(self.updates.len() as u64);
+        self.updates.drain(..known as usize);
         self.first += known;
     }
 
-    fn push_update(&mut self, news: News) {
-        self.news.push_back(news);
+    fn push_update(&mut self, update: WaiterUpdate) {
+        self.updates.push_back(update);
         self.flush();
     }
 
     fn flush(&mut self) {
-        if !self.news.is_empty()
+        if !self.updates.is_empty()
             && let Some((_, reply)) = self.held.take()
         {
             reply(self.response());
         }
     }
 
-    fn response(&self) -> Heard {
-        let news = self.news.iter().take(NEWS_MAX).cloned().collect();
-        Heard { known: true, session_id: self.session_id, taken: self.taken, from: self.first, news }
+    fn response(&self) -> SyncResponse {
+        let updates = self.updates.iter().take(UPDATES_MAX).cloned().collect();
+        SyncResponse {
+            known: true,
+            session_id: self.session_id,
+            next_change: self.next_change,
+            from: self.first,
+            updates,
+        }
     }
 
     fn next_timeout(&self) -> Mono {
@@ -252,14 +270,14 @@ impl Session {
     /// Rejects the held request, if any, and returns the leader's ids of the session's acquires.
     fn close(mut self) -> Vec<u64> {
         if let Some((_, reply)) = self.held.take() {
-            reply(Heard::default());
+            reply(SyncResponse::default());
         }
         self.acquires.into_values().collect()
     }
 }
 
 /// The most updates in one response.
-const NEWS_MAX: usize = 1_024;
+const UPDATES_MAX: usize = 1_024;
 
 #[cfg(test)]
 mod tests;

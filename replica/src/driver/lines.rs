@@ -13,12 +13,14 @@ use super::{Driver, Me};
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::Asked;
-use crate::peer_messages::{Change, Heard, PeerRequest, PeerResponse, Roll, decode_response, encode_request};
+use crate::peer_messages::{
+    PeerRequest, PeerResponse, SyncRequest, SyncResponse, WaiterChange, decode_response, encode_request,
+};
 use crate::queue::{Due, Queue};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
-use crate::roster::Roster;
 use crate::shared::RETRY_AFTER;
 use crate::waiter_sessions::{LONG_POLL, QueueCommand, WaiterSessions};
+use crate::waiter_sync::WaiterSync;
 
 /// The pause after a lost or rejected sync request.
 const PAUSE: Ttl = Ttl::from_millis(20);
@@ -27,9 +29,9 @@ const PAUSE: Ttl = Ttl::from_millis(20);
 const PATIENCE: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
 
 pub(super) struct Lines {
-    roster: Roster,
+    sync: WaiterSync,
     sessions: WaiterSessions,
-    rolls: Vec<OnItsWay>,
+    syncs: Vec<OnItsWay>,
     back: Vec<Back>,
     not_before: Mono,
 }
@@ -48,15 +50,15 @@ struct Back {
     told: Vec<u64>,
     /// The announced acquires, if the request was never sent.
     untold: Vec<u64>,
-    heard: Option<Heard>,
+    response: Option<SyncResponse>,
 }
 
 impl Lines {
     pub(super) fn new(me: Me) -> Lines {
         Lines {
-            roster: Roster::new(me.member, me.incarnation),
+            sync: WaiterSync::new(me.member, me.incarnation),
             sessions: WaiterSessions::default(),
-            rolls: Vec::new(),
+            syncs: Vec::new(),
             back: Vec::new(),
             not_before: Mono(0),
         }
@@ -65,14 +67,15 @@ impl Lines {
     /// Registers all local waiters again after a change of leader or term.
     pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
         self.note_told(queue);
-        self.rolls.clear();
+        self.syncs.clear();
         self.back.clear();
-        self.roster.register(term, queue)
+        self.sync.register(term, queue)
     }
 
     /// Marks each acquire as begun if its announcement may have reached the leader.
     pub(super) fn note_told(&self, queue: &mut Queue) {
-        let told = self.rolls.iter().map(|roll| &roll.tells).chain(self.back.iter().map(|back| &back.told));
+        let told =
+            self.syncs.iter().map(|request| &request.tells).chain(self.back.iter().map(|back| &back.told));
         told.flatten().for_each(|id| _ = queue.begin(*id));
     }
 
@@ -84,19 +87,19 @@ impl Lines {
     /// Collects the completed sync requests, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
         let back = &mut self.back;
-        self.rolls.retain_mut(|roll| match Pin::new(&mut roll.asked).poll(cx) {
+        self.syncs.retain_mut(|request| match Pin::new(&mut request.asked).poll(cx) {
             Poll::Pending => true,
             Poll::Ready(answer) => {
-                let tells = std::mem::take(&mut roll.tells);
+                let tells = std::mem::take(&mut request.tells);
                 let (told, untold) = match &answer {
                     Err(error) if !error.may_have_arrived => (Vec::new(), tells),
                     _ => (tells, Vec::new()),
                 };
-                let heard = match answer.map(|bytes| decode_response(&bytes)) {
-                    Ok(Ok(PeerResponse::Sync(heard))) => Some(heard),
+                let response = match answer.map(|bytes| decode_response(&bytes)) {
+                    Ok(Ok(PeerResponse::Sync(response))) => Some(response),
                     _ => None,
                 };
-                back.push(Back { registration: roll.registration, told, untold, heard });
+                back.push(Back { registration: request.registration, told, untold, response });
                 false
             }
         });
@@ -105,7 +108,7 @@ impl Lines {
 
     /// Whether a request in flight announces acquire `id`.
     fn is_telling(&self, id: u64) -> bool {
-        self.rolls.iter().any(|roll| roll.tells.contains(&id))
+        self.syncs.iter().any(|request| request.tells.contains(&id))
     }
 }
 
@@ -127,8 +130,8 @@ impl<E: Engine> Driver<E> {
                 self.run_queue_commands(commands, now);
             }
             Role::Follows(leader) => {
-                self.take_heard(now);
-                self.send_rolls(leader, now);
+                self.handle_sync_responses(now);
+                self.send_sync_requests(leader, now);
             }
             Role::Nobody => {}
         }
@@ -159,11 +162,11 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Handles a follower's sync request.
-    pub(super) fn take_roll(&mut self, roll: Roll, reply: ReplyFn<Heard>, now: Mono) {
-        if roll.term != self.leadership.term || self.role != Role::Leads {
-            return reply(Heard::default());
+    pub(super) fn handle_sync(&mut self, request: SyncRequest, reply: ReplyFn<SyncResponse>, now: Mono) {
+        if request.term != self.leadership.term || self.role != Role::Leads {
+            return reply(SyncResponse::default());
         }
-        let commands = self.lines.sessions.take(roll, now, || self.shared.new_id(), reply);
+        let commands = self.lines.sessions.take(request, now, || self.shared.new_id(), reply);
         self.run_queue_commands(commands, now);
     }
 
@@ -216,14 +219,15 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    fn take_heard(&mut self, now: Mono) {
-        for Back { registration, told, untold, heard } in std::mem::take(&mut self.lines.back) {
-            if heard.as_ref().is_none_or(|heard| !heard.known) {
+    fn handle_sync_responses(&mut self, now: Mono) {
+        for Back { registration, told, untold, response } in std::mem::take(&mut self.lines.back) {
+            if response.as_ref().is_none_or(|response| !response.known) {
                 self.lines.not_before = now.after(PAUSE);
             }
             let mut state = self.shared.state();
             told.into_iter().for_each(|id| _ = state.queue.begin(id));
-            let (answers, mut due) = self.lines.roster.came_back(registration, heard, &mut state.queue);
+            let (answers, mut due) =
+                self.lines.sync.handle_response(registration, response, &mut state.queue);
             // A cancelled acquire does not wait for an unreachable leader.
             due.extend(state.queue.end_given_up(|id, is_begun| {
                 let is_untold = !is_begun && untold.contains(&id) && !self.lines.is_telling(id);
@@ -244,22 +248,22 @@ impl<E: Engine> Driver<E> {
         }
     }
 
-    fn send_rolls(&mut self, leader: u64, now: Mono) {
+    fn send_sync_requests(&mut self, leader: u64, now: Mono) {
         while self.lines.not_before <= now {
-            let roll = self.lines.roster.next_roll(&mut self.shared.state().queue);
-            let Some(roll) = roll else { return };
-            let registration = self.lines.roster.registration();
-            let tells = roll.changes.iter().filter_map(joins).collect();
-            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(roll)), PATIENCE);
-            self.lines.rolls.push(OnItsWay { registration, tells, asked });
+            let request = self.lines.sync.next_request(&mut self.shared.state().queue);
+            let Some(request) = request else { return };
+            let registration = self.lines.sync.registration();
+            let tells = request.changes.iter().filter_map(joins).collect();
+            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), PATIENCE);
+            self.lines.syncs.push(OnItsWay { registration, tells, asked });
         }
     }
 }
 
 /// The id of the acquire that a change announces.
-fn joins(change: &Change) -> Option<u64> {
+fn joins(change: &WaiterChange) -> Option<u64> {
     match change {
-        Change::Joins { id, .. } => Some(*id),
-        Change::GivenUp(_) | Change::Left(_) => None,
+        WaiterChange::Joins { id, .. } => Some(*id),
+        WaiterChange::GivenUp(_) | WaiterChange::Left(_) => None,
     }
 }

@@ -40,12 +40,12 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         forwarded(Command::Claim(claim()), None, TransferPolicy::Wait),
     ];
     let changes = vec![
-        Change::Joins { id: 1, claim: claim(), ticket: Some(TICKET) },
-        Change::Joins { id: 2, claim: claim(), ticket: None },
-        Change::GivenUp(3),
-        Change::Left(4),
+        WaiterChange::Joins { id: 1, claim: claim(), ticket: Some(TICKET) },
+        WaiterChange::Joins { id: 2, claim: claim(), ticket: None },
+        WaiterChange::GivenUp(3),
+        WaiterChange::Left(4),
     ];
-    let roll = Roll {
+    let request = SyncRequest {
         member: 1,
         incarnation: 2,
         registration: 3,
@@ -59,7 +59,7 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         PeerRequest::Commands(Vec::new()),
         PeerRequest::Commands(commands),
         PeerRequest::ReadIndex,
-        PeerRequest::Sync(roll),
+        PeerRequest::Sync(request),
         PeerRequest::BootstrapStage,
         PeerRequest::Version,
         PeerRequest::Members(MemberChange::Knows(3), Ttl::from_millis(5)),
@@ -98,14 +98,14 @@ fn answers() -> Vec<Answer> {
 }
 
 pub(crate) fn responses() -> Vec<PeerResponse> {
-    let news = answers().into_iter().zip(1..).map(|(answer, id)| News::Answer(id, answer));
-    let news = news.chain([News::Ticket(9, TICKET)]).collect();
+    let updates = answers().into_iter().zip(1..).map(|(answer, id)| WaiterUpdate::Answer(id, answer));
+    let updates = updates.chain([WaiterUpdate::Ticket(9, TICKET)]).collect();
     vec![
         PeerResponse::Answers(answers()),
         PeerResponse::ReadIndex(None),
         PeerResponse::ReadIndex(Some(5)),
-        PeerResponse::Sync(Heard { known: true, session_id: 3, taken: 1, from: 2, news }),
-        PeerResponse::Sync(Heard::default()),
+        PeerResponse::Sync(SyncResponse { known: true, session_id: 3, next_change: 1, from: 2, updates }),
+        PeerResponse::Sync(SyncResponse::default()),
         PeerResponse::BootstrapStage(BootstrapStage::Waiting),
         PeerResponse::BootstrapStage(BootstrapStage::Forming),
         PeerResponse::BootstrapStage(BootstrapStage::Ready),
@@ -159,7 +159,7 @@ fn messages_round_trip_and_truncation_is_rejected() {
 
 #[test]
 fn waiter_must_join_with_a_claim() {
-    let message = PeerRequest::Sync(Roll {
+    let message = PeerRequest::Sync(SyncRequest {
         member: 1,
         incarnation: 1,
         registration: 1,
@@ -167,7 +167,7 @@ fn waiter_must_join_with_a_claim() {
         session_id: 0,
         next_update: 0,
         from: 0,
-        changes: vec![Change::Joins { id: 1, claim: claim(), ticket: None }],
+        changes: vec![WaiterChange::Joins { id: 1, claim: claim(), ticket: None }],
     });
     let mut bytes = request_bytes(&message);
     let mut request = Vec::new();
@@ -190,8 +190,8 @@ fn non_canonical_encodings_are_rejected() {
     // Only `Overloaded` has a retry hint.
     refused(&PeerResponse::Answers(vec![Answer::Unavailable(Unavailable::Behind)]), 1, 1);
     // A waiter's claim has no `not_after`.
-    let changes = vec![Change::Left(1)];
-    let roll = Roll {
+    let changes = vec![WaiterChange::Left(1)];
+    let request = SyncRequest {
         member: 1,
         incarnation: 1,
         registration: 1,
@@ -201,7 +201,7 @@ fn non_canonical_encodings_are_rejected() {
         from: 0,
         changes,
     };
-    let mut bytes = request_bytes(&PeerRequest::Sync(roll));
+    let mut bytes = request_bytes(&PeerRequest::Sync(request));
     bytes.truncate(bytes.len() - 9);
     bytes.extend([1, 1, 0, 0, 0, 0, 0, 0, 0, 0]);
     let command = Command::Claim(claim());

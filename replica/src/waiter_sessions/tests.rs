@@ -5,7 +5,7 @@ use lease::{Holder, Instance, Key, Name, Namespace, Seq};
 use super::*;
 use crate::response::Reading;
 
-type Responses = Arc<Mutex<Vec<Heard>>>;
+type Responses = Arc<Mutex<Vec<SyncResponse>>>;
 
 fn claim() -> Claim {
     Claim {
@@ -18,8 +18,8 @@ fn claim() -> Claim {
     }
 }
 
-fn joins(id: u64) -> Change {
-    Change::Joins { id, claim: claim(), ticket: None }
+fn joins(id: u64) -> WaiterChange {
+    WaiterChange::Joins { id, claim: claim(), ticket: None }
 }
 
 fn at(millis: u64) -> Mono {
@@ -27,8 +27,17 @@ fn at(millis: u64) -> Mono {
 }
 
 /// A sync request from member 2.
-fn roll(incarnation: u64, registration: u32, from: u64, changes: Vec<Change>) -> Roll {
-    Roll { member: 2, incarnation, registration, term: 1, session_id: 0, next_update: 0, from, changes }
+fn request(incarnation: u64, registration: u32, from: u64, changes: Vec<WaiterChange>) -> SyncRequest {
+    SyncRequest {
+        member: 2,
+        incarnation,
+        registration,
+        term: 1,
+        session_id: 0,
+        next_update: 0,
+        from,
+        changes,
+    }
 }
 
 struct Rig {
@@ -42,17 +51,22 @@ impl Rig {
         Rig { sessions: WaiterSessions::default(), responses: Responses::default(), next: 100 }
     }
 
-    fn take(&mut self, roll: Roll, now: Mono) -> Vec<QueueCommand> {
+    fn take(&mut self, request: SyncRequest, now: Mono) -> Vec<QueueCommand> {
         let responses = Arc::clone(&self.responses);
         let next = &mut self.next;
         let new_id = || {
             *next += 1;
             *next
         };
-        self.sessions.take(roll, now, new_id, Box::new(move |heard| responses.lock().unwrap().push(heard)))
+        self.sessions.take(
+            request,
+            now,
+            new_id,
+            Box::new(move |response| responses.lock().unwrap().push(response)),
+        )
     }
 
-    fn responses(&self) -> Vec<Heard> {
+    fn responses(&self) -> Vec<SyncResponse> {
         std::mem::take(&mut *self.responses.lock().unwrap())
     }
 }
@@ -68,15 +82,18 @@ fn asked(commands: &[QueueCommand]) -> Vec<u64> {
 #[test]
 fn long_poll_ends_with_an_update_or_a_timeout() {
     let mut rig = Rig::new();
-    assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5)]), at(0))), [5]);
+    assert_eq!(asked(&rig.take(request(1, 1, 0, vec![joins(5)]), at(0))), [5]);
     assert!(
         rig.responses().is_empty()
             && rig.sessions.handle_timeouts(at(99)).is_empty()
             && rig.responses().is_empty()
     );
     assert!(rig.sessions.handle_timeouts(at(100)).is_empty());
-    assert_eq!(rig.responses(), [Heard { known: true, session_id: 1, taken: 1, from: 0, news: Vec::new() }]);
-    rig.take(roll(1, 1, 1, Vec::new()), at(110));
+    assert_eq!(
+        rig.responses(),
+        [SyncResponse { known: true, session_id: 1, next_change: 1, from: 0, updates: Vec::new() }]
+    );
+    rig.take(request(1, 1, 1, Vec::new()), at(110));
     let answer = Answer::Queued { at: Reading::default() };
     rig.sessions.answered(
         Via { member: 2, id: 5 },
@@ -85,28 +102,34 @@ fn long_poll_ends_with_an_update_or_a_timeout() {
     );
     assert_eq!(
         rig.responses(),
-        [Heard { known: true, session_id: 1, taken: 1, from: 0, news: vec![News::Answer(5, answer)] }]
+        [SyncResponse {
+            known: true,
+            session_id: 1,
+            next_change: 1,
+            from: 0,
+            updates: vec![WaiterUpdate::Answer(5, answer)]
+        }]
     );
 }
 
 #[test]
 fn duplicate_changes_are_ignored_and_gaps_rejected() {
     let mut rig = Rig::new();
-    rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
-    assert!(rig.take(roll(1, 1, 0, vec![joins(5)]), at(1)).is_empty());
-    assert_eq!(asked(&rig.take(roll(1, 1, 0, vec![joins(5), joins(6)]), at(2))), [6]);
+    rig.take(request(1, 1, 0, vec![joins(5)]), at(0));
+    assert!(rig.take(request(1, 1, 0, vec![joins(5)]), at(1)).is_empty());
+    assert_eq!(asked(&rig.take(request(1, 1, 0, vec![joins(5), joins(6)]), at(2))), [6]);
     rig.responses();
-    assert!(rig.take(roll(1, 1, 4, vec![joins(9)]), at(3)).is_empty());
-    assert_eq!(rig.responses(), [Heard::default()]);
+    assert!(rig.take(request(1, 1, 4, vec![joins(9)]), at(3)).is_empty());
+    assert_eq!(rig.responses(), [SyncResponse::default()]);
 }
 
 #[test]
 fn silent_member_is_skipped_then_dropped() {
     let mut rig = Rig::new();
-    rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
+    rig.take(request(1, 1, 0, vec![joins(5)]), at(0));
     assert_eq!(rig.sessions.handle_timeouts(at(500)), [QueueCommand::Silent(2, true)]);
     assert_eq!(rig.sessions.handle_timeouts(at(501)), []);
-    assert_eq!(rig.take(roll(1, 1, 1, Vec::new()), at(600)), [QueueCommand::Silent(2, false)]);
+    assert_eq!(rig.take(request(1, 1, 1, Vec::new()), at(600)), [QueueCommand::Silent(2, false)]);
     assert_eq!(rig.sessions.handle_timeouts(at(1_100)), [QueueCommand::Silent(2, true)]);
     assert_eq!(rig.sessions.next_timeout(), Some(at(5_600)));
     assert_eq!(rig.sessions.handle_timeouts(at(5_600)), [QueueCommand::GiveUp(101)]);
@@ -116,28 +139,28 @@ fn silent_member_is_skipped_then_dropped() {
 #[test]
 fn only_a_newer_registration_replaces_a_session() {
     let mut rig = Rig::new();
-    rig.take(roll(1, 2, 0, vec![joins(5)]), at(0));
-    let commands = rig.take(roll(9, 1, 0, vec![joins(5)]), at(1));
+    rig.take(request(1, 2, 0, vec![joins(5)]), at(0));
+    let commands = rig.take(request(9, 1, 0, vec![joins(5)]), at(1));
     assert_eq!(commands[0], QueueCommand::Leave(101));
     assert_eq!(asked(&commands), [5]);
     rig.responses();
     // An unknown registration must start with its first change.
-    assert!(rig.take(roll(9, 3, 4, vec![joins(8)]), at(2)).is_empty());
-    assert_eq!(rig.responses(), [Heard::default()]);
-    rig.take(roll(9, 2, 0, vec![joins(5)]), at(3));
+    assert!(rig.take(request(9, 3, 4, vec![joins(8)]), at(2)).is_empty());
+    assert_eq!(rig.responses(), [SyncResponse::default()]);
+    rig.take(request(9, 2, 0, vec![joins(5)]), at(3));
     rig.responses();
     assert!(
-        rig.take(roll(9, 1, 0, vec![joins(7)]), at(4)).is_empty(),
+        rig.take(request(9, 1, 0, vec![joins(7)]), at(4)).is_empty(),
         "an older registration of the same incarnation"
     );
-    assert_eq!(rig.responses(), [Heard::default()]);
+    assert_eq!(rig.responses(), [SyncResponse::default()]);
 }
 
 #[test]
 fn closing_rejects_held_requests() {
     let mut rig = Rig::new();
-    rig.take(roll(1, 1, 0, vec![joins(5)]), at(0));
+    rig.take(request(1, 1, 0, vec![joins(5)]), at(0));
     rig.sessions.close();
-    assert_eq!(rig.responses(), [Heard::default()]);
+    assert_eq!(rig.responses(), [SyncResponse::default()]);
     assert_eq!(rig.sessions.next_timeout(), None);
 }

@@ -9,18 +9,18 @@
 
 use std::collections::VecDeque;
 
-use crate::peer_messages::{Change, Heard, News, Roll};
+use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
 use crate::queue::{Changed, Due, Queue, Ticket};
 use crate::response::Answer;
 
 /// The most changes in one request.
 const CHANGES_MAX: usize = 512;
 /// The most requests in flight: one long poll, and two with new changes.
-const ROLLS_MAX: usize = 3;
+const IN_FLIGHT_MAX: usize = 3;
 
 /// A follower's registration with the leader of one term.
 #[derive(Debug)]
-pub(crate) struct Roster {
+pub(crate) struct WaiterSync {
     member: u64,
     incarnation: u64,
     registration: u32,
@@ -28,115 +28,115 @@ pub(crate) struct Roster {
     /// The leader's session; 0 until one has responded.
     session_id: u64,
     /// The changes that the leader has not acknowledged.
-    unknown: VecDeque<Change>,
+    unacknowledged: VecDeque<WaiterChange>,
     /// The number of the first unacknowledged change.
     from: u64,
     /// The number of the first unsent change.
     sent: u64,
     /// All updates before this number have been handled.
     next_update: u64,
-    on_their_way: usize,
+    in_flight: usize,
 }
 
-impl Roster {
-    pub(crate) fn new(member: u64, incarnation: u64) -> Roster {
-        Roster {
+impl WaiterSync {
+    pub(crate) fn new(member: u64, incarnation: u64) -> WaiterSync {
+        WaiterSync {
             member,
             incarnation,
             registration: 0,
             term: 0,
             session_id: 0,
-            unknown: VecDeque::new(),
+            unacknowledged: VecDeque::new(),
             from: 0,
             sent: 0,
             next_update: 0,
-            on_their_way: 0,
+            in_flight: 0,
         }
     }
 
     /// Starts a new registration with the leader of `term`, which resends all waiters.
     pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
         let registration = self.registration.wrapping_add(1);
-        *self = Roster { registration, term, ..Roster::new(self.member, self.incarnation) };
+        *self = WaiterSync { registration, term, ..WaiterSync::new(self.member, self.incarnation) };
         queue.ask_all_again()
     }
 
     /// Collects the queue's changes, and returns the next request if one is needed.
-    pub(crate) fn next_roll(&mut self, queue: &mut Queue) -> Option<Roll> {
+    pub(crate) fn next_request(&mut self, queue: &mut Queue) -> Option<SyncRequest> {
         for changed in queue.take_changed() {
             match changed {
-                Changed::GivenUp(id) if queue.claim(id).is_none() => self.take_back(id, |_| true),
+                Changed::GivenUp(id) if queue.claim(id).is_none() => self.withdraw_join(id, |_| true),
                 // The leader must still learn of a ticket from an earlier leader, in order to keep
                 // it.
-                Changed::Left(id) => self.take_back(id, |place| place.is_none()),
+                Changed::Left(id) => self.withdraw_join(id, |place| place.is_none()),
                 _ => {}
             }
-            self.unknown.extend(change(changed, queue));
+            self.unacknowledged.extend(change(changed, queue));
         }
-        let has_more = self.sent < self.from + self.unknown.len() as u64;
-        let wanted = has_more || (self.on_their_way == 0 && queue.len() != 0);
-        if !wanted || self.on_their_way >= ROLLS_MAX {
+        let has_more = self.sent < self.from + self.unacknowledged.len() as u64;
+        let wanted = has_more || (self.in_flight == 0 && queue.len() != 0);
+        if !wanted || self.in_flight >= IN_FLIGHT_MAX {
             return None;
         }
-        let changes: Vec<Change> = self.unknown.iter().take(CHANGES_MAX).cloned().collect();
+        let changes: Vec<WaiterChange> = self.unacknowledged.iter().take(CHANGES_MAX).cloned().collect();
         self.sent = self.sent.max(self.from + changes.len() as u64);
-        self.on_their_way += 1;
-        let Roster { member, incarnation, registration, term, session_id, next_update, from, .. } = *self;
-        Some(Roll { member, incarnation, registration, term, session_id, next_update, from, changes })
+        self.in_flight += 1;
+        let WaiterSync { member, incarnation, registration, term, session_id, next_update, from, .. } = *self;
+        Some(SyncRequest { member, incarnation, registration, term, session_id, next_update, from, changes })
     }
 
     /// Withdraws the unacknowledged join of an acquire that is answered or gone. Otherwise the
     /// leader could claim the lease without a caller. The change is replaced in place, to keep the
     /// numbering.
-    fn take_back(&mut self, id: u64, applies: impl Fn(&Option<Ticket>) -> bool) {
-        let joins = |change: &&mut Change| matches!(change, Change::Joins { id: it, ticket, .. } if *it == id && applies(ticket));
-        self.unknown.iter_mut().filter(joins).for_each(|change| *change = Change::GivenUp(id));
+    fn withdraw_join(&mut self, id: u64, applies: impl Fn(&Option<Ticket>) -> bool) {
+        let joins = |change: &&mut WaiterChange| matches!(change, WaiterChange::Joins { id: it, ticket, .. } if *it == id && applies(ticket));
+        self.unacknowledged.iter_mut().filter(joins).for_each(|change| *change = WaiterChange::GivenUp(id));
     }
 
     /// Handles the response to a request of registration `registration`, or its loss. Returns the
     /// leader's answers by acquire id, and the answers for cancelled acquires that the leader can
     /// no longer report on.
-    pub(crate) fn came_back(
+    pub(crate) fn handle_response(
         &mut self,
         registration: u32,
-        heard: Option<Heard>,
+        response: Option<SyncResponse>,
         queue: &mut Queue,
     ) -> (Vec<(u64, Answer)>, Vec<Due>) {
         if registration != self.registration {
             return Default::default();
         }
-        self.on_their_way = self.on_their_way.saturating_sub(1);
-        let Some(heard) = heard else {
+        self.in_flight = self.in_flight.saturating_sub(1);
+        let Some(response) = response else {
             // Resend all unacknowledged changes.
             self.sent = self.from;
             return Default::default();
         };
-        if !heard.known {
+        if !response.known {
             return (Vec::new(), self.register(self.term, queue));
         }
         match self.session_id {
-            0 => self.session_id = heard.session_id,
+            0 => self.session_id = response.session_id,
             // The response is from an earlier or later session.
-            session_id if session_id != heard.session_id => return Default::default(),
+            session_id if session_id != response.session_id => return Default::default(),
             _ => {}
         }
-        let known = heard.taken.saturating_sub(self.from).min(self.unknown.len() as u64);
-        self.unknown.drain(..known as usize);
+        let known = response.next_change.saturating_sub(self.from).min(self.unacknowledged.len() as u64);
+        self.unacknowledged.drain(..known as usize);
         self.from += known;
         self.sent = self.sent.max(self.from);
-        if heard.from > self.next_update {
+        if response.from > self.next_update {
             // Some updates are missing. The leader still has them and will resend them.
             return Default::default();
         }
         let mut answers = Vec::new();
-        for (news, number) in heard.news.into_iter().zip(heard.from..) {
+        for (update, number) in response.updates.into_iter().zip(response.from..) {
             if number < self.next_update {
                 continue;
             }
             self.next_update = number + 1;
-            match news {
-                News::Ticket(id, ticket) => queue.placed(id, ticket),
-                News::Answer(id, answer) => answers.push((id, answer)),
+            match update {
+                WaiterUpdate::Ticket(id, ticket) => queue.placed(id, ticket),
+                WaiterUpdate::Answer(id, answer) => answers.push((id, answer)),
             }
         }
         (answers, Vec::new())
@@ -148,15 +148,15 @@ impl Roster {
     }
 }
 
-fn change(changed: Changed, queue: &Queue) -> Option<Change> {
+fn change(changed: Changed, queue: &Queue) -> Option<WaiterChange> {
     Some(match changed {
         Changed::Asked(id) => {
             let ticket: Option<Ticket> = queue.place(id);
             // If the acquire is already gone, a later change reports that.
-            Change::Joins { id, claim: queue.claim(id)?.clone(), ticket }
+            WaiterChange::Joins { id, claim: queue.claim(id)?.clone(), ticket }
         }
-        Changed::GivenUp(id) => Change::GivenUp(id),
-        Changed::Left(id) => Change::Left(id),
+        Changed::GivenUp(id) => WaiterChange::GivenUp(id),
+        Changed::Left(id) => WaiterChange::Left(id),
     })
 }
 

@@ -27,23 +27,23 @@ fn claim(id: u64) -> Claim {
     }
 }
 
-type Replies = Arc<Mutex<Vec<(u32, Heard)>>>;
+type Replies = Arc<Mutex<Vec<(u32, SyncResponse)>>>;
 
 /// The leader's sessions, and its acquires by its own ids.
 #[derive(Default)]
 struct Leader {
     sessions: WaiterSessions,
-    books: BTreeMap<u64, (Via, Registration, Option<Ticket>)>,
+    acquires: BTreeMap<u64, (Via, Registration, Option<Ticket>)>,
     next: u64,
 }
 
 struct Rig {
     queue: Queue,
-    roster: Roster,
+    sync: WaiterSync,
     leader: Leader,
     now: Mono,
     /// Requests and responses in flight.
-    rolls: Vec<Roll>,
+    syncs: Vec<SyncRequest>,
     replies: Replies,
     asked: u64,
     answered: Arc<Mutex<Vec<u64>>>,
@@ -54,14 +54,14 @@ struct Rig {
 impl Rig {
     fn new() -> Rig {
         let mut queue = Queue::default();
-        let mut roster = Roster::new(MEMBER, 99);
-        roster.register(TERM, &mut queue);
+        let mut sync = WaiterSync::new(MEMBER, 99);
+        sync.register(TERM, &mut queue);
         Rig {
             queue,
-            roster,
+            sync,
             leader: Leader::default(),
             now: Mono(0),
-            rolls: Vec::new(),
+            syncs: Vec::new(),
             replies: Replies::default(),
             asked: 0,
             answered: Arc::default(),
@@ -78,51 +78,51 @@ impl Rig {
     }
 
     fn send(&mut self) {
-        while let Some(roll) = self.roster.next_roll(&mut self.queue) {
-            for change in &roll.changes {
-                if let Change::Joins { id, .. } = change {
+        while let Some(request) = self.sync.next_request(&mut self.queue) {
+            for change in &request.changes {
+                if let WaiterChange::Joins { id, .. } = change {
                     self.queue.begin(*id);
                 }
             }
-            self.rolls.push(roll);
+            self.syncs.push(request);
         }
     }
 
     /// Delivers a request to the leader. With `again`, a duplicate stays in flight.
     fn deliver(&mut self, at: usize, again: bool) {
-        if self.rolls.is_empty() {
+        if self.syncs.is_empty() {
             return;
         }
-        let at = at % self.rolls.len();
-        let roll = if again { self.rolls[at].clone() } else { self.rolls.remove(at) };
-        let (registration, replies) = (roll.registration, Arc::clone(&self.replies));
-        let reply = move |heard| replies.lock().unwrap().push((registration, heard));
-        let Leader { sessions, books, next } = &mut self.leader;
+        let at = at % self.syncs.len();
+        let request = if again { self.syncs[at].clone() } else { self.syncs.remove(at) };
+        let (registration, replies) = (request.registration, Arc::clone(&self.replies));
+        let reply = move |response| replies.lock().unwrap().push((registration, response));
+        let Leader { sessions, acquires, next } = &mut self.leader;
         let new_id = || {
             *next += 1;
             *next
         };
-        for command in sessions.take(roll, self.now, new_id, Box::new(reply)) {
+        for command in sessions.take(request, self.now, new_id, Box::new(reply)) {
             match command {
                 QueueCommand::Acquire { id, via, registration, ticket, .. } => {
-                    books.insert(id, (via, registration, ticket));
+                    acquires.insert(id, (via, registration, ticket));
                     if via.id.is_multiple_of(3) {
                         sessions.placed(via, Ticket { term: TERM, number: via.id });
                     }
                 }
                 QueueCommand::GiveUp(id) => {
-                    if let Some((via, registration, _)) = books.remove(&id) {
+                    if let Some((via, registration, _)) = acquires.remove(&id) {
                         sessions.answered(via, registration, Answer::NotItsTurn { at: Reading::default() });
                     }
                 }
-                QueueCommand::Leave(id) => drop(books.remove(&id)),
+                QueueCommand::Leave(id) => drop(acquires.remove(&id)),
                 QueueCommand::Silent(..) => {}
             }
         }
     }
 
     fn come_back(&mut self, at: usize, lost: bool) {
-        let (registration, heard) = {
+        let (registration, response) = {
             let mut replies = self.replies.lock().unwrap();
             if replies.is_empty() {
                 return;
@@ -130,8 +130,8 @@ impl Rig {
             let at = at % replies.len();
             replies.remove(at)
         };
-        let heard = (!lost).then_some(heard);
-        let (answers, due) = self.roster.came_back(registration, heard, &mut self.queue);
+        let response = (!lost).then_some(response);
+        let (answers, due) = self.sync.handle_response(registration, response, &mut self.queue);
         let is_open =
             |answer: &Answer| matches!(answer, Answer::Unknown | Answer::NotBegun(Unavailable::NoLeader));
         assert!(due.iter().all(|(_, answer)| is_open(answer)), "no leader has reported an outcome");
@@ -145,12 +145,12 @@ impl Rig {
 
     /// Makes the leader answer one of its acquires.
     fn answer(&mut self, at: usize) {
-        let ids: Vec<u64> = self.leader.books.keys().copied().collect();
+        let ids: Vec<u64> = self.leader.acquires.keys().copied().collect();
         if ids.is_empty() {
             return;
         }
         let id = ids[at % ids.len()];
-        if let Some((via, registration, _)) = self.leader.books.remove(&id) {
+        if let Some((via, registration, _)) = self.leader.acquires.remove(&id) {
             self.leader.sessions.answered(via, registration, Answer::Queued { at: Reading::default() });
         }
     }
@@ -174,7 +174,7 @@ impl Rig {
         self.now = self.now.after(Ttl::from_millis(millis));
         for command in self.leader.sessions.handle_timeouts(self.now) {
             if let QueueCommand::GiveUp(id) | QueueCommand::Leave(id) = command {
-                self.leader.books.remove(&id);
+                self.leader.acquires.remove(&id);
             }
         }
     }
@@ -183,7 +183,7 @@ impl Rig {
     fn settle(&mut self) {
         for _ in 0..8 {
             self.send();
-            while !self.rolls.is_empty() {
+            while !self.syncs.is_empty() {
                 self.deliver(0, false);
             }
             self.pass(150);
@@ -208,7 +208,7 @@ impl Rig {
         let stopped = |id: &&u64| !self.left.contains(id) && !once.contains(id);
         assert_eq!(self.given_up.iter().find(stopped), None, "each cancelled acquire is answered");
         let open: BTreeSet<u64> = (1..=self.asked).filter(|id| self.queue.claim(*id).is_some()).collect();
-        let booked: Vec<u64> = self.leader.books.values().map(|(via, ..)| via.id).collect();
+        let booked: Vec<u64> = self.leader.acquires.values().map(|(via, ..)| via.id).collect();
         let booked_once: BTreeSet<u64> = booked.iter().copied().collect();
         assert_eq!(booked.len(), booked_once.len(), "the leader has no duplicates");
         assert_eq!(booked_once, open, "the leader has exactly the waiting acquires");
@@ -221,7 +221,7 @@ fn waiter_receives_its_ticket_and_answer() {
     rig.ask();
     rig.settle();
     rig.check();
-    let (via, ..) = *rig.leader.books.values().next().unwrap();
+    let (via, ..) = *rig.leader.acquires.values().next().unwrap();
     rig.leader.sessions.placed(via, Ticket { term: TERM, number: 5 });
     rig.settle();
     assert_eq!(rig.queue.place(1), Some(Ticket { term: TERM, number: 5 }));
@@ -240,11 +240,11 @@ fn new_leader_receives_all_waiters_and_tickets() {
     let ticket = Ticket { term: TERM, number: 5 };
     rig.queue.placed(1, ticket);
     rig.leader = Leader::default();
-    rig.roster.register(TERM + 1, &mut rig.queue);
+    rig.sync.register(TERM + 1, &mut rig.queue);
     rig.settle();
     rig.check();
     let tickets: BTreeMap<u64, _> =
-        rig.leader.books.values().map(|(via, _, ticket)| (via.id, *ticket)).collect();
+        rig.leader.acquires.values().map(|(via, _, ticket)| (via.id, *ticket)).collect();
     assert_eq!(tickets, BTreeMap::from([(1, Some(ticket)), (2, None)]));
 }
 
@@ -254,10 +254,10 @@ fn follower_registers_again_after_its_session_expires() {
     rig.ask();
     rig.settle();
     rig.pass(10_000);
-    assert!(rig.leader.books.is_empty(), "it was silent for too long");
+    assert!(rig.leader.acquires.is_empty(), "it was silent for too long");
     rig.settle();
     rig.check();
-    assert_eq!(rig.leader.books.len(), 1);
+    assert_eq!(rig.leader.acquires.len(), 1);
 }
 
 #[test]
@@ -266,11 +266,11 @@ fn rejected_acquire_is_not_resent() {
     rig.ask();
     rig.send();
     assert_eq!(
-        rig.rolls.drain(..).map(|roll| roll.changes.len()).sum::<usize>(),
+        rig.syncs.drain(..).map(|request| request.changes.len()).sum::<usize>(),
         1,
         "the request carried the join"
     );
-    rig.roster.came_back(rig.roster.registration(), None, &mut rig.queue);
+    rig.sync.handle_response(rig.sync.registration(), None, &mut rig.queue);
     let sent_away = rig.queue.drain(Unavailable::Behind);
     assert_eq!(sent_away.len(), 1);
     rig.settle();
@@ -318,8 +318,8 @@ proptest! {
                 Step::Send => rig.send(),
                 Step::Deliver(at, again) => rig.deliver(at, again),
                 Step::LoseRequest => {
-                    if let Some(roll) = rig.rolls.pop() {
-                        rig.roster.came_back(roll.registration, None, &mut rig.queue);
+                    if let Some(request) = rig.syncs.pop() {
+                        rig.sync.handle_response(request.registration, None, &mut rig.queue);
                     }
                 }
                 Step::ComeBack(at, lost) => rig.come_back(at, lost),
