@@ -5,9 +5,9 @@ use lease::{Revision, Ttl};
 use crate::clock::Mono;
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::frame_answers::AnswerSlot;
-use crate::members::{Changed, MemberChange, Unchanged};
+use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
-use crate::queue::Via;
+use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read};
 use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::waiter_sessions::Registration;
@@ -23,7 +23,7 @@ pub(crate) struct Inbox {
     /// From other members.
     pub(crate) incoming: Vec<InboundRequest>,
     /// Answers to followers' acquires, which the driver passes to their sessions.
-    pub(crate) follower_answers: Vec<(Via, Registration, Answer)>,
+    pub(crate) follower_answers: Vec<(RemoteAcquire, Registration, Answer)>,
     pub(crate) changes: Vec<Changing>,
     pub(crate) stage: Stage,
 }
@@ -56,7 +56,7 @@ pub(crate) struct Changing {
     pub(crate) due: Mono,
     /// Another member forwarded the change. It is never forwarded again.
     pub(crate) is_forwarded: bool,
-    pub(crate) reply: ReplyFn<Changed>,
+    pub(crate) reply: ReplyFn<ChangeResult>,
 }
 
 /// A request from another member, in the inbox.
@@ -68,7 +68,7 @@ pub(crate) enum InboundRequest {
     /// Changes to the member's waiters.
     Sync(SyncRequest, ReplyFn<SyncResponse>),
     /// A membership change.
-    Members(MemberChange, Ttl, ReplyFn<Changed>),
+    Members(MemberChange, Ttl, ReplyFn<ChangeResult>),
 }
 
 impl InboundRequest {

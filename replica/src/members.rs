@@ -165,4 +165,4 @@ pub(crate) struct Standing {
 }
 
 /// The members after a change, or why it failed.
-pub(crate) type Changed = Result<Vec<MemberView>, Unchanged>;
+pub(crate) type ChangeResult = Result<Vec<MemberView>, Unchanged>;

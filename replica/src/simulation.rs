@@ -91,7 +91,7 @@ impl<E: Engine> Leader<E> {
 
     /// The waiters of `key`, in order.
     pub fn line(&self, key: &Key) -> Vec<InLine> {
-        self.shared.state().queue.line(key)
+        self.shared.state().queue.waiters(key)
     }
 
     /// The end of the grace, if this member leads and has anchored its lease clock.

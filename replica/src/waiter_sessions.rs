@@ -22,7 +22,7 @@ use lease::{Claim, Ttl};
 
 use crate::clock::Mono;
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
-use crate::queue::{PLACE_KEPT, Ticket, Via};
+use crate::queue::{PLACE_KEPT, RemoteAcquire, Ticket};
 use crate::response::{Answer, ReplyFn};
 
 /// How long a request is held while there is no update. The follower then sends the next one.
@@ -72,7 +72,7 @@ pub(crate) enum QueueCommand {
     /// A new acquire, whose answer goes to [`WaiterSessions::answered`].
     Acquire {
         id: u64,
-        via: Via,
+        via: RemoteAcquire,
         registration: Registration,
         claim: Claim,
         ticket: Option<Ticket>,
@@ -145,7 +145,7 @@ impl WaiterSessions {
     }
 
     /// Sends the answer to an acquire to the follower that it came through.
-    pub(crate) fn answered(&mut self, via: Via, registration: Registration, answer: Answer) {
+    pub(crate) fn answered(&mut self, via: RemoteAcquire, registration: Registration, answer: Answer) {
         let session =
             self.sessions.get_mut(&via.member).filter(|session| session.registration == registration);
         if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
@@ -155,7 +155,7 @@ impl WaiterSessions {
     }
 
     /// Sends the ticket of a queued acquire to the follower that it came through.
-    pub(crate) fn placed(&mut self, via: Via, ticket: Ticket) {
+    pub(crate) fn placed(&mut self, via: RemoteAcquire, ticket: Ticket) {
         let session = self.sessions.get_mut(&via.member);
         if let Some(session) = session.filter(|session| session.acquires.contains_key(&via.id)) {
             session.push_update(WaiterUpdate::Ticket(via.id, ticket));
@@ -221,7 +221,7 @@ impl Session {
             WaiterChange::Joins { id, claim, ticket } => {
                 let ours = new_id();
                 self.acquires.insert(id, ours);
-                let via = Via { member, id };
+                let via = RemoteAcquire { member, id };
                 Some(QueueCommand::Acquire { id: ours, via, registration: self.registration, claim, ticket })
             }
             // Keep the id: the acquire will still be answered.

@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
-use crate::queue::{Changed, Due, Queue, Ticket};
+use crate::queue::{AcquireChange, DueAnswer, Queue, Ticket};
 use crate::response::Answer;
 
 /// The most changes in one request.
@@ -55,20 +55,20 @@ impl WaiterSync {
     }
 
     /// Starts a new registration with the leader of `term`, which resends all waiters.
-    pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
+    pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<DueAnswer> {
         let registration = self.registration.wrapping_add(1);
         *self = WaiterSync { registration, term, ..WaiterSync::new(self.member, self.incarnation) };
-        queue.ask_all_again()
+        queue.resend_all()
     }
 
     /// Collects the queue's changes, and returns the next request if one is needed.
     pub(crate) fn next_request(&mut self, queue: &mut Queue) -> Option<SyncRequest> {
         for changed in queue.take_changed() {
             match changed {
-                Changed::GivenUp(id) if queue.claim(id).is_none() => self.withdraw_join(id, |_| true),
+                AcquireChange::GivenUp(id) if queue.claim(id).is_none() => self.withdraw_join(id, |_| true),
                 // The leader must still learn of a ticket from an earlier leader, in order to keep
                 // it.
-                Changed::Left(id) => self.withdraw_join(id, |place| place.is_none()),
+                AcquireChange::Left(id) => self.withdraw_join(id, |place| place.is_none()),
                 _ => {}
             }
             self.unacknowledged.extend(change(changed, queue));
@@ -101,7 +101,7 @@ impl WaiterSync {
         registration: u32,
         response: Option<SyncResponse>,
         queue: &mut Queue,
-    ) -> (Vec<(u64, Answer)>, Vec<Due>) {
+    ) -> (Vec<(u64, Answer)>, Vec<DueAnswer>) {
         if registration != self.registration {
             return Default::default();
         }
@@ -148,15 +148,15 @@ impl WaiterSync {
     }
 }
 
-fn change(changed: Changed, queue: &Queue) -> Option<WaiterChange> {
+fn change(changed: AcquireChange, queue: &Queue) -> Option<WaiterChange> {
     Some(match changed {
-        Changed::Asked(id) => {
-            let ticket: Option<Ticket> = queue.place(id);
+        AcquireChange::Added(id) => {
+            let ticket: Option<Ticket> = queue.ticket(id);
             // If the acquire is already gone, a later change reports that.
             WaiterChange::Joins { id, claim: queue.claim(id)?.clone(), ticket }
         }
-        Changed::GivenUp(id) => WaiterChange::GivenUp(id),
-        Changed::Left(id) => WaiterChange::Left(id),
+        AcquireChange::GivenUp(id) => WaiterChange::GivenUp(id),
+        AcquireChange::Left(id) => WaiterChange::Left(id),
     })
 }
 

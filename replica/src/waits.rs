@@ -47,7 +47,7 @@ struct Wait {
 }
 
 /// The waits to answer once the lock is released.
-pub(crate) type Due = Vec<ReplyFn<Waited>>;
+pub(crate) type DueWaits = Vec<ReplyFn<Waited>>;
 
 impl Waits {
     /// The number of waits.
@@ -106,8 +106,8 @@ impl Waits {
         freed: &[Key],
         revision: Revision,
         is_free: impl Fn(&Key) -> bool,
-    ) -> Due {
-        let mut due = Due::new();
+    ) -> DueWaits {
+        let mut due = DueWaits::new();
         for key in freed.iter().filter(|key| is_free(key)) {
             let ids = self.by_key.remove(key).unwrap_or_default();
             due.extend(ids.into_iter().filter_map(|id| self.waits.remove(&id)).map(|wait| wait.reply));
@@ -120,7 +120,7 @@ impl Waits {
     }
 
     /// Checks every wait again after a snapshot has replaced the state.
-    pub(crate) fn recheck(&mut self, revision: Revision, is_free: impl Fn(&Key) -> bool) -> Due {
+    pub(crate) fn recheck(&mut self, revision: Revision, is_free: impl Fn(&Key) -> bool) -> DueWaits {
         let mut keys: Vec<Key> = self.by_key.keys().cloned().collect();
         lease::planted!(WaitsNotRechecked => keys = Vec::new());
         self.batch_applied(&keys, revision, is_free)
@@ -132,7 +132,7 @@ impl Waits {
     }
 
     /// Removes all waits. The caller must answer them.
-    pub(crate) fn drain(&mut self) -> Due {
+    pub(crate) fn drain(&mut self) -> DueWaits {
         let waits = std::mem::take(self);
         waits.waits.into_values().map(|wait| wait.reply).collect()
     }
@@ -163,7 +163,7 @@ impl Waits {
 }
 
 /// Notifies the due waits that their lease is free.
-pub(crate) fn tell_free(due: Due, reading: Reading) {
+pub(crate) fn tell_free(due: DueWaits, reading: Reading) {
     for reply in due {
         reply(Waited::Free(reading));
     }
@@ -195,7 +195,7 @@ mod tests {
         );
     }
 
-    fn told(due: Due, told: &Told) -> Vec<u64> {
+    fn told(due: DueWaits, told: &Told) -> Vec<u64> {
         tell_free(due, Reading::default());
         std::mem::take(&mut *told.lock().unwrap_or_else(|e| e.into_inner()))
     }

@@ -24,7 +24,7 @@ use crate::batch::{Origin, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::Watching;
-use crate::queue::{comes_again, confirm};
+use crate::queue::{confirm, is_transient};
 use crate::request::{Named, Read, TransferPolicy};
 use crate::response::{Answer, ReplyFn, Unavailable, Whose, send_all};
 use crate::shared::State;
@@ -254,7 +254,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
     }
     let found = name_heir(state, command);
     match (state.table.refusal(lease_now, command), &pending.origin) {
-        (Some(refusal), Origin::Acquire(id)) if comes_again(&refusal) => return Check::Joins(*id),
+        (Some(refusal), Origin::Acquire(id)) if is_transient(&refusal) => return Check::Joins(*id),
         (Some(refusal), _) => return Check::Refused(refusal),
         (None, _) => {}
     }
@@ -274,7 +274,11 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
         // An acquire with a ticket from an earlier leader keeps its position instead of claiming.
         // An abandoned acquire is answered when it tries to join.
         Origin::Acquire(id) if is_open => {
-            if in_grace || queue.place(*id).is_some() || queue.is_moot(*id) || queue.bars(claim) {
+            if in_grace
+                || queue.ticket(*id).is_some()
+                || queue.is_abandoned(*id)
+                || queue.would_overtake(claim)
+            {
                 return Check::Joins(*id);
             }
             claim.ttl = until_confirmed(state, claim);
@@ -284,7 +288,9 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
         Origin::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
             claim.ttl = until_confirmed(state, claim);
         }
-        Origin::Client(_) | Origin::Follower(_) if is_open && queue.bars(claim) => return Check::Queued,
+        Origin::Client(_) | Origin::Follower(_) if is_open && queue.would_overtake(claim) => {
+            return Check::Queued;
+        }
         _ => {}
     }
     Check::Passes

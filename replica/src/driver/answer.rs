@@ -6,7 +6,7 @@ use super::{Driver, acquiring};
 use crate::batch::{Origin, Pending};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
-use crate::queue::{Due, comes_again};
+use crate::queue::{DueAnswer, is_transient};
 use crate::response::{Answer, Reading, Unavailable, send_all};
 
 impl<E: Engine> Driver<E> {
@@ -16,10 +16,10 @@ impl<E: Engine> Driver<E> {
             Origin::Follower(slot) => return slot.fill(answer),
             // Send the same claim to the next leader, which reveals the outcome of this one.
             Origin::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
-                self.shared.state().queue.ask_again(id)
+                self.shared.state().queue.resend(id)
             }
             Origin::Acquire(id) => match &answer {
-                Answer::Decided { outcome: Outcome::Refused(refusal), .. } if comes_again(refusal) => {
+                Answer::Decided { outcome: Outcome::Refused(refusal), .. } if is_transient(refusal) => {
                     return self.join(id);
                 }
                 Answer::Decided { outcome: Outcome::Granted(granted), at } => self.won(id, *granted, *at),
@@ -60,7 +60,7 @@ impl<E: Engine> Driver<E> {
     /// * If the caller has given up, it receives an unconfirmed grant, because it may still be
     ///   listening.
     /// * If the caller is gone, the grant is left to expire.
-    fn won(&mut self, id: u64, granted: Granted, at: Reading) -> Option<Due> {
+    fn won(&mut self, id: u64, granted: Granted, at: Reading) -> Option<DueAnswer> {
         let mut state = self.shared.state();
         let is_whole = state.queue.claim(id)?.ttl <= granted.ttl;
         if !is_whole && !state.queue.is_given_up(id) {
@@ -95,7 +95,7 @@ impl<E: Engine> Driver<E> {
         let at = state.reading();
         let due = match self.clock.as_ref().map(LeaseClock::term) {
             Some(term) => state.queue.join(id, term, at),
-            None => state.queue.ask_again(id),
+            None => state.queue.resend(id),
         };
         drop(state);
         self.tell_place(id);

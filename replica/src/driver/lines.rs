@@ -16,7 +16,7 @@ use crate::network::Asked;
 use crate::peer_messages::{
     PeerRequest, PeerResponse, SyncRequest, SyncResponse, WaiterChange, decode_response, encode_request,
 };
-use crate::queue::{Due, Queue};
+use crate::queue::{DueAnswer, Queue};
 use crate::response::{Answer, ReplyFn, Unavailable, send_all};
 use crate::shared::RETRY_AFTER;
 use crate::waiter_sessions::{LONG_POLL, QueueCommand, WaiterSessions};
@@ -65,7 +65,7 @@ impl Lines {
     }
 
     /// Registers all local waiters again after a change of leader or term.
-    pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<Due> {
+    pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<DueAnswer> {
         self.note_told(queue);
         self.syncs.clear();
         self.back.clear();
@@ -187,7 +187,7 @@ impl<E: Engine> Driver<E> {
                             shared.post(via, registration, answer);
                         }
                     };
-                    state.queue.ask(id, claim, Some(via), ticket, Box::new(reply));
+                    state.queue.add(id, claim, Some(via), ticket, Box::new(reply));
                     drop(state);
                     self.claim_acquires(vec![id], now);
                     // The next step checks the claim.
@@ -212,7 +212,7 @@ impl<E: Engine> Driver<E> {
     /// Sends the ticket of acquire `id` to the follower that it came through, if any.
     pub(super) fn tell_place(&mut self, id: u64) {
         let state = self.shared.state();
-        let placed = state.queue.via(id).zip(state.queue.place(id));
+        let placed = state.queue.via(id).zip(state.queue.ticket(id));
         drop(state);
         if let Some((via, ticket)) = placed {
             self.lines.sessions.placed(via, ticket);
@@ -237,7 +237,7 @@ impl<E: Engine> Driver<E> {
                 match answer {
                     // That member no longer leads. Announce the acquire to the next leader.
                     Answer::Unavailable(Unavailable::NoLeader | Unavailable::Stopping) => {
-                        due.extend(state.queue.ask_again(id));
+                        due.extend(state.queue.resend(id));
                         self.lines.not_before = now.after(PAUSE);
                     }
                     answer => due.extend(state.queue.take(id).map(|reply| (reply, answer))),

@@ -12,11 +12,11 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::inbox::Changing;
-use crate::members::{Changed, MemberChange, Unchanged};
+use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// A change in progress.
-type ChangingTo = Pin<Box<dyn Future<Output = Changed> + Send>>;
+type ChangingTo = Pin<Box<dyn Future<Output = ChangeResult> + Send>>;
 
 /// The pause before retrying a change that found no leader.
 const PAUSE: Ttl = Ttl::from_millis(50);
@@ -25,7 +25,7 @@ const PAUSE: Ttl = Ttl::from_millis(50);
 pub(super) struct Changes {
     pub(super) waiting: Vec<Changing>,
     under_way: Vec<(Changing, ChangingTo)>,
-    ended: Vec<(Changing, Changed)>,
+    ended: Vec<(Changing, ChangeResult)>,
     not_before: Mono,
 }
 
@@ -41,7 +41,7 @@ impl Changes {
         !self.ended.is_empty()
     }
 
-    fn take_overdue(&mut self, now: Mono) -> Vec<(Changing, Changed)> {
+    fn take_overdue(&mut self, now: Mono) -> Vec<(Changing, ChangeResult)> {
         let late = self.waiting.extract_if(.., |changing| changing.due <= now);
         let mut over: Vec<_> = late.map(|changing| (changing, Err(Unchanged::NoLeader))).collect();
         let under_way = self.under_way.extract_if(.., |(changing, _)| changing.due <= now);
@@ -54,7 +54,7 @@ impl Changes {
     }
 
     /// Removes all waiting and running changes, as if they had timed out.
-    pub(super) fn drain(&mut self) -> Vec<(Changing, Changed)> {
+    pub(super) fn drain(&mut self) -> Vec<(Changing, ChangeResult)> {
         self.take_overdue(Mono(u64::MAX))
     }
 

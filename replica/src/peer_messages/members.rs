@@ -16,7 +16,7 @@ use lease::{DecodeError, Ttl};
 
 use crate::codec::Reader;
 use crate::frame::{many, option, put_option, put_text, put_u32, put_u64, text};
-use crate::members::Changed;
+use crate::members::ChangeResult;
 use crate::members::{MemberChange, MemberView, Unchanged};
 
 /// Refusal messages and addresses are truncated to this many bytes.
@@ -67,7 +67,7 @@ pub(super) fn change(from: &mut Reader<'_>) -> Result<MemberChange, DecodeError>
     })
 }
 
-pub(super) fn put_result(result: &Changed, to: &mut Vec<u8>) {
+pub(super) fn put_result(result: &ChangeResult, to: &mut Vec<u8>) {
     match result {
         Ok(members) => {
             to.push(1);
@@ -83,7 +83,7 @@ pub(super) fn put_result(result: &Changed, to: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn result(from: &mut Reader<'_>) -> Result<Changed, DecodeError> {
+pub(super) fn result(from: &mut Reader<'_>) -> Result<ChangeResult, DecodeError> {
     Ok(match from.u8()? {
         1 => Ok(many(from, member)?),
         2 => Err(Unchanged::NoLeader),

@@ -47,10 +47,10 @@ impl Rig {
         applied.outcomes
     }
 
-    fn ask(&mut self, id: u64, claim: Claim) {
+    fn acquire(&mut self, id: u64, claim: Claim) {
         let told = Arc::clone(&self.told);
         let reply = Box::new(move |answer| told.lock().unwrap().push((id, answer)));
-        self.queue.ask(id, claim, None, None, reply);
+        self.queue.add(id, claim, None, None, reply);
     }
 
     fn give_up(&mut self, id: u64) {
@@ -59,7 +59,7 @@ impl Rig {
     }
 
     fn join(&mut self, id: u64, claim: Claim) {
-        self.ask(id, claim);
+        self.acquire(id, claim);
         let due = self.queue.join(id, 1, Reading::default());
         send_all(due);
     }
@@ -78,7 +78,7 @@ impl Rig {
 
     /// Applies all due grants, and returns their holders.
     fn turns(&mut self) -> Vec<String> {
-        let turns: Vec<GrantNext> = std::iter::from_fn(|| self.queue.turn(&self.table)).collect();
+        let turns: Vec<GrantNext> = std::iter::from_fn(|| self.queue.next_ready_grant(&self.table)).collect();
         let names = turns.iter().map(|turn| turn.to.holder.as_str().to_owned()).collect();
         for turn in turns {
             let key = turn.key.clone();
@@ -115,7 +115,7 @@ fn waiters_are_granted_in_order() {
     assert_eq!(rig.turns(), ["h2"]);
     assert_eq!(rig.told(), [(2, true)]);
     rig.release();
-    assert!(rig.turns().is_empty() && !rig.queue.has_lines());
+    assert!(rig.turns().is_empty() && !rig.queue.has_queues());
     assert_eq!(rig.queue.len(), 0);
 }
 
@@ -124,8 +124,8 @@ fn refused_grant_keeps_the_position() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     // For example, the `GrantNext` followed a release that failed.
-    let sent = rig.queue.succeed(&key("a")).unwrap();
-    assert!(rig.queue.succeed(&key("a")).is_none(), "a grant is in flight");
+    let sent = rig.queue.grant_next(&key("a")).unwrap();
+    assert!(rig.queue.grant_next(&key("a")).is_none(), "a grant is in flight");
     let Outcome::Refused(refusal) = rig.apply(vec![Command::GrantNext(sent)]).remove(0) else {
         panic!("granted")
     };
@@ -141,7 +141,9 @@ fn permanent_refusal_is_reported_to_the_waiter() {
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
     rig.release();
-    assert!(rig.queue.turn(&rig.table).is_some() && rig.queue.turn(&rig.table).is_none());
+    assert!(
+        rig.queue.next_ready_grant(&rig.table).is_some() && rig.queue.next_ready_grant(&rig.table).is_none()
+    );
     let (min, max) = (Ttl::from_millis(1_000), Ttl::from_millis(5_000));
     rig.settle(&key("a"), Some(Refusal::Ttl { ttl: Ttl::from_millis(10_000), min, max }));
     assert_eq!(rig.told(), [(1, false)]);
@@ -180,7 +182,7 @@ fn absent_waiter_is_skipped_until_it_returns_or_expires() {
     assert_eq!(rig.turns(), ["h1"], "h1 kept its position");
     rig.queue.leave(4, Mono(10));
     rig.queue.forget_absent(Mono(kept + 10));
-    assert!(!rig.queue.has_lines(), "forgotten");
+    assert!(!rig.queue.has_queues(), "forgotten");
 }
 
 #[test]
@@ -189,7 +191,7 @@ fn absent_waiter_loses_its_position_on_confirmation() {
     rig.join(1, claim("h1", 1, 1));
     rig.join(2, claim("h2", 1, 1));
     rig.release();
-    let turn = rig.queue.turn(&rig.table).unwrap();
+    let turn = rig.queue.next_ready_grant(&rig.table).unwrap();
     rig.queue.leave(1, Mono(0));
     rig.apply(vec![Command::GrantNext(turn)]);
     rig.settle(&key("a"), None);
@@ -203,12 +205,12 @@ fn absent_waiter_loses_its_position_on_confirmation() {
 #[test]
 fn only_live_waiters_block_a_claim() {
     let (mut rig, _) = Rig::held();
-    assert!(!rig.queue.bars(&claim("h2", 1, 1)));
+    assert!(!rig.queue.would_overtake(&claim("h2", 1, 1)));
     rig.join(1, claim("h1", 1, 1));
-    assert!(rig.queue.bars(&claim("h2", 1, 1)) && rig.queue.bars(&claim("h1", 2, 1)));
-    assert!(!rig.queue.bars(&claim("h1", 1, 2)), "it is its own turn");
+    assert!(rig.queue.would_overtake(&claim("h2", 1, 1)) && rig.queue.would_overtake(&claim("h1", 2, 1)));
+    assert!(!rig.queue.would_overtake(&claim("h1", 1, 2)), "it is its own turn");
     rig.queue.leave(1, Mono(0));
-    assert!(!rig.queue.bars(&claim("h2", 1, 1)));
+    assert!(!rig.queue.would_overtake(&claim("h2", 1, 1)));
 }
 
 #[test]
@@ -221,7 +223,7 @@ fn transfer_answers_the_waiter() {
     let to = Successor { holder, instance, ttl, confirm: confirm(ttl) };
     rig.apply(vec![Command::Transfer { token, to }]);
     assert_eq!(rig.told(), [(1, true)]);
-    assert!(!rig.queue.has_lines());
+    assert!(!rig.queue.has_queues());
 }
 
 // The claim may have been stamped long before the acquire was sent. Given a confirmed grant, the
@@ -254,7 +256,7 @@ fn cancelled_acquire_receives_the_grant_in_flight() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.release();
-    let turn = rig.queue.turn(&rig.table).unwrap();
+    let turn = rig.queue.next_ready_grant(&rig.table).unwrap();
     rig.give_up(1);
     assert!(rig.told().is_empty(), "a grant is in flight");
     rig.apply(vec![Command::GrantNext(turn)]);
@@ -269,11 +271,11 @@ fn failed_grant_is_not_retried_after_cancellation() {
         let (mut rig, _) = Rig::held();
         rig.join(1, claim("h1", 1, 1));
         rig.release();
-        rig.queue.turn(&rig.table).unwrap();
+        rig.queue.next_ready_grant(&rig.table).unwrap();
         rig.give_up(1);
         let due = rig.queue.settle(&key("a"), refusal, Reading::default());
         assert_eq!(due.map(|(_, answer)| answer), Some(answer));
-        assert!(rig.turns().is_empty() && !rig.queue.has_lines());
+        assert!(rig.turns().is_empty() && !rig.queue.has_queues());
     }
 }
 
@@ -281,23 +283,23 @@ fn failed_grant_is_not_retried_after_cancellation() {
 fn cancelled_acquire_waits_for_its_claim() {
     let (mut rig, _) = Rig::held();
     rig.queue.lead();
-    rig.ask(1, claim("h1", 1, 1));
+    rig.acquire(1, claim("h1", 1, 1));
     rig.give_up(1);
     assert!(rig.told().is_empty(), "it may be granted");
     let due = rig.queue.join(1, 1, Reading::default());
     assert_eq!(due.map(|(_, answer)| answer), Some(Answer::NotItsTurn { at: Reading::default() }));
-    assert!(!rig.queue.has_lines());
+    assert!(!rig.queue.has_queues());
 }
 
 #[test]
 fn cancelled_acquire_is_unknown_after_a_leader_change() {
     let mut rig = Rig::default();
-    rig.ask(1, claim("h1", 1, 1));
+    rig.acquire(1, claim("h1", 1, 1));
     rig.queue.placed(1, Ticket { term: 1, number: 1 });
     rig.give_up(1);
-    assert_eq!(rig.queue.take_changed(), [Changed::Asked(1), Changed::GivenUp(1)]);
+    assert_eq!(rig.queue.take_changed(), [AcquireChange::Added(1), AcquireChange::GivenUp(1)]);
     assert!(rig.told().is_empty(), "only the leader can answer");
-    let unknown = rig.queue.ask_all_again();
+    let unknown = rig.queue.resend_all();
     assert_eq!(unknown.into_iter().map(|(_, answer)| answer).collect::<Vec<_>>(), [Answer::Unknown]);
     assert!(rig.queue.take_changed().is_empty() && rig.queue.len() == 0);
 }
@@ -310,23 +312,23 @@ fn drain_reports_whether_an_acquire_may_take_effect() {
         rig.answers()
     };
     let mut rig = Rig::default();
-    rig.ask(1, claim("h1", 1, 1));
+    rig.acquire(1, claim("h1", 1, 1));
     rig.queue.begin(1);
-    rig.ask(2, claim("h2", 2, 1));
-    rig.ask(6, claim("h6", 6, 1));
+    rig.acquire(2, claim("h2", 2, 1));
+    rig.acquire(6, claim("h6", 6, 1));
     rig.queue.begin(6);
     rig.queue.placed(6, Ticket { term: 1, number: 1 });
     let told = [(1, Answer::Unknown), (2, Answer::NotBegun(behind)), (6, Answer::Unavailable(behind))];
     assert_eq!(drained(&mut rig), told, "on a follower, only a queued acquire has no claim in flight");
     rig.queue.lead();
-    rig.ask(3, claim("h3", 3, 1));
-    rig.ask(4, claim("h4", 4, 1));
+    rig.acquire(3, claim("h3", 3, 1));
+    rig.acquire(4, claim("h4", 4, 1));
     assert_eq!(rig.queue.begin(3), Some(&claim("h3", 3, 1)));
     rig.give_up(3);
     let told = [(3, Answer::Unknown), (4, Answer::NotBegun(behind))];
     assert_eq!(drained(&mut rig), told, "on the leader");
     // A claim made as leader may still take effect after the loss of leadership.
-    rig.ask(5, claim("h5", 5, 1));
+    rig.acquire(5, claim("h5", 5, 1));
     rig.queue.begin(5);
     rig.queue.follow();
     assert_eq!(drained(&mut rig), [(5, Answer::Unknown)]);
@@ -337,20 +339,20 @@ fn kept_position_is_found_before_rejoining() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 1));
     rig.queue.leave(1, Mono(0));
-    rig.ask(2, claim("h1", 1, 1));
-    rig.ask(3, claim("h1", 2, 1));
-    assert!(rig.queue.has_place(2) && rig.queue.place(2).is_none());
-    assert!(!rig.queue.has_place(3), "another instance's");
+    rig.acquire(2, claim("h1", 1, 1));
+    rig.acquire(3, claim("h1", 2, 1));
+    assert!(rig.queue.has_ticket(2) && rig.queue.ticket(2).is_none());
+    assert!(!rig.queue.has_ticket(3), "another instance's");
 }
 
 #[test]
 fn late_acquire_does_not_displace_a_newer_one() {
     let (mut rig, _) = Rig::held();
     rig.join(1, claim("h1", 1, 2));
-    let place = rig.queue.place(1);
+    let place = rig.queue.ticket(1);
     let told = Arc::clone(&rig.told);
     let reply = Box::new(move |answer| told.lock().unwrap().push((2, answer)));
-    rig.queue.ask(2, claim("h1", 1, 1), None, place, reply);
+    rig.queue.add(2, claim("h1", 1, 1), None, place, reply);
     let due = rig.queue.join(2, 1, Reading::default());
     send_all(due);
     let told = rig.answers();
@@ -366,21 +368,21 @@ fn deposed_leader_keeps_local_acquires_and_tickets() {
     let (mut rig, _) = Rig::held();
     rig.queue.lead();
     rig.join(1, claim("h1", 1, 1));
-    let place = rig.queue.place(1).unwrap();
-    rig.queue.ask(2, claim("h2", 1, 1), None, None, Box::new(|_| {}));
-    let via = Via { member: 2, id: 9 };
-    rig.queue.ask(3, claim("h3", 1, 1), Some(via), None, Box::new(|_| {}));
+    let place = rig.queue.ticket(1).unwrap();
+    rig.queue.add(2, claim("h2", 1, 1), None, None, Box::new(|_| {}));
+    let via = RemoteAcquire { member: 2, id: 9 };
+    rig.queue.add(3, claim("h3", 1, 1), Some(via), None, Box::new(|_| {}));
     rig.queue.follow();
-    assert!(!rig.queue.has_lines() && !rig.queue.has_ready(), "a follower keeps no queues");
+    assert!(!rig.queue.has_queues() && !rig.queue.has_ready(), "a follower keeps no queues");
     assert_eq!(
         rig.queue.take_changed(),
-        [Changed::Asked(1), Changed::Asked(2)],
+        [AcquireChange::Added(1), AcquireChange::Added(2)],
         "only local acquires remain"
     );
-    assert_eq!(rig.queue.place(1), Some(place));
+    assert_eq!(rig.queue.ticket(1), Some(place));
     rig.give_up(2);
     rig.queue.leave(1, Mono(0));
-    assert_eq!(rig.queue.take_changed(), [Changed::GivenUp(2), Changed::Left(1)]);
+    assert_eq!(rig.queue.take_changed(), [AcquireChange::GivenUp(2), AcquireChange::Left(1)]);
 }
 
 #[test]
@@ -390,24 +392,24 @@ fn ticket_of_an_earlier_term_goes_first() {
     let earlier = Some(Ticket { term: 0, number: 7 });
     let told = Arc::clone(&rig.told);
     let reply = move |answer| told.lock().unwrap().push((2, answer));
-    rig.queue.ask(2, claim("h2", 1, 1), None, earlier, Box::new(reply));
+    rig.queue.add(2, claim("h2", 1, 1), None, earlier, Box::new(reply));
     assert!(rig.queue.join(2, 1, Reading::default()).is_none());
-    assert_eq!(rig.queue.place(2), earlier);
-    let line: Vec<_> = rig.queue.line(&key("a")).into_iter().map(|waiter| waiter.ticket).collect();
-    assert_eq!(line, [(0, 7), (1, 1)]);
+    assert_eq!(rig.queue.ticket(2), earlier);
+    let queue: Vec<_> = rig.queue.waiters(&key("a")).into_iter().map(|waiter| waiter.ticket).collect();
+    assert_eq!(queue, [(0, 7), (1, 1)]);
 }
 
 #[test]
 fn waiters_of_a_silent_member_are_skipped() {
     let (mut rig, _) = Rig::held();
-    let via = Via { member: 2, id: 9 };
-    rig.queue.ask(1, claim("h1", 1, 1), Some(via), None, Box::new(|_| {}));
+    let via = RemoteAcquire { member: 2, id: 9 };
+    rig.queue.add(1, claim("h1", 1, 1), Some(via), None, Box::new(|_| {}));
     rig.queue.join(1, 1, Reading::default());
     rig.join(2, claim("h2", 1, 1));
     rig.queue.set_silent(2, true);
-    assert!(rig.queue.bars(&claim("h3", 1, 1)));
-    assert_eq!(rig.queue.succeed(&key("a")).unwrap().to.holder.as_str(), "h2");
+    assert!(rig.queue.would_overtake(&claim("h3", 1, 1)));
+    assert_eq!(rig.queue.grant_next(&key("a")).unwrap().to.holder.as_str(), "h2");
     rig.queue.settle(&key("a"), None, Reading::default());
     rig.queue.set_silent(2, false);
-    assert_eq!(rig.queue.succeed(&key("a")).unwrap().to.holder.as_str(), "h1");
+    assert_eq!(rig.queue.grant_next(&key("a")).unwrap().to.holder.as_str(), "h1");
 }

@@ -9,8 +9,8 @@ use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 use super::{Shared, State};
 use crate::events::{Unwatchable, Wake, Watched};
 use crate::inbox::{Changing, Stage, Watching};
-use crate::members::{Changed, MemberChange, Unchanged};
-use crate::queue::Via;
+use crate::members::{ChangeResult, MemberChange, Unchanged};
+use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, Waited, send_all};
 use crate::waiter_sessions::Registration;
@@ -129,7 +129,7 @@ impl Shared {
             reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER }));
             return WaitId(id);
         }
-        state.queue.ask(id, claim, None, None, reply);
+        state.queue.add(id, claim, None, None, reply);
         drop(state);
         inbox.acquires.push(id);
         drop(inbox);
@@ -153,7 +153,7 @@ impl Shared {
     }
 
     /// Stores the answer to a follower's acquire until the driver sends it.
-    pub(crate) fn post(&self, via: Via, registration: Registration, answer: Answer) {
+    pub(crate) fn post(&self, via: RemoteAcquire, registration: Registration, answer: Answer) {
         self.inbox().follower_answers.push((via, registration, answer));
         self.poke();
     }
@@ -197,7 +197,7 @@ impl Shared {
         self.poke();
     }
 
-    pub(crate) fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<Changed>) {
+    pub(crate) fn change_members(&self, change: MemberChange, deadline: Ttl, reply: ReplyFn<ChangeResult>) {
         let due = self.clock.now().after(deadline);
         let mut inbox = self.inbox();
         if inbox.stage != Stage::Running {

@@ -28,8 +28,8 @@ pub(crate) struct State {
 
 /// The notifications of an applied batch, to be sent once the lock is released.
 pub(crate) struct Told {
-    free: waits::Due,
-    granted: Vec<queue::Due>,
+    free: waits::DueWaits,
+    granted: Vec<queue::DueAnswer>,
     watches: Vec<Wake>,
 }
 

@@ -96,7 +96,7 @@ fn long_poll_ends_with_an_update_or_a_timeout() {
     rig.take(request(1, 1, 1, Vec::new()), at(110));
     let answer = Answer::Queued { at: Reading::default() };
     rig.sessions.answered(
-        Via { member: 2, id: 5 },
+        RemoteAcquire { member: 2, id: 5 },
         Registration { incarnation: 1, number: 1 },
         answer.clone(),
     );

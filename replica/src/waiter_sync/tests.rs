@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::clock::Mono;
-use crate::queue::Via;
+use crate::queue::RemoteAcquire;
 use crate::response::send_all;
 use crate::response::{Reading, Unavailable};
 use crate::waiter_sessions::{QueueCommand, Registration, WaiterSessions};
@@ -33,7 +33,7 @@ type Replies = Arc<Mutex<Vec<(u32, SyncResponse)>>>;
 #[derive(Default)]
 struct Leader {
     sessions: WaiterSessions,
-    acquires: BTreeMap<u64, (Via, Registration, Option<Ticket>)>,
+    acquires: BTreeMap<u64, (RemoteAcquire, Registration, Option<Ticket>)>,
     next: u64,
 }
 
@@ -74,7 +74,7 @@ impl Rig {
         self.asked += 1;
         let id = self.asked;
         let answered = Arc::clone(&self.answered);
-        self.queue.ask(id, claim(id), None, None, Box::new(move |_| answered.lock().unwrap().push(id)));
+        self.queue.add(id, claim(id), None, None, Box::new(move |_| answered.lock().unwrap().push(id)));
     }
 
     fn send(&mut self) {
@@ -224,7 +224,7 @@ fn waiter_receives_its_ticket_and_answer() {
     let (via, ..) = *rig.leader.acquires.values().next().unwrap();
     rig.leader.sessions.placed(via, Ticket { term: TERM, number: 5 });
     rig.settle();
-    assert_eq!(rig.queue.place(1), Some(Ticket { term: TERM, number: 5 }));
+    assert_eq!(rig.queue.ticket(1), Some(Ticket { term: TERM, number: 5 }));
     rig.answer(0);
     rig.settle();
     assert_eq!(*rig.answered.lock().unwrap(), [1]);

@@ -12,22 +12,22 @@
 
 use lease::{Granted, Outcome};
 
-use super::line::{Presence, Waiter};
-use super::{Acquire, Changed, Due, PLACE_KEPT, Queue};
+use super::lease_queue::{Presence, Waiter};
+use super::{Acquire, AcquireChange, DueAnswer, PLACE_KEPT, Queue};
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, Unavailable};
 
 impl Queue {
     /// Cancels acquire `id` and frees its position. It is answered now, or once its outcome is
     /// known: see [`Queue::end_given_up`].
-    pub(crate) fn give_up(&mut self, id: u64, at: Reading) -> Option<Due> {
-        self.note(Changed::GivenUp(id));
-        let ask = self.asks.get_mut(&id)?;
-        ask.given_up = true;
-        let line = self.lines.get_mut(&ask.claim.key);
-        let waiter = line.zip(ask.place).and_then(|(line, place)| {
-            let waiter = line.waiters.get_mut(&place).filter(|waiter| waiter.ask() == Some(id))?;
-            Some((line.succeeding.as_ref() == Some(&waiter.who), waiter))
+    pub(crate) fn give_up(&mut self, id: u64, at: Reading) -> Option<DueAnswer> {
+        self.note(AcquireChange::GivenUp(id));
+        let acquire = self.acquires.get_mut(&id)?;
+        acquire.given_up = true;
+        let queue = self.queues.get_mut(&acquire.claim.key);
+        let waiter = queue.zip(acquire.place).and_then(|(queue, place)| {
+            let waiter = queue.waiters.get_mut(&place).filter(|waiter| waiter.acquire_id() == Some(id))?;
+            Some((queue.grant_in_flight.as_ref() == Some(&waiter.identity), waiter))
         });
         match waiter {
             Some((false, _)) => self.take(id).map(|reply| (reply, Answer::NotItsTurn { at })),
@@ -44,44 +44,47 @@ impl Queue {
 
     /// Whether a claim for acquire `id` is pointless: its caller is gone, or cancelled before it
     /// had begun.
-    pub(crate) fn is_moot(&self, id: u64) -> bool {
-        self.asks.get(&id).is_none_or(|ask| ask.given_up && !ask.is_begun)
+    pub(crate) fn is_abandoned(&self, id: u64) -> bool {
+        self.acquires.get(&id).is_none_or(|acquire| acquire.given_up && !acquire.is_begun)
     }
 
     /// Records the grant of the first claim of acquire `id`, before the second claim is made.
     pub(crate) fn note_won(&mut self, id: u64, granted: Granted) {
-        if let Some(ask) = self.asks.get_mut(&id) {
-            ask.won = Some(granted);
+        if let Some(acquire) = self.acquires.get_mut(&id) {
+            acquire.won = Some(granted);
         }
     }
 
     /// Answers acquire `id` with the outcome of its claim. If the first claim was granted and the
     /// second has no outcome, the answer is the first grant, unconfirmed.
-    pub(crate) fn answer(&mut self, id: u64, answer: Answer, at: Reading) -> Option<Due> {
-        let ask = self.remove(id)?;
+    pub(crate) fn answer(&mut self, id: u64, answer: Answer, at: Reading) -> Option<DueAnswer> {
+        let acquire = self.remove(id)?;
         let is_open = matches!(answer, Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown);
-        let answer = match ask.won.filter(|_| is_open) {
+        let answer = match acquire.won.filter(|_| is_open) {
             Some(granted) => {
                 let outcome = Outcome::Granted(Granted { confirmed: false, ..granted });
                 Answer::Decided { outcome, at }
             }
             None => answer,
         };
-        Some((ask.reply, answer))
+        Some((acquire.reply, answer))
     }
 
     /// Whether the caller of acquire `id` has given up.
     pub(crate) fn is_given_up(&self, id: u64) -> bool {
-        self.asks.get(&id).is_some_and(|ask| ask.given_up)
+        self.acquires.get(&id).is_some_and(|acquire| acquire.given_up)
     }
 
     /// Answers the cancelled acquires for which `answer` returns one. Its arguments are the id, and
     /// whether the acquire may take effect.
-    pub(crate) fn end_given_up(&mut self, mut answer: impl FnMut(u64, bool) -> Option<Answer>) -> Vec<Due> {
+    pub(crate) fn end_given_up(
+        &mut self,
+        mut answer: impl FnMut(u64, bool) -> Option<Answer>,
+    ) -> Vec<DueAnswer> {
         let mut due = Vec::new();
         for id in std::mem::take(&mut self.given_up) {
-            let Some(ask) = self.asks.get(&id) else { continue };
-            match answer(id, ask.is_known()) {
+            let Some(acquire) = self.acquires.get(&id) else { continue };
+            match answer(id, acquire.is_known()) {
                 Some(answer) => due.extend(self.take(id).map(|reply| (reply, answer))),
                 None => self.given_up.push(id),
             }
@@ -94,11 +97,11 @@ impl Queue {
         if self.is_given_up(id) {
             return drop(self.remove(id));
         }
-        let Some(Acquire { claim, place, .. }) = self.asks.remove(&id) else { return };
-        self.note(Changed::Left(id));
+        let Some(Acquire { claim, place, .. }) = self.acquires.remove(&id) else { return };
+        self.note(AcquireChange::Left(id));
         let Some(ticket) = place else { return };
-        let line = self.lines.get_mut(&claim.key);
-        if let Some(waiter) = line.and_then(|line| line.waiters.get_mut(&ticket)) {
+        let queue = self.queues.get_mut(&claim.key);
+        if let Some(waiter) = queue.and_then(|queue| queue.waiters.get_mut(&ticket)) {
             let until = now.after(PLACE_KEPT);
             waiter.presence = Presence::Absent { until };
             self.absent.push_back((until, claim.key, ticket));
@@ -108,14 +111,14 @@ impl Queue {
     /// Drops the absent waiters that have expired.
     pub(crate) fn forget_absent(&mut self, now: Mono) {
         while let Some((_, key, ticket)) = self.absent.pop_front_if(|(at, ..)| *at <= now) {
-            let Some(line) = self.lines.get_mut(&key) else { continue };
+            let Some(queue) = self.queues.get_mut(&key) else { continue };
             // The waiter may have returned and left again, with a later expiry.
             let is_over =
                 |waiter: &Waiter| matches!(waiter.presence, Presence::Absent { until } if until <= now);
-            if line.waiters.get(&ticket).is_some_and(is_over) {
-                line.remove(ticket);
+            if queue.waiters.get(&ticket).is_some_and(is_over) {
+                queue.remove(ticket);
             }
-            self.tidy(&key);
+            self.remove_if_empty(&key);
         }
     }
 
@@ -125,16 +128,16 @@ impl Queue {
     }
 
     /// Removes all acquires and answers them with `why`, or as unknown if a claim may be in flight.
-    pub(crate) fn drain(&mut self, why: Unavailable) -> Vec<Due> {
-        let ids: Vec<u64> = self.asks.keys().copied().collect();
-        ids.iter().for_each(|id| self.note(Changed::GivenUp(*id)));
-        let asks = ids.into_iter().filter_map(|id| self.remove(id));
-        let due = |ask: Acquire| match ask {
-            Acquire { is_begun: false, .. } => (ask.reply, Answer::NotBegun(why)),
+    pub(crate) fn drain(&mut self, why: Unavailable) -> Vec<DueAnswer> {
+        let ids: Vec<u64> = self.acquires.keys().copied().collect();
+        ids.iter().for_each(|id| self.note(AcquireChange::GivenUp(*id)));
+        let acquires = ids.into_iter().filter_map(|id| self.remove(id));
+        let due = |acquire: Acquire| match acquire {
+            Acquire { is_begun: false, .. } => (acquire.reply, Answer::NotBegun(why)),
             // Its claim may be in flight or applied.
-            Acquire { given_up: true, .. } | Acquire { place: None, .. } => (ask.reply, Answer::Unknown),
-            _ => (ask.reply, Answer::Unavailable(why)),
+            Acquire { given_up: true, .. } | Acquire { place: None, .. } => (acquire.reply, Answer::Unknown),
+            _ => (acquire.reply, Answer::Unavailable(why)),
         };
-        asks.map(due).collect()
+        acquires.map(due).collect()
     }
 }

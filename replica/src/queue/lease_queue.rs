@@ -13,18 +13,18 @@ pub(crate) struct Ticket {
     pub(crate) number: u64,
 }
 
-pub(super) type Who = (Holder, Instance);
+pub(super) type WaiterId = (Holder, Instance);
 
 #[derive(Default)]
-pub(super) struct Line {
+pub(super) struct LeaseQueue {
     pub(super) waiters: BTreeMap<Ticket, Waiter>,
-    pub(super) places: BTreeMap<Who, Ticket>,
+    pub(super) tickets: BTreeMap<WaiterId, Ticket>,
     /// The waiter that has a `GrantNext` in flight.
-    pub(super) succeeding: Option<Who>,
+    pub(super) grant_in_flight: Option<WaiterId>,
 }
 
 pub(super) struct Waiter {
-    pub(super) who: Who,
+    pub(super) identity: WaiterId,
     pub(super) seq: Seq,
     pub(super) ttl: Ttl,
     pub(super) presence: Presence,
@@ -33,7 +33,7 @@ pub(super) struct Waiter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
     /// The waiter is connected, and has the acquire with this id.
-    Here(u64),
+    Connected(u64),
     /// The follower that it came through is silent.
     Silent(u64),
     /// It has cancelled while a `GrantNext` is in flight for it.
@@ -43,19 +43,19 @@ pub(super) enum Presence {
 }
 
 impl Waiter {
-    pub(super) fn ask(&self) -> Option<u64> {
+    pub(super) fn acquire_id(&self) -> Option<u64> {
         match self.presence {
-            Presence::Here(id) | Presence::Silent(id) | Presence::GivenUp(id) => Some(id),
+            Presence::Connected(id) | Presence::Silent(id) | Presence::GivenUp(id) => Some(id),
             Presence::Absent { .. } => None,
         }
     }
 
     pub(super) fn is_live(&self) -> bool {
-        matches!(self.presence, Presence::Here(_))
+        matches!(self.presence, Presence::Connected(_))
     }
 }
 
-impl Line {
+impl LeaseQueue {
     pub(super) fn live(&self) -> impl Iterator<Item = (&Ticket, &Waiter)> {
         self.waiters.iter().filter(|(_, waiter)| waiter.is_live())
     }
@@ -66,7 +66,7 @@ impl Line {
 
     pub(super) fn remove(&mut self, ticket: Ticket) {
         if let Some(waiter) = self.waiters.remove(&ticket) {
-            self.places.remove(&waiter.who);
+            self.tickets.remove(&waiter.identity);
         }
     }
 }
