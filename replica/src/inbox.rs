@@ -19,12 +19,12 @@ pub(crate) struct Inbox {
     pub(crate) reads: Vec<(Read, Mono)>,
     pub(crate) waits: Vec<u64>,
     pub(crate) acquires: Vec<u64>,
-    pub(crate) watches: Vec<Watching>,
+    pub(crate) watches: Vec<PendingWatch>,
     /// From other members.
     pub(crate) incoming: Vec<InboundRequest>,
     /// Answers to followers' acquires, which the driver passes to their sessions.
     pub(crate) follower_answers: Vec<(RemoteAcquire, Registration, Answer)>,
-    pub(crate) changes: Vec<Changing>,
+    pub(crate) changes: Vec<PendingChange>,
     pub(crate) stage: Stage,
 }
 
@@ -41,7 +41,7 @@ pub(crate) enum Stage {
 }
 
 /// A watch that waits for its barrier.
-pub(crate) struct Watching {
+pub(crate) struct PendingWatch {
     pub(crate) id: u64,
     pub(crate) watched: Watched,
     pub(crate) after: Option<Revision>,
@@ -51,7 +51,7 @@ pub(crate) struct Watching {
 }
 
 /// A membership change that has not been answered yet.
-pub(crate) struct Changing {
+pub(crate) struct PendingChange {
     pub(crate) change: MemberChange,
     pub(crate) due: Mono,
     /// Another member forwarded the change. It is never forwarded again.

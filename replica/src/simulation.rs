@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 
 use lease::{Applied, Batch, Claim, Command, Key, Table};
 
-use crate::driver::{Driver, Me, SnapshotTrigger};
+use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
 use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
@@ -40,8 +40,12 @@ impl<E: Engine> Leader<E> {
     pub fn new(clock: Arc<dyn Clock>, table: Table, engine: E, member: u64, incarnation: u64) -> Leader<E> {
         let window = Window { events: 0, bytes: 0, ..Window::default() };
         let shared = Arc::new(Shared::new(clock, table, window));
-        let driver =
-            Driver::new(Arc::clone(&shared), engine, Me { member, incarnation }, SnapshotTrigger::never());
+        let driver = Driver::new(
+            Arc::clone(&shared),
+            engine,
+            MemberIdentity { member, incarnation },
+            SnapshotTrigger::never(),
+        );
         Leader { shared, driver }
     }
 

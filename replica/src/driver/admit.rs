@@ -19,11 +19,11 @@ use lease::{
 };
 
 use super::role::Role;
-use super::{Driver, TRY_AGAIN};
+use super::{Driver, RETRY_DELAY};
 use crate::batch::{Origin, Pending};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
-use crate::inbox::Watching;
+use crate::inbox::PendingWatch;
 use crate::queue::{confirm, is_transient};
 use crate::request::{Named, Read, TransferPolicy};
 use crate::response::{Answer, ReplyFn, Unavailable, Whose, send_all};
@@ -40,15 +40,15 @@ pub(super) struct Barrier {
     /// The output of `passed`, once it has resolved.
     pub(super) done: Option<Option<u64>>,
     /// The requests that arrived before the barrier started.
-    pub(super) behind: Vec<Behind>,
+    pub(super) waiters: Vec<BarrierWaiter>,
 }
 
 /// A request that waits for a barrier.
-pub(super) enum Behind {
+pub(super) enum BarrierWaiter {
     Read(Read, Mono),
     Refusal(Pending),
     Wait(u64),
-    Watch(Watching),
+    Watch(PendingWatch),
     /// A follower's ReadIndex request.
     Index(ReplyFn<Option<u64>>, Mono),
 }
@@ -78,14 +78,14 @@ impl<E: Engine> Driver<E> {
                 Check::Passes => {
                     note_begun(&mut state, &pending);
                     let full = self.batcher.push(pending, now);
-                    answers.extend(full.map(|pending| self.turned_away(pending)));
+                    answers.extend(full.map(|pending| self.overloaded(pending)));
                 }
                 Check::NotYours { whose, held } => {
                     answers.push((pending.origin, Answer::NotYours { whose, held, at }));
                 }
                 Check::Joins(id) => joining.push(id),
                 Check::Refused(_) | Check::Queued | Check::NotWaiting => {
-                    self.behind_barrier.push(Behind::Refusal(pending));
+                    self.awaiting_barrier.push(BarrierWaiter::Refusal(pending));
                 }
             }
         }
@@ -97,13 +97,13 @@ impl<E: Engine> Driver<E> {
     /// Passes a command to the batcher, or rejects it as overloaded.
     pub(super) fn enqueue(&mut self, pending: Pending, now: Mono) {
         if let Some(pending) = self.batcher.push(pending, now) {
-            let (origin, answer) = self.turned_away(pending);
+            let (origin, answer) = self.overloaded(pending);
             self.answer(origin, answer);
         }
     }
 
     /// The rejection of a command that admission control did not accept.
-    fn turned_away(&self, pending: Pending) -> (Origin, Answer) {
+    fn overloaded(&self, pending: Pending) -> (Origin, Answer) {
         let retry_after = self.batcher.retry_after();
         (pending.origin, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
@@ -115,31 +115,33 @@ impl<E: Engine> Driver<E> {
     }
 
     pub(super) fn start_barrier(&mut self, now: Mono) {
-        if now < self.barrier_not_before || self.barrier.is_some() || self.behind_barrier.is_empty() {
+        if now < self.barrier_not_before || self.barrier.is_some() || self.awaiting_barrier.is_empty() {
             return;
         }
         if self.behind_since.is_some() {
             return self.refuse_reads(Unavailable::Behind);
         }
         let (of, passed): (_, Pin<Box<dyn Future<Output = Option<u64>> + Send>>) = match self.role {
-            Role::Leads if self.clock.is_some() => {
+            Role::Leader if self.clock.is_some() => {
                 let passed = self.engine.read_barrier();
                 (None, Box::pin(async move { passed.await.then_some(0) }))
             }
-            Role::Follows(leader) if !self.shared.is_silent(leader) => (Some(leader), self.ask_index(leader)),
+            Role::Follower(leader) if !self.shared.is_silent(leader) => {
+                (Some(leader), self.ask_index(leader))
+            }
             _ => return,
         };
-        let behind = std::mem::take(&mut self.behind_barrier);
-        self.barrier = Some(Barrier { of, sealed: self.sealed, passed, done: None, behind });
+        let waiters = std::mem::take(&mut self.awaiting_barrier);
+        self.barrier = Some(Barrier { of, sealed: self.sealed, passed, done: None, waiters });
     }
 
     pub(super) fn settle_barrier(&mut self, now: Mono) {
         // Abandon the barrier if its leader was replaced or is silent: the response may never come.
-        let is_vain = |of: u64| self.role != Role::Follows(of) || self.shared.is_silent(of);
+        let is_abandoned = |of: u64| self.role != Role::Follower(of) || self.shared.is_silent(of);
         if let Some(barrier) =
-            self.barrier.take_if(|barrier| barrier.done.is_none() && barrier.of.is_some_and(is_vain))
+            self.barrier.take_if(|barrier| barrier.done.is_none() && barrier.of.is_some_and(is_abandoned))
         {
-            self.behind_barrier.extend(barrier.behind);
+            self.awaiting_barrier.extend(barrier.waiters);
         }
         // With a single voter, ReadIndex ignores entries that are appended but not yet synced. Wait
         // for them too, or a read could report a lease as free that a claim in flight is about to
@@ -150,32 +152,32 @@ impl<E: Engine> Driver<E> {
             let reached = |index| index <= applied && oldest.is_none_or(|oldest| oldest > barrier.sealed);
             barrier.done.is_some_and(|passed| passed.is_none_or(reached))
         };
-        let Some(Barrier { done: Some(passed), behind, .. }) = self.barrier.take_if(is_over) else {
+        let Some(Barrier { done: Some(passed), waiters, .. }) = self.barrier.take_if(is_over) else {
             return;
         };
         match passed {
-            Some(_) => behind.into_iter().for_each(|behind| self.pass(behind)),
+            Some(_) => waiters.into_iter().for_each(|waiter| self.pass(waiter)),
             // Leadership could not be confirmed. Retry with the next barrier.
             None => {
-                self.barrier_not_before = now.after(TRY_AGAIN);
-                self.behind_barrier.extend(behind);
+                self.barrier_not_before = now.after(RETRY_DELAY);
+                self.awaiting_barrier.extend(waiters);
             }
         }
     }
 
     /// Continues a request after its barrier has passed.
-    fn pass(&mut self, behind: Behind) {
-        match behind {
-            Behind::Read(read, due) => self.reads.push_back((read, due)),
-            Behind::Wait(id) => {
+    fn pass(&mut self, waiter: BarrierWaiter) {
+        match waiter {
+            BarrierWaiter::Read(read, due) => self.reads.push_back((read, due)),
+            BarrierWaiter::Wait(id) => {
                 let mut state = self.shared.state();
                 let reading = state.reading();
                 let State { table, waits, .. } = &mut *state;
-                let told = waits.admit(id, reading, |key| table.is_free(key));
+                let due = waits.admit(id, reading, |key| table.is_free(key));
                 drop(state);
-                send_all(told);
+                send_all(due);
             }
-            Behind::Watch(Watching { id, watched, after, wake, reply, .. }) => {
+            BarrierWaiter::Watch(PendingWatch { id, watched, after, wake, reply, .. }) => {
                 let mut state = self.shared.state();
                 if !state.events.take_asked(id) {
                     return;
@@ -186,8 +188,8 @@ impl<E: Engine> Driver<E> {
                 // There may be something to pull already.
                 wake();
             }
-            Behind::Refusal(pending) => self.decide_again(pending),
-            Behind::Index(reply, _) => reply(self.shared.state().applied.map(|id| id.index)),
+            BarrierWaiter::Refusal(pending) => self.decide_again(pending),
+            BarrierWaiter::Index(reply, _) => reply(self.shared.state().applied.map(|id| id.index)),
         }
     }
 
@@ -242,7 +244,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.named, token_of(command))
         && let Some(grant) = state.table.whose(token)
-        && let Some(whose) = misnamed(named, grant).or_else(|| for_another(state, named, token))
+        && let Some(whose) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
     {
         let grant = state.table.get(&named.key).and_then(|lease| lease.grant);
         return Check::NotYours { whose, held: grant.map(|grant| (grant.holder, grant.token)) };
@@ -252,7 +254,7 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) 
     {
         *ttl = state.table.grant(*token).map_or(TTL_DEFAULT, |(_, grant)| grant.ttl);
     }
-    let found = name_heir(state, command);
+    let found = resolve_successor(state, command);
     match (state.table.refusal(lease_now, command), &pending.origin) {
         (Some(refusal), Origin::Acquire(id)) if is_transient(&refusal) => return Check::Joins(*id),
         (Some(refusal), _) => return Check::Refused(refusal),
@@ -281,12 +283,12 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
             {
                 return Check::Joins(*id);
             }
-            claim.ttl = until_confirmed(state, claim);
+            claim.ttl = first_claim_ttl(state, claim);
         }
         // The holder's grant may expire before the claim is applied, which would then create a new
         // grant.
         Origin::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
-            claim.ttl = until_confirmed(state, claim);
+            claim.ttl = first_claim_ttl(state, claim);
         }
         Origin::Client(_) | Origin::Follower(_) if is_open && queue.would_overtake(claim) => {
             return Check::Queued;
@@ -311,15 +313,15 @@ fn note_begun(state: &mut State, pending: &Pending) {
 /// The ttl of an acquire's first claim of a free lease.
 ///
 /// The caller may be gone before the grant is applied, which would leave the lease orphaned for a
-/// whole ttl. The first claim is therefore short, and [`Driver::won`] claims the full ttl
-/// afterwards. It cannot be shorter than the namespace's minimum ttl.
-fn until_confirmed(state: &State, claim: &Claim) -> Ttl {
+/// whole ttl. The first claim is therefore short, and [`Driver::on_claim_granted`] claims the full
+/// ttl afterwards. It cannot be shorter than the namespace's minimum ttl.
+fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
     let least = state.table.settings().of(&claim.key.namespace).ttl_min;
     confirm(claim.ttl).max(least).min(claim.ttl)
 }
 
 /// How a grant differs from the lease and instance that the caller named, if it does.
-fn misnamed(named: &Named, grant: GrantOf<'_>) -> Option<Whose> {
+fn grant_mismatch(named: &Named, grant: GrantOf<'_>) -> Option<Whose> {
     match named.instance {
         _ if !grant.is_of(&named.key) => Some(Whose::AnotherLeases),
         Some(named) if named != grant.instance => Some(Whose::AnotherInstances),
@@ -331,14 +333,14 @@ impl<E: Engine> Driver<E> {
     /// Checks on a follower that the grant belongs to the only holder that the caller may act for,
     /// and removes that holder from the request. Until the cluster version supports credentials,
     /// the leader may be too old to decode the field.
-    pub(super) fn for_another_here(&self, pending: &mut Pending) -> Option<Answer> {
+    pub(super) fn check_holder_locally(&self, pending: &mut Pending) -> Option<Answer> {
         let state = self.shared.state();
         if state.table.settings().cluster_version >= CREDENTIALS_SINCE {
             return None;
         }
         let token = token_of(&pending.request.command);
         let named = pending.named.as_mut()?;
-        let whose = token.and_then(|token| for_another(&state, named, token));
+        let whose = token.and_then(|token| holder_mismatch(&state, named, token));
         named.holder = None;
         let grant = || state.table.get(&named.key)?.grant.map(|grant| (grant.holder, grant.token));
         whose.map(|whose| Answer::NotYours { whose, held: grant(), at: state.reading() })
@@ -347,7 +349,7 @@ impl<E: Engine> Driver<E> {
 
 /// Reports a mismatch if the caller may act for only one holder and the grant belongs to another.
 /// An ended grant has no holder.
-fn for_another(state: &State, named: &Named, token: Token) -> Option<Whose> {
+fn holder_mismatch(state: &State, named: &Named, token: Token) -> Option<Whose> {
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
     (grant.holder != *only).then_some(Whose::AnotherInstances)
@@ -355,7 +357,7 @@ fn for_another(state: &State, named: &Named, token: Token) -> Option<Whose> {
 
 /// Fills in a command's successor from the queue. Returns false if that holder is not waiting; the
 /// grant is then reserved for its first claim.
-fn name_heir(state: &State, command: &mut Command) -> bool {
+fn resolve_successor(state: &State, command: &mut Command) -> bool {
     let (token, heir) = match command {
         Command::Transfer { token, to } => (*token, to),
         Command::Revoke { token, heir: Some(heir), .. } => (*token, heir),

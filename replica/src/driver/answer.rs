@@ -2,7 +2,7 @@
 
 use lease::{Granted, Outcome, Refusal, Ttl};
 
-use super::{Driver, acquiring};
+use super::{Driver, claim_of_acquire};
 use crate::batch::{Origin, Pending};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
@@ -22,10 +22,12 @@ impl<E: Engine> Driver<E> {
                 Answer::Decided { outcome: Outcome::Refused(refusal), .. } if is_transient(refusal) => {
                     return self.join(id);
                 }
-                Answer::Decided { outcome: Outcome::Granted(granted), at } => self.won(id, *granted, *at),
+                Answer::Decided { outcome: Outcome::Granted(granted), at } => {
+                    self.on_claim_granted(id, *granted, *at)
+                }
                 // The namespace's minimum ttl was raised while the short first claim was in flight.
                 Answer::Decided { outcome: Outcome::Refused(Refusal::Ttl { ttl, .. }), .. }
-                    if self.is_cut(id, *ttl) =>
+                    if self.is_shortened(id, *ttl) =>
                 {
                     return self.claim_again(id);
                 }
@@ -60,7 +62,7 @@ impl<E: Engine> Driver<E> {
     /// * If the caller has given up, it receives an unconfirmed grant, because it may still be
     ///   listening.
     /// * If the caller is gone, the grant is left to expire.
-    fn won(&mut self, id: u64, granted: Granted, at: Reading) -> Option<DueAnswer> {
+    fn on_claim_granted(&mut self, id: u64, granted: Granted, at: Reading) -> Option<DueAnswer> {
         let mut state = self.shared.state();
         let is_whole = state.queue.claim(id)?.ttl <= granted.ttl;
         if !is_whole && !state.queue.is_given_up(id) {
@@ -74,7 +76,7 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Whether acquire `id` requested more than `ttl`.
-    fn is_cut(&self, id: u64, ttl: Ttl) -> bool {
+    fn is_shortened(&self, id: u64, ttl: Ttl) -> bool {
         self.shared.state().queue.claim(id).is_some_and(|wanted| ttl < wanted.ttl)
     }
 
@@ -82,7 +84,7 @@ impl<E: Engine> Driver<E> {
     fn claim_again(&mut self, id: u64) {
         let wanted = self.shared.state().queue.claim(id).cloned();
         let now = self.shared.clock.now();
-        self.unchecked.extend(wanted.map(|wanted| acquiring(id, wanted, now)));
+        self.unchecked.extend(wanted.map(|wanted| claim_of_acquire(id, wanted, now)));
     }
 
     pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = Pending>, answer: &Answer) {
@@ -98,18 +100,18 @@ impl<E: Engine> Driver<E> {
             None => state.queue.resend(id),
         };
         drop(state);
-        self.tell_place(id);
+        self.send_ticket(id);
         send_all(due);
     }
 
     /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter
     /// that is first by then.
-    pub(super) fn ask_again(&mut self, pending: Vec<Pending>) {
-        let (lines, others): (Vec<_>, Vec<_>) =
+    pub(super) fn retry(&mut self, pending: Vec<Pending>) {
+        let (grants, others): (Vec<_>, Vec<_>) =
             pending.into_iter().partition(|pending| matches!(pending.origin, Origin::Queue(_)));
         let retry =
             Answer::Decided { outcome: Outcome::Refused(Refusal::Retry), at: self.shared.state().reading() };
-        self.answer_all(lines, &retry);
+        self.answer_all(grants, &retry);
         self.batcher.put_back(others);
     }
 }

@@ -3,7 +3,7 @@
 use lease::Ttl;
 
 use super::role::Role;
-use super::{Behind, Driver};
+use super::{BarrierWaiter, Driver};
 use crate::batch::{Origin, Pending};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
@@ -24,10 +24,10 @@ const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
 /// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
 const HEARD_FOR: Ttl = Ttl::from_millis(500);
 /// The interval between an unfit leader's attempts to transfer leadership.
-const HAND_ON_EVERY: Ttl = Ttl::from_millis(1_000);
+const TRANSFER_INTERVAL: Ttl = Ttl::from_millis(1_000);
 /// The same interval for a draining leader. It is longer, because nothing commits during a
 /// transfer.
-const DRAIN_EVERY: Ttl = Ttl::from_millis(5_000);
+const DRAIN_TRANSFER_INTERVAL: Ttl = Ttl::from_millis(5_000);
 
 impl<E: Engine> Driver<E> {
     /// Handles changes of leadership. A leader anchors the lease clock once the first entry of its
@@ -42,7 +42,7 @@ impl<E: Engine> Driver<E> {
         if leadership != before {
             if leadership.leads {
                 // A quorum has just voted for it.
-                self.news_at = now;
+                self.quorum_contact_at = now;
             }
             let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
             tracing::info!(term = leadership.term, %leader, leads = leadership.leads, "leadership");
@@ -58,7 +58,7 @@ impl<E: Engine> Driver<E> {
             if leadership.leads && (!before.leads || leadership.term != before.term) {
                 self.begin_leading(now);
             } else if !leadership.leads {
-                let due = self.lines.register(leadership.term, &mut self.shared.state().queue);
+                let due = self.waiters.register(leadership.term, &mut self.shared.state().queue);
                 send_all(due);
             }
         }
@@ -73,7 +73,7 @@ impl<E: Engine> Driver<E> {
                 self.last_sealed = now;
             }
         }
-        self.look_for_news(now);
+        self.check_quorum_contact(now);
     }
 
     fn begin_leading(&mut self, now: Mono) {
@@ -88,25 +88,25 @@ impl<E: Engine> Driver<E> {
         if let Some(clock) = self.clock.take() {
             self.skipped_before = super::sum(self.skipped_before, clock.skipped());
         }
-        self.lines.close_sessions();
+        self.waiters.close_sessions();
         let due = self.shared.state().queue.follow();
         send_all(due);
         self.unchecked.extend(self.batcher.drain());
-        let behind = std::mem::take(&mut self.behind_barrier);
-        let under_way = self.barrier.iter_mut().map(|barrier| std::mem::take(&mut barrier.behind));
-        for behind in under_way.collect::<Vec<_>>().into_iter().flatten().chain(behind) {
-            match behind {
-                Behind::Refusal(pending) => self.unchecked.push(pending),
-                Behind::Index(reply, _) => reply(None),
-                behind => self.behind_barrier.push(behind),
+        let waiters = std::mem::take(&mut self.awaiting_barrier);
+        let under_way = self.barrier.iter_mut().map(|barrier| std::mem::take(&mut barrier.waiters));
+        for waiter in under_way.collect::<Vec<_>>().into_iter().flatten().chain(waiters) {
+            match waiter {
+                BarrierWaiter::Refusal(pending) => self.unchecked.push(pending),
+                BarrierWaiter::Index(reply, _) => reply(None),
+                waiter => self.awaiting_barrier.push(waiter),
             }
         }
         self.barrier = None;
-        self.give_back();
+        self.reject_forwarded();
     }
 
     /// Leaves only local clients' commands in `unchecked`, on a member that does not lead.
-    pub(super) fn give_back(&mut self) {
+    pub(super) fn reject_forwarded(&mut self) {
         let mut forwarded = Vec::new();
         for pending in std::mem::take(&mut self.unchecked) {
             match pending.origin {
@@ -119,10 +119,10 @@ impl<E: Engine> Driver<E> {
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
     }
 
-    fn look_for_news(&mut self, now: Mono) {
+    fn check_quorum_contact(&mut self, now: Mono) {
         if let Some(age) = self.engine.news_age() {
             let at = Mono(now.0.saturating_sub(age.as_nanos() as u64));
-            self.news_at = self.news_at.max(at);
+            self.quorum_contact_at = self.quorum_contact_at.max(at);
             self.shared.note_news(at);
         }
         if !self.is_behind(now) {
@@ -130,25 +130,25 @@ impl<E: Engine> Driver<E> {
         } else if self.behind_since.is_none() {
             self.behind_since = Some(now);
             tracing::warn!("no contact with a quorum: sending waiting clients to other members");
-            self.tell_behind();
+            self.reject_as_behind();
         }
     }
 
     /// Whether clients should wait at another member.
     fn is_behind(&self, now: Mono) -> bool {
-        self.shared.is_cut_off() || self.news_at.after(BEHIND_AFTER) <= now
+        self.shared.is_cut_off() || self.quorum_contact_at.after(BEHIND_AFTER) <= now
     }
 
     /// Whether this member hears the leader, but its own requests do not reach the leader.
     pub(super) fn is_unanswered(&self) -> bool {
         let is_heard = || self.shared.leader_heard_ago().is_some_and(|ago| ago < HEARD_FOR);
-        matches!(self.role, Role::Follows(leader) if self.shared.is_silent(leader)) && is_heard()
+        matches!(self.role, Role::Follower(leader) if self.shared.is_silent(leader)) && is_heard()
     }
 
     /// Whether commands can be neither proposed nor forwarded. An early rejection lets their
     /// callers try another member sooner.
     pub(super) fn is_stranded(&self, now: Mono) -> bool {
-        let can_forward = matches!(self.role, Role::Follows(leader) if !self.shared.is_silent(leader));
+        let can_forward = matches!(self.role, Role::Follower(leader) if !self.shared.is_silent(leader));
         self.behind_since.is_some_and(|since| since.after(REFUSE_AFTER) <= now) && !can_forward
     }
 
@@ -171,27 +171,27 @@ impl<E: Engine> Driver<E> {
         let leader = match self.role {
             // Use the probes, because slow disks delay log acknowledgements without affecting
             // leadership.
-            Role::Leads => {
+            Role::Leader => {
                 let is_followed = !self.shared.lacks_quorum() && !self.shared.is_cut_off();
                 return is_followed.then_some(self.me);
             }
-            Role::Follows(leader) => Some(leader),
-            Role::Nobody => None,
+            Role::Follower(leader) => Some(leader),
+            Role::Leaderless => None,
         };
-        leader.filter(|_| now < self.news_at.after(LEADER_FOR))
+        leader.filter(|_| now < self.quorum_contact_at.after(LEADER_FOR))
     }
 
     /// When a continued lack of quorum contact next changes the status.
     pub(super) fn behind_at(&self, now: Mono) -> Option<Mono> {
-        let times = [LEADER_FOR, BEHIND_AFTER].map(|after| self.news_at.after(after));
+        let times = [LEADER_FOR, BEHIND_AFTER].map(|after| self.quorum_contact_at.after(after));
         times.into_iter().find(|at| now < *at)
     }
 
     /// Ends all waits, acquires, watches and reads, because this member may never see further
     /// entries.
-    fn tell_behind(&mut self) {
+    fn reject_as_behind(&mut self) {
         let mut state = self.shared.state();
-        self.lines.note_told(&mut state.queue);
+        self.waiters.mark_announced(&mut state.queue);
         let (waits, acquires, watches) =
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
         drop(state);
@@ -203,20 +203,23 @@ impl<E: Engine> Driver<E> {
 
     /// Rejects the requests that wait for a barrier, except commands.
     pub(super) fn refuse_reads(&mut self, why: Unavailable) {
-        let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.behind));
-        let behind: Vec<Behind> = under_way.chain(std::mem::take(&mut self.behind_barrier)).collect();
-        for behind in behind {
-            match behind {
-                Behind::Read(read, _) => (read.reply)(Err(why)),
-                Behind::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(why))),
-                Behind::Index(reply, _) => reply(None),
-                Behind::Wait(id) => {
+        let under_way = self.barrier.iter_mut().flat_map(|barrier| std::mem::take(&mut barrier.waiters));
+        let waiters: Vec<BarrierWaiter> =
+            under_way.chain(std::mem::take(&mut self.awaiting_barrier)).collect();
+        for waiter in waiters {
+            match waiter {
+                BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
+                BarrierWaiter::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(why))),
+                BarrierWaiter::Index(reply, _) => reply(None),
+                BarrierWaiter::Wait(id) => {
                     let reply = self.shared.state().waits.take(id);
                     if let Some(reply) = reply {
                         reply(Waited::Unavailable(why));
                     }
                 }
-                Behind::Refusal(pending) => self.behind_barrier.push(Behind::Refusal(pending)),
+                BarrierWaiter::Refusal(pending) => {
+                    self.awaiting_barrier.push(BarrierWaiter::Refusal(pending))
+                }
             }
         }
     }
@@ -240,7 +243,7 @@ impl<E: Engine> Driver<E> {
             }
             let is_tried = self.engine.transfer_leadership().await;
             // A draining leader is healthy, so it can keep leading and retry later.
-            let every = if must || !is_tried { HAND_ON_EVERY } else { DRAIN_EVERY };
+            let every = if must || !is_tried { TRANSFER_INTERVAL } else { DRAIN_TRANSFER_INTERVAL };
             self.transfer_not_before = now.after(every);
         }
     }

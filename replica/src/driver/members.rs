@@ -11,21 +11,21 @@ use super::Driver;
 use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::inbox::Changing;
+use crate::inbox::PendingChange;
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// A change in progress.
-type ChangingTo = Pin<Box<dyn Future<Output = ChangeResult> + Send>>;
+type ChangeFuture = Pin<Box<dyn Future<Output = ChangeResult> + Send>>;
 
 /// The pause before retrying a change that found no leader.
 const PAUSE: Ttl = Ttl::from_millis(50);
 
 #[derive(Default)]
 pub(super) struct Changes {
-    pub(super) waiting: Vec<Changing>,
-    under_way: Vec<(Changing, ChangingTo)>,
-    ended: Vec<(Changing, ChangeResult)>,
+    pub(super) waiting: Vec<PendingChange>,
+    under_way: Vec<(PendingChange, ChangeFuture)>,
+    ended: Vec<(PendingChange, ChangeResult)>,
     not_before: Mono,
 }
 
@@ -41,7 +41,7 @@ impl Changes {
         !self.ended.is_empty()
     }
 
-    fn take_overdue(&mut self, now: Mono) -> Vec<(Changing, ChangeResult)> {
+    fn take_overdue(&mut self, now: Mono) -> Vec<(PendingChange, ChangeResult)> {
         let late = self.waiting.extract_if(.., |changing| changing.due <= now);
         let mut over: Vec<_> = late.map(|changing| (changing, Err(Unchanged::NoLeader))).collect();
         let under_way = self.under_way.extract_if(.., |(changing, _)| changing.due <= now);
@@ -54,7 +54,7 @@ impl Changes {
     }
 
     /// Removes all waiting and running changes, as if they had timed out.
-    pub(super) fn drain(&mut self) -> Vec<(Changing, ChangeResult)> {
+    pub(super) fn drain(&mut self) -> Vec<(PendingChange, ChangeResult)> {
         self.take_overdue(Mono(u64::MAX))
     }
 
@@ -84,14 +84,14 @@ impl<E: Engine> Driver<E> {
             return;
         }
         for changing in std::mem::take(&mut self.changes.waiting) {
-            let done: ChangingTo = match self.role {
-                Role::Leads => self.engine.change(changing.change.clone()),
+            let done: ChangeFuture = match self.role {
+                Role::Leader => self.engine.change(changing.change.clone()),
                 _ if changing.is_forwarded => {
                     (changing.reply)(Err(Unchanged::NoLeader));
                     continue;
                 }
-                Role::Follows(leader) => self.ask_change(leader, &changing, now),
-                Role::Nobody => {
+                Role::Follower(leader) => self.ask_change(leader, &changing, now),
+                Role::Leaderless => {
                     self.changes.waiting.push(changing);
                     continue;
                 }
@@ -108,7 +108,7 @@ impl<E: Engine> Driver<E> {
         again.into_iter().chain(self.changes.next_due()).min()
     }
 
-    fn ask_change(&self, leader: u64, changing: &Changing, now: Mono) -> ChangingTo {
+    fn ask_change(&self, leader: u64, changing: &PendingChange, now: Mono) -> ChangeFuture {
         let deadline = changing.due.since(now);
         let ask = PeerRequest::Members(changing.change.clone(), deadline);
         let asked = self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));

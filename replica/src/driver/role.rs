@@ -6,21 +6,21 @@ use crate::engine::Leadership;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     /// No leader is known.
-    Nobody,
+    Leaderless,
     /// This member leads.
-    Leads,
+    Leader,
     /// The member with this id leads.
-    Follows(u64),
+    Follower(u64),
 }
 
 impl Role {
     pub(super) fn of(leadership: Leadership, me: u64) -> Role {
         match leadership {
-            Leadership { leads: true, .. } => Role::Leads,
+            Leadership { leads: true, .. } => Role::Leader,
             // After a restart, a former leader is still named as leader until the next election,
             // but does not lead.
-            Leadership { leader: Some(leader), .. } if leader != me => Role::Follows(leader),
-            _ => Role::Nobody,
+            Leadership { leader: Some(leader), .. } if leader != me => Role::Follower(leader),
+            _ => Role::Leaderless,
         }
     }
 }

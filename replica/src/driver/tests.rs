@@ -22,12 +22,12 @@ use crate::peer_messages::{PeerRequest, decode_request};
 
 /// An engine that records requests and never responds.
 #[derive(Default)]
-struct Mute {
+struct SilentEngine {
     leadership: Leadership,
     asked: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
-impl Engine for Mute {
+impl Engine for SilentEngine {
     type Proposing = Never<Proposed>;
 
     fn leadership(&self) -> Leadership {
@@ -78,9 +78,9 @@ impl Engine for Mute {
 }
 
 /// A clock that the test sets.
-struct Set(Mutex<Mono>);
+struct ManualClock(Mutex<Mono>);
 
-impl Clock for Set {
+impl Clock for ManualClock {
     fn now(&self) -> Mono {
         *self.0.lock().unwrap()
     }
@@ -102,11 +102,11 @@ fn claim() -> Claim {
 /// the expiry of an absent waiter and the next timeout scan.
 #[test]
 fn expired_absent_waiter_does_not_spin_the_driver() {
-    let clock = Arc::new(Set(Mutex::new(Mono(0))));
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared =
         Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
-    let me = Me { member: 1, incarnation: 1 };
-    let mut driver = Driver::new(Arc::clone(&shared), Mute::default(), me, SnapshotTrigger::never());
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), SilentEngine::default(), me, SnapshotTrigger::never());
     let mut step_at = |at: Mono| {
         *clock.0.lock().unwrap() = at;
         step(&mut driver)
@@ -129,7 +129,7 @@ fn expired_absent_waiter_does_not_spin_the_driver() {
     assert_eq!(shared.state().queue.next_absent(), None);
 }
 
-fn step(driver: &mut Driver<Mute>) -> Mono {
+fn step(driver: &mut Driver<SilentEngine>) -> Mono {
     let mut step = std::pin::pin!(driver.step());
     match step.as_mut().poll(&mut Context::from_waker(std::task::Waker::noop())) {
         Poll::Ready(wake_at) => wake_at,
@@ -140,7 +140,7 @@ fn step(driver: &mut Driver<Mute>) -> Mono {
 /// Sends requests to one member and records the rejections.
 struct Flood {
     handle: Handle,
-    turned_away: Arc<Mutex<Vec<Ttl>>>,
+    overloaded: Arc<Mutex<Vec<Ttl>>>,
 }
 
 impl Flood {
@@ -166,10 +166,10 @@ impl Flood {
     }
 
     fn note(&self) -> impl Fn(Answer) + Send + use<> {
-        let turned_away = Arc::clone(&self.turned_away);
+        let overloaded = Arc::clone(&self.overloaded);
         move |answer| match answer {
             Answer::Unavailable(Unavailable::Overloaded { retry_after }) => {
-                turned_away.lock().unwrap().push(retry_after);
+                overloaded.lock().unwrap().push(retry_after);
             }
             answer => panic!("unexpected answer {answer:?}"),
         }
@@ -177,9 +177,9 @@ impl Flood {
 
     /// The number of rejections since the last call.
     fn count(&self) -> usize {
-        let turned_away = std::mem::take(&mut *self.turned_away.lock().unwrap());
-        assert!(turned_away.iter().all(|after| *after >= RETRY_AFTER_MIN), "each rejection has a retry hint");
-        turned_away.len()
+        let overloaded = std::mem::take(&mut *self.overloaded.lock().unwrap());
+        assert!(overloaded.iter().all(|after| *after >= RETRY_AFTER_MIN), "each rejection has a retry hint");
+        overloaded.len()
     }
 }
 
@@ -187,15 +187,15 @@ impl Flood {
 #[test]
 fn overload_rejects_reads_then_claims_but_not_extends() {
     const ROOM: usize = 100;
-    let clock = Arc::new(Set(Mutex::new(Mono(0))));
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
     let shared = Shared::new(clock, Table::new(0), Window::default()).with_room_for(ROOM);
     let shared = Arc::new(shared);
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
-    let engine = Mute { leadership, ..Mute::default() };
+    let engine = SilentEngine { leadership, ..SilentEngine::default() };
     let asked = Arc::clone(&engine.asked);
-    let me = Me { member: 1, incarnation: 1 };
+    let me = MemberIdentity { member: 1, incarnation: 1 };
     let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
-    let flood = Flood { handle: Handle { shared }, turned_away: Arc::default() };
+    let flood = Flood { handle: Handle { shared }, overloaded: Arc::default() };
     let a_claim = || Command::Claim(claim());
     // Fill the frames in flight, so that further claims wait here.
     for _ in 0..4 {

@@ -245,7 +245,7 @@ impl<W: World> Raft<W> {
     }
 
     async fn change(&self, changes: ChangeMembers<u64, Peer>) -> Result<(), Unchanged> {
-        let _changing = Changing::begin(&self.changing);
+        let _changing = ChangeGuard::begin(&self.changing);
         let changed = self.raft.change_membership(changes, false).await;
         changed.map(drop).map_err(|error| unchanged::<W>(&error))
     }
@@ -310,7 +310,7 @@ impl<W: World> Raft<W> {
             return;
         }
         tracing::info!(?voters, "completing a membership change that an earlier leader started");
-        let _changing = Changing(&self.changing);
+        let _changing = ChangeGuard(&self.changing);
         let changed = self.raft.change_membership(ChangeMembers::ReplaceAllVoters(voters), false).await;
         if let Err(error) = changed {
             tracing::warn!(%error, "the membership change is not complete yet");
@@ -319,16 +319,16 @@ impl<W: World> Raft<W> {
 }
 
 /// Marks a change as in progress until it is dropped, also if the caller cancels the change.
-struct Changing<'a>(&'a AtomicBool);
+struct ChangeGuard<'a>(&'a AtomicBool);
 
-impl<'a> Changing<'a> {
-    fn begin(flag: &'a AtomicBool) -> Changing<'a> {
+impl<'a> ChangeGuard<'a> {
+    fn begin(flag: &'a AtomicBool) -> ChangeGuard<'a> {
         flag.store(true, Ordering::Release);
-        Changing(flag)
+        ChangeGuard(flag)
     }
 }
 
-impl Drop for Changing<'_> {
+impl Drop for ChangeGuard<'_> {
     fn drop(&mut self) {
         self.0.store(false, Ordering::Release);
     }

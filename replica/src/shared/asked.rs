@@ -8,7 +8,7 @@ use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
 use crate::events::{Unwatchable, Wake, Watched};
-use crate::inbox::{Changing, Stage, Watching};
+use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read, WaitId};
@@ -181,7 +181,7 @@ impl Shared {
         }
         state.events.ask(id);
         drop(state);
-        inbox.watches.push(Watching { id, watched, after, wake, due, reply });
+        inbox.watches.push(PendingWatch { id, watched, after, wake, due, reply });
         drop(inbox);
         self.poke();
         WaitId(id)
@@ -204,7 +204,7 @@ impl Shared {
             drop(inbox);
             return reply(Err(Unchanged::NoLeader));
         }
-        inbox.changes.push(Changing { change, due, is_forwarded: false, reply });
+        inbox.changes.push(PendingChange { change, due, is_forwarded: false, reply });
         drop(inbox);
         self.poke();
     }

@@ -15,12 +15,12 @@ type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<Proposed>)>>>;
 
 /// A single-voter engine that commits only when the test says so.
 #[derive(Default)]
-struct ByHand {
+struct ManualEngine {
     proposals: Proposals,
     leads: bool,
 }
 
-impl Engine for ByHand {
+impl Engine for ManualEngine {
     type Proposing = Pin<Box<dyn Future<Output = Proposed> + Send>>;
 
     fn leadership(&self) -> Leadership {
@@ -72,20 +72,20 @@ impl Engine for ByHand {
 }
 
 struct Rig {
-    driver: Driver<ByHand>,
+    driver: Driver<ManualEngine>,
     shared: Arc<Shared>,
     proposals: Proposals,
     index: u64,
 }
 
 impl Rig {
-    fn new(leads: bool) -> (Rig, Arc<Set>) {
-        let clock = Arc::new(Set(Mutex::new(Mono(0))));
+    fn new(leads: bool) -> (Rig, Arc<ManualClock>) {
+        let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
         let table = Table::new(0);
         let shared = Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, table, Window::default()));
-        let engine = ByHand { leads, ..ByHand::default() };
+        let engine = ManualEngine { leads, ..ManualEngine::default() };
         let proposals = Arc::clone(&engine.proposals);
-        let me = Me { member: 1, incarnation: 1 };
+        let me = MemberIdentity { member: 1, incarnation: 1 };
         let driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
         (Rig { driver, shared, proposals, index: 0 }, clock)
     }

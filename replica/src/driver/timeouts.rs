@@ -2,7 +2,7 @@
 
 use lease::Ttl;
 
-use super::{Behind, Driver, Role};
+use super::{BarrierWaiter, Driver, Role};
 use crate::batch::Pending;
 use crate::clock::Mono;
 use crate::engine::Engine;
@@ -23,29 +23,29 @@ impl<E: Engine> Driver<E> {
         }
         self.next_scan = now.after(OVERDUE_SCAN);
         let no = match self.role {
-            Role::Leads if self.clock.is_none() => Unavailable::NoLeader,
-            Role::Leads | Role::Follows(_) => {
+            Role::Leader if self.clock.is_none() => Unavailable::NoLeader,
+            Role::Leader | Role::Follower(_) => {
                 Unavailable::Overloaded { retry_after: self.batcher.retry_after() }
             }
-            Role::Nobody => Unavailable::NoLeader,
+            Role::Leaderless => Unavailable::NoLeader,
         };
         let mut late: Vec<Pending> = self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
         late.extend(self.batcher.take_overdue(now));
         let barriers =
-            self.barrier.iter_mut().map(|barrier| &mut barrier.behind).chain([&mut self.behind_barrier]);
+            self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
         let mut state = self.shared.state();
         state.queue.forget_absent(now);
-        let is_over = |behind: &Behind| behind.is_overdue(now) || behind.is_given_up(&state.waits);
-        let over: Vec<Behind> =
-            barriers.flat_map(|list| list.extract_if(.., |behind| is_over(behind))).collect();
+        let is_over = |waiter: &BarrierWaiter| waiter.is_overdue(now) || waiter.is_given_up(&state.waits);
+        let over: Vec<BarrierWaiter> =
+            barriers.flat_map(|list| list.extract_if(.., |waiter| is_over(waiter))).collect();
         drop(state);
-        for behind in over {
-            match behind {
-                Behind::Read(read, _) => (read.reply)(Err(no)),
-                Behind::Refusal(pending) => late.push(pending),
-                Behind::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(no))),
-                Behind::Index(reply, _) => reply(None),
-                Behind::Wait(_) => {}
+        for waiter in over {
+            match waiter {
+                BarrierWaiter::Read(read, _) => (read.reply)(Err(no)),
+                BarrierWaiter::Refusal(pending) => late.push(pending),
+                BarrierWaiter::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(no))),
+                BarrierWaiter::Index(reply, _) => reply(None),
+                BarrierWaiter::Wait(_) => {}
             }
         }
         self.answer_all(late, &Answer::Unavailable(no));
@@ -74,11 +74,11 @@ impl<E: Engine> Driver<E> {
         let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, _)| pending);
         let mut unknown: Vec<Pending> = in_flight.chain(completed).flatten().collect();
         unknown.extend(self.forwarding.drain());
-        self.lines.close_sessions();
+        self.waiters.close_sessions();
         self.changes.drain().into_iter().for_each(|(changing, changed)| (changing.reply)(changed));
         self.answer_all(unknown, &Answer::Unknown);
         let mut state = self.shared.state();
-        self.lines.note_told(&mut state.queue);
+        self.waiters.mark_announced(&mut state.queue);
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));
         drop(state);
         send_all(acquires);
@@ -96,8 +96,8 @@ impl<E: Engine> Driver<E> {
         let mut refused = std::mem::take(&mut self.unchecked);
         refused.extend(self.batcher.drain());
         self.refuse_reads(why);
-        for behind in std::mem::take(&mut self.behind_barrier) {
-            if let Behind::Refusal(pending) = behind {
+        for waiter in std::mem::take(&mut self.awaiting_barrier) {
+            if let BarrierWaiter::Refusal(pending) = waiter {
                 refused.push(pending);
             }
         }
@@ -107,18 +107,18 @@ impl<E: Engine> Driver<E> {
     }
 }
 
-impl Behind {
+impl BarrierWaiter {
     fn is_given_up(&self, waits: &Waits) -> bool {
-        matches!(self, Behind::Wait(id) if !waits.contains(*id))
+        matches!(self, BarrierWaiter::Wait(id) if !waits.contains(*id))
     }
 
     // A wait has no deadline here: the front end cancels it.
     fn is_overdue(&self, now: Mono) -> bool {
         match self {
-            Behind::Read(_, due) | Behind::Index(_, due) => *due <= now,
-            Behind::Refusal(pending) => pending.due <= now,
-            Behind::Watch(watching) => watching.due <= now,
-            Behind::Wait(_) => false,
+            BarrierWaiter::Read(_, due) | BarrierWaiter::Index(_, due) => *due <= now,
+            BarrierWaiter::Refusal(pending) => pending.due <= now,
+            BarrierWaiter::Watch(watching) => watching.due <= now,
+            BarrierWaiter::Wait(_) => false,
         }
     }
 }

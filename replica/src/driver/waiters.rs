@@ -9,7 +9,7 @@ use std::time::Duration;
 use lease::{ACQUIRES_MAX, Ttl};
 
 use super::role::Role;
-use super::{Driver, Me};
+use super::{Driver, MemberIdentity};
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::network::Asked;
@@ -28,55 +28,58 @@ const PAUSE: Ttl = Ttl::from_millis(20);
 /// this member seem silent.
 const PATIENCE: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
 
-pub(super) struct Lines {
+pub(super) struct Waiters {
     sync: WaiterSync,
     sessions: WaiterSessions,
-    syncs: Vec<OnItsWay>,
-    back: Vec<Back>,
+    syncs: Vec<InFlightSync>,
+    completed: Vec<CompletedSync>,
     not_before: Mono,
 }
 
 /// A sync request in flight, with its registration and the acquires that it announces.
-struct OnItsWay {
+struct InFlightSync {
     registration: u32,
-    tells: Vec<u64>,
+    announced: Vec<u64>,
     asked: Asked,
 }
 
 /// A completed sync request, with its response if there was one.
-struct Back {
+struct CompletedSync {
     registration: u32,
     /// The announced acquires, if the request may have arrived.
-    told: Vec<u64>,
+    maybe_sent: Vec<u64>,
     /// The announced acquires, if the request was never sent.
-    untold: Vec<u64>,
+    unsent: Vec<u64>,
     response: Option<SyncResponse>,
 }
 
-impl Lines {
-    pub(super) fn new(me: Me) -> Lines {
-        Lines {
+impl Waiters {
+    pub(super) fn new(me: MemberIdentity) -> Waiters {
+        Waiters {
             sync: WaiterSync::new(me.member, me.incarnation),
             sessions: WaiterSessions::default(),
             syncs: Vec::new(),
-            back: Vec::new(),
+            completed: Vec::new(),
             not_before: Mono(0),
         }
     }
 
     /// Registers all local waiters again after a change of leader or term.
     pub(super) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<DueAnswer> {
-        self.note_told(queue);
+        self.mark_announced(queue);
         self.syncs.clear();
-        self.back.clear();
+        self.completed.clear();
         self.sync.register(term, queue)
     }
 
     /// Marks each acquire as begun if its announcement may have reached the leader.
-    pub(super) fn note_told(&self, queue: &mut Queue) {
-        let told =
-            self.syncs.iter().map(|request| &request.tells).chain(self.back.iter().map(|back| &back.told));
-        told.flatten().for_each(|id| _ = queue.begin(*id));
+    pub(super) fn mark_announced(&self, queue: &mut Queue) {
+        let maybe_sent = self
+            .syncs
+            .iter()
+            .map(|request| &request.announced)
+            .chain(self.completed.iter().map(|completed| &completed.maybe_sent));
+        maybe_sent.flatten().for_each(|id| _ = queue.begin(*id));
     }
 
     /// Closes the followers' sessions after a loss of leadership.
@@ -86,54 +89,59 @@ impl Lines {
 
     /// Collects the completed sync requests, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
-        let back = &mut self.back;
+        let completed = &mut self.completed;
         self.syncs.retain_mut(|request| match Pin::new(&mut request.asked).poll(cx) {
             Poll::Pending => true,
             Poll::Ready(answer) => {
-                let tells = std::mem::take(&mut request.tells);
-                let (told, untold) = match &answer {
-                    Err(error) if !error.may_have_arrived => (Vec::new(), tells),
-                    _ => (tells, Vec::new()),
+                let announced = std::mem::take(&mut request.announced);
+                let (maybe_sent, unsent) = match &answer {
+                    Err(error) if !error.may_have_arrived => (Vec::new(), announced),
+                    _ => (announced, Vec::new()),
                 };
                 let response = match answer.map(|bytes| decode_response(&bytes)) {
                     Ok(Ok(PeerResponse::Sync(response))) => Some(response),
                     _ => None,
                 };
-                back.push(Back { registration: request.registration, told, untold, response });
+                completed.push(CompletedSync {
+                    registration: request.registration,
+                    maybe_sent,
+                    unsent,
+                    response,
+                });
                 false
             }
         });
-        !self.back.is_empty()
+        !self.completed.is_empty()
     }
 
     /// Whether a request in flight announces acquire `id`.
-    fn is_telling(&self, id: u64) -> bool {
-        self.syncs.iter().any(|request| request.tells.contains(&id))
+    fn is_announcing(&self, id: u64) -> bool {
+        self.syncs.iter().any(|request| request.announced.contains(&id))
     }
 }
 
 impl<E: Engine> Driver<E> {
     /// Whether the waiters of a silent follower are being skipped; for simulations.
     pub(crate) fn passes_over(&self) -> bool {
-        self.lines.sessions.has_silent()
+        self.waiters.sessions.has_silent()
     }
 
     /// Advances waiter sync, as the leader or as a follower.
-    pub(super) fn keep_lines(&mut self, now: Mono) {
+    pub(super) fn sync_waiters(&mut self, now: Mono) {
         let follower_answers = std::mem::take(&mut self.shared.inbox().follower_answers);
         for (via, registration, answer) in follower_answers {
-            self.lines.sessions.answered(via, registration, answer);
+            self.waiters.sessions.answered(via, registration, answer);
         }
         match self.role {
-            Role::Leads => {
-                let commands = self.lines.sessions.handle_timeouts(now);
+            Role::Leader => {
+                let commands = self.waiters.sessions.handle_timeouts(now);
                 self.run_queue_commands(commands, now);
             }
-            Role::Follows(leader) => {
+            Role::Follower(leader) => {
                 self.handle_sync_responses(now);
                 self.send_sync_requests(leader, now);
             }
-            Role::Nobody => {}
+            Role::Leaderless => {}
         }
         self.end_given_up();
     }
@@ -141,8 +149,8 @@ impl<E: Engine> Driver<E> {
     /// Answers cancelled acquires that no leader will answer.
     fn end_given_up(&mut self) {
         // A leader that has not anchored its clock has made no claim yet, and may never make one.
-        let leads = self.role == Role::Leads;
-        if matches!(self.role, Role::Follows(_)) || (leads && self.clock.is_some()) {
+        let leads = self.role == Role::Leader;
+        if matches!(self.role, Role::Follower(_)) || (leads && self.clock.is_some()) {
             return;
         }
         let due = self.shared.state().queue.end_given_up(|_, is_begun| match is_begun {
@@ -154,19 +162,19 @@ impl<E: Engine> Driver<E> {
     }
 
     /// When waiter sync next needs a step.
-    pub(super) fn lines_at(&self, now: Mono) -> Option<Mono> {
+    pub(super) fn waiters_at(&self, now: Mono) -> Option<Mono> {
         match self.role {
-            Role::Leads => self.lines.sessions.next_timeout(),
-            _ => Some(self.lines.not_before).filter(|at| now < *at),
+            Role::Leader => self.waiters.sessions.next_timeout(),
+            _ => Some(self.waiters.not_before).filter(|at| now < *at),
         }
     }
 
     /// Handles a follower's sync request.
     pub(super) fn handle_sync(&mut self, request: SyncRequest, reply: ReplyFn<SyncResponse>, now: Mono) {
-        if request.term != self.leadership.term || self.role != Role::Leads {
+        if request.term != self.leadership.term || self.role != Role::Leader {
             return reply(SyncResponse::default());
         }
-        let commands = self.lines.sessions.take(request, now, || self.shared.new_id(), reply);
+        let commands = self.waiters.sessions.take(request, now, || self.shared.new_id(), reply);
         self.run_queue_commands(commands, now);
     }
 
@@ -210,35 +218,37 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Sends the ticket of acquire `id` to the follower that it came through, if any.
-    pub(super) fn tell_place(&mut self, id: u64) {
+    pub(super) fn send_ticket(&mut self, id: u64) {
         let state = self.shared.state();
         let placed = state.queue.via(id).zip(state.queue.ticket(id));
         drop(state);
         if let Some((via, ticket)) = placed {
-            self.lines.sessions.placed(via, ticket);
+            self.waiters.sessions.placed(via, ticket);
         }
     }
 
     fn handle_sync_responses(&mut self, now: Mono) {
-        for Back { registration, told, untold, response } in std::mem::take(&mut self.lines.back) {
+        for CompletedSync { registration, maybe_sent, unsent, response } in
+            std::mem::take(&mut self.waiters.completed)
+        {
             if response.as_ref().is_none_or(|response| !response.known) {
-                self.lines.not_before = now.after(PAUSE);
+                self.waiters.not_before = now.after(PAUSE);
             }
             let mut state = self.shared.state();
-            told.into_iter().for_each(|id| _ = state.queue.begin(id));
+            maybe_sent.into_iter().for_each(|id| _ = state.queue.begin(id));
             let (answers, mut due) =
-                self.lines.sync.handle_response(registration, response, &mut state.queue);
+                self.waiters.sync.handle_response(registration, response, &mut state.queue);
             // A cancelled acquire does not wait for an unreachable leader.
             due.extend(state.queue.end_given_up(|id, is_begun| {
-                let is_untold = !is_begun && untold.contains(&id) && !self.lines.is_telling(id);
-                is_untold.then_some(Answer::NotBegun(Unavailable::NoLeader))
+                let is_unsent = !is_begun && unsent.contains(&id) && !self.waiters.is_announcing(id);
+                is_unsent.then_some(Answer::NotBegun(Unavailable::NoLeader))
             }));
             for (id, answer) in answers {
                 match answer {
                     // That member no longer leads. Announce the acquire to the next leader.
                     Answer::Unavailable(Unavailable::NoLeader | Unavailable::Stopping) => {
                         due.extend(state.queue.resend(id));
-                        self.lines.not_before = now.after(PAUSE);
+                        self.waiters.not_before = now.after(PAUSE);
                     }
                     answer => due.extend(state.queue.take(id).map(|reply| (reply, answer))),
                 }
@@ -249,13 +259,13 @@ impl<E: Engine> Driver<E> {
     }
 
     fn send_sync_requests(&mut self, leader: u64, now: Mono) {
-        while self.lines.not_before <= now {
-            let request = self.lines.sync.next_request(&mut self.shared.state().queue);
+        while self.waiters.not_before <= now {
+            let request = self.waiters.sync.next_request(&mut self.shared.state().queue);
             let Some(request) = request else { return };
-            let registration = self.lines.sync.registration();
-            let tells = request.changes.iter().filter_map(joins).collect();
+            let registration = self.waiters.sync.registration();
+            let announced = request.changes.iter().filter_map(joins).collect();
             let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), PATIENCE);
-            self.lines.syncs.push(OnItsWay { registration, tells, asked });
+            self.waiters.syncs.push(InFlightSync { registration, announced, asked });
         }
     }
 }
