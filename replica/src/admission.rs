@@ -30,14 +30,14 @@ pub(crate) struct Admission {
     /// The most commands that may wait in each class.
     limit: usize,
     /// The average service time of one claim in ns; `None` until it is measured.
-    a_claim: Option<u64>,
+    claim_nanos: Option<u64>,
     /// When the last batch left claims behind; `None` if there is no backlog.
     busy: Option<Mono>,
 }
 
 impl Admission {
     pub(crate) fn new(limit: usize) -> Admission {
-        Admission { limit, a_claim: None, busy: None }
+        Admission { limit, claim_nanos: None, busy: None }
     }
 
     /// The most commands that may wait in each class.
@@ -46,10 +46,11 @@ impl Admission {
     }
 
     /// Records that a batch took `claims` claims and left `left` behind.
-    pub(crate) fn went(&mut self, at: Mono, claims: usize, left: usize) {
+    pub(crate) fn record_batch(&mut self, at: Mono, claims: usize, left: usize) {
         if let Some(since) = self.busy.filter(|_| claims > 0) {
             let each = (at.since(since).as_nanos() / claims as u64).min(CLAIMS_WAIT_MAX.as_nanos());
-            self.a_claim = Some(self.a_claim.map_or(each, |before| (before * (WEIGHT - 1) + each) / WEIGHT));
+            self.claim_nanos =
+                Some(self.claim_nanos.map_or(each, |before| (before * (WEIGHT - 1) + each) / WEIGHT));
         }
         if claims > 0 || left == 0 {
             self.busy = (left > 0).then_some(at);
@@ -57,29 +58,29 @@ impl Admission {
     }
 
     /// Records that the backlog of claims is gone, served or not.
-    pub(crate) fn rests(&mut self) {
+    pub(crate) fn record_idle(&mut self) {
         self.busy = None;
     }
 
     /// How many claims may wait.
-    pub(crate) fn room_for_claims(&self) -> usize {
+    pub(crate) fn claim_capacity(&self) -> usize {
         let least = FRAME_OPERATIONS_MAX.min(self.limit);
         let in_time = |each: u64| CLAIMS_WAIT_MAX.as_nanos() / each.max(1);
-        let measured = self.a_claim.and_then(|each| usize::try_from(in_time(each)).ok());
+        let measured = self.claim_nanos.and_then(|each| usize::try_from(in_time(each)).ok());
         measured.map_or(self.limit, |room| room.clamp(least, self.limit))
     }
 
     /// The expected wait of a claim behind `claims` others.
     pub(crate) fn wait_behind(&self, claims: usize) -> Ttl {
-        Ttl::from_nanos(self.a_claim.unwrap_or(0).saturating_mul(claims as u64))
+        Ttl::from_nanos(self.claim_nanos.unwrap_or(0).saturating_mul(claims as u64))
     }
 
     /// Whether a claim with the timeout `deadline` is admitted behind `claims` others. A claim that
     /// fits into the next batch is admitted at any measured rate, because only admitted claims can
     /// correct the measurement.
-    pub(crate) fn lets_in(&self, claims: usize, deadline: Ttl) -> bool {
+    pub(crate) fn admits(&self, claims: usize, deadline: Ttl) -> bool {
         let in_time = claims < BATCH_COMMANDS_MAX || self.wait_behind(claims) < deadline;
-        claims < self.room_for_claims() && in_time
+        claims < self.claim_capacity() && in_time
     }
 
     /// The retry hint while `claims` claims wait.
@@ -89,10 +90,10 @@ impl Admission {
 
     /// The load level while `claims` claims wait.
     pub(crate) fn load(&self, claims: usize) -> Load {
-        let room = self.room_for_claims();
+        let room = self.claim_capacity();
         match claims {
             claims if claims >= room => Load::Full,
-            claims if claims * 2 >= room => Load::Pressed,
+            claims if claims * 2 >= room => Load::UnderPressure,
             _ => Load::Light,
         }
     }
@@ -105,7 +106,7 @@ pub(crate) enum Load {
     #[default]
     Light,
     /// The claim queue is half full. Few reads are admitted, and new connections one at a time.
-    Pressed,
+    UnderPressure,
     /// The claim queue is full, and claims are rejected.
     Full,
 }
@@ -122,58 +123,58 @@ mod tests {
     /// Admission control that has measured `each_ms` claims per millisecond.
     fn measured(each_ms: usize) -> Admission {
         let mut admission = Admission::new(QUEUE_MAX);
-        (0..100).for_each(|at| admission.went(Mono(at * MS), each_ms, 1));
+        (0..100).for_each(|at| admission.record_batch(Mono(at * MS), each_ms, 1));
         admission
     }
 
     #[test]
     fn queue_limit_applies_until_the_rate_is_measured() {
         let admission = Admission::new(100);
-        assert!(admission.lets_in(99, Ttl::from_millis(1)) && !admission.lets_in(100, PATIENT));
+        assert!(admission.admits(99, Ttl::from_millis(1)) && !admission.admits(100, PATIENT));
         assert_eq!(admission.retry_after(100), RETRY_AFTER_MIN);
     }
 
     #[test]
     fn claim_capacity_follows_the_measured_rate() {
         let quick = measured(40);
-        assert_eq!(quick.room_for_claims(), 20_000, "40 a millisecond, for 500 ms");
-        assert!(quick.lets_in(19_999, PATIENT) && !quick.lets_in(20_000, PATIENT));
+        assert_eq!(quick.claim_capacity(), 20_000, "40 a millisecond, for 500 ms");
+        assert!(quick.admits(19_999, PATIENT) && !quick.admits(20_000, PATIENT));
         assert_eq!(quick.retry_after(20_000), Ttl::from_millis(500));
-        assert_eq!(measured(1_000).room_for_claims(), QUEUE_MAX, "capped by the queue limit");
+        assert_eq!(measured(1_000).claim_capacity(), QUEUE_MAX, "capped by the queue limit");
     }
 
     #[test]
     fn slow_member_admits_one_bulk_frame_within_deadlines() {
         let slow = measured(2);
-        assert_eq!(slow.room_for_claims(), FRAME_OPERATIONS_MAX);
-        assert!(slow.lets_in(9_000, PATIENT));
-        assert!(!slow.lets_in(9_000, Ttl::from_millis(4_500)), "its turn comes in 4.5 s");
+        assert_eq!(slow.claim_capacity(), FRAME_OPERATIONS_MAX);
+        assert!(slow.admits(9_000, PATIENT));
+        assert!(!slow.admits(9_000, Ttl::from_millis(4_500)), "its turn comes in 4.5 s");
     }
 
     #[test]
     fn rate_is_measured_only_with_a_backlog() {
         let mut admission = Admission::new(QUEUE_MAX);
-        (0..10).for_each(|at| admission.went(Mono(at * 1_000 * MS), 1, 0));
-        assert_eq!(admission.room_for_claims(), QUEUE_MAX, "a low arrival rate is not a low service rate");
+        (0..10).for_each(|at| admission.record_batch(Mono(at * 1_000 * MS), 1, 0));
+        assert_eq!(admission.claim_capacity(), QUEUE_MAX, "a low arrival rate is not a low service rate");
         // Time spent behind a batch of only extends counts too.
-        admission.went(Mono(20_000 * MS), 1, 5);
-        admission.went(Mono(20_001 * MS), 0, 5);
-        admission.went(Mono(20_002 * MS), 4, 1);
+        admission.record_batch(Mono(20_000 * MS), 1, 5);
+        admission.record_batch(Mono(20_001 * MS), 0, 5);
+        admission.record_batch(Mono(20_002 * MS), 4, 1);
         assert_eq!(admission.wait_behind(1), Ttl::from_nanos(MS / 2));
     }
 
     #[test]
     fn measured_rate_recovers_after_a_stall() {
         let mut admission = Admission::new(QUEUE_MAX);
-        admission.went(Mono(0), 1, 5);
-        admission.rests();
-        admission.went(Mono(600_000 * MS), 1, 1);
+        admission.record_batch(Mono(0), 1, 5);
+        admission.record_idle();
+        admission.record_batch(Mono(600_000 * MS), 1, 1);
         assert_eq!(admission.wait_behind(1), Ttl::ZERO, "idle time is not measured");
-        admission.went(Mono(1_200_000 * MS), 1, 1);
+        admission.record_batch(Mono(1_200_000 * MS), 1, 1);
         assert_eq!(admission.wait_behind(1), CLAIMS_WAIT_MAX, "a stall with a backlog is measured");
-        assert!(admission.lets_in(BATCH_COMMANDS_MAX - 1, Ttl::from_millis(5_000)));
-        assert!(!admission.lets_in(BATCH_COMMANDS_MAX, Ttl::from_millis(5_000)));
-        (0..100).for_each(|at| admission.went(Mono((1_200_001 + at) * MS), 10, 1));
+        assert!(admission.admits(BATCH_COMMANDS_MAX - 1, Ttl::from_millis(5_000)));
+        assert!(!admission.admits(BATCH_COMMANDS_MAX, Ttl::from_millis(5_000)));
+        (0..100).for_each(|at| admission.record_batch(Mono((1_200_001 + at) * MS), 10, 1));
         assert!(admission.wait_behind(1) < Ttl::from_millis(1), "{}", admission.wait_behind(1));
     }
 
@@ -181,6 +182,6 @@ mod tests {
     fn pressure_begins_at_half_capacity() {
         let admission = Admission::new(100);
         let loads = [49, 50, 99, 100].map(|claims| admission.load(claims));
-        assert_eq!(loads, [Load::Light, Load::Pressed, Load::Pressed, Load::Full]);
+        assert_eq!(loads, [Load::Light, Load::UnderPressure, Load::UnderPressure, Load::Full]);
     }
 }

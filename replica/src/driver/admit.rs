@@ -20,7 +20,7 @@ use lease::{
 
 use super::role::Role;
 use super::{Driver, RETRY_DELAY};
-use crate::batch::{Origin, Pending};
+use crate::batch::{Origin, PendingCommand};
 use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;
@@ -46,7 +46,7 @@ pub(super) struct Barrier {
 /// A request that waits for a barrier.
 pub(super) enum BarrierWaiter {
     Read(Read, Mono),
-    Refusal(Pending),
+    Refusal(PendingCommand),
     Wait(u64),
     Watch(PendingWatch),
     /// A follower's ReadIndex request.
@@ -95,7 +95,7 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Passes a command to the batcher, or rejects it as overloaded.
-    pub(super) fn enqueue(&mut self, pending: Pending, now: Mono) {
+    pub(super) fn enqueue(&mut self, pending: PendingCommand, now: Mono) {
         if let Some(pending) = self.batcher.push(pending, now) {
             let (origin, answer) = self.overloaded(pending);
             self.answer(origin, answer);
@@ -103,7 +103,7 @@ impl<E: Engine> Driver<E> {
     }
 
     /// The rejection of a command that admission control did not accept.
-    fn overloaded(&self, pending: Pending) -> (Origin, Answer) {
+    fn overloaded(&self, pending: PendingCommand) -> (Origin, Answer) {
         let retry_after = self.batcher.retry_after();
         (pending.origin, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
@@ -194,7 +194,7 @@ impl<E: Engine> Driver<E> {
     }
 
     /// Checks a command again after its barrier, and proposes it if the refusal no longer holds.
-    fn decide_again(&mut self, pending: Pending) {
+    fn decide_again(&mut self, pending: PendingCommand) {
         if self.clock.is_none() {
             return self.unchecked.push(pending);
         }
@@ -239,7 +239,7 @@ enum Check {
     Joins(u64),
 }
 
-fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut Pending) -> Check {
+fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCommand) -> Check {
     let command = &mut pending.request.command;
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.named, token_of(command))
@@ -304,7 +304,7 @@ fn is_held_at(state: &State, key: &Key, at: Time) -> bool {
 }
 
 /// Records that the acquire behind this claim may now take effect.
-fn note_begun(state: &mut State, pending: &Pending) {
+fn note_begun(state: &mut State, pending: &PendingCommand) {
     if let Origin::Acquire(id) = pending.origin {
         state.queue.begin(id);
     }
@@ -333,7 +333,7 @@ impl<E: Engine> Driver<E> {
     /// Checks on a follower that the grant belongs to the only holder that the caller may act for,
     /// and removes that holder from the request. Until the cluster version supports credentials,
     /// the leader may be too old to decode the field.
-    pub(super) fn check_holder_locally(&self, pending: &mut Pending) -> Option<Answer> {
+    pub(super) fn check_holder_locally(&self, pending: &mut PendingCommand) -> Option<Answer> {
         let state = self.shared.state();
         if state.table.settings().cluster_version >= CREDENTIALS_SINCE {
             return None;

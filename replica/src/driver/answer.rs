@@ -3,7 +3,7 @@
 use lease::{Granted, Outcome, Refusal, Ttl};
 
 use super::{Driver, claim_of_acquire};
-use crate::batch::{Origin, Pending};
+use crate::batch::{Origin, PendingCommand};
 use crate::clock::LeaseClock;
 use crate::engine::Engine;
 use crate::queue::{DueAnswer, is_transient};
@@ -87,7 +87,7 @@ impl<E: Engine> Driver<E> {
         self.unchecked.extend(wanted.map(|wanted| claim_of_acquire(id, wanted, now)));
     }
 
-    pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = Pending>, answer: &Answer) {
+    pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = PendingCommand>, answer: &Answer) {
         pending.into_iter().for_each(|pending| self.answer(pending.origin, answer.clone()));
     }
 
@@ -106,7 +106,7 @@ impl<E: Engine> Driver<E> {
 
     /// Retries commands. A `GrantNext` is not retried: the queue makes a new one for the waiter
     /// that is first by then.
-    pub(super) fn retry(&mut self, pending: Vec<Pending>) {
+    pub(super) fn retry(&mut self, pending: Vec<PendingCommand>) {
         let (grants, others): (Vec<_>, Vec<_>) =
             pending.into_iter().partition(|pending| matches!(pending.origin, Origin::Queue(_)));
         let retry =

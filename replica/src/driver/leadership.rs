@@ -4,7 +4,7 @@ use lease::Ttl;
 
 use super::role::Role;
 use super::{BarrierWaiter, Driver};
-use crate::batch::{Origin, Pending};
+use crate::batch::{Origin, PendingCommand};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
 use crate::events::Unwatchable;
@@ -156,11 +156,11 @@ impl<E: Engine> Driver<E> {
     pub(super) fn refuse_stranded(&mut self) {
         let mut waiting = std::mem::take(&mut self.unchecked);
         waiting.extend(self.batcher.drain());
-        let (forwarded, own): (Vec<_>, Vec<_>) = waiting.into_iter().partition(Pending::is_forwarded);
+        let (forwarded, own): (Vec<_>, Vec<_>) = waiting.into_iter().partition(PendingCommand::is_forwarded);
         // The forwarding member will retry with another leader.
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));
         // An extend may have been sent before, and carried out.
-        let (extends, others): (Vec<_>, Vec<_>) = own.into_iter().partition(Pending::may_repeat);
+        let (extends, others): (Vec<_>, Vec<_>) = own.into_iter().partition(PendingCommand::may_repeat);
         self.answer_all(extends, &Answer::Unknown);
         self.answer_all(others, &Answer::Unavailable(Unavailable::Behind));
     }

@@ -3,7 +3,7 @@
 use lease::Ttl;
 
 use super::{BarrierWaiter, Driver, Role};
-use crate::batch::Pending;
+use crate::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::Unwatchable;
@@ -29,7 +29,8 @@ impl<E: Engine> Driver<E> {
             }
             Role::Leaderless => Unavailable::NoLeader,
         };
-        let mut late: Vec<Pending> = self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
+        let mut late: Vec<PendingCommand> =
+            self.unchecked.extract_if(.., |pending| pending.due <= now).collect();
         late.extend(self.batcher.take_overdue(now));
         let barriers =
             self.barrier.iter_mut().map(|barrier| &mut barrier.waiters).chain([&mut self.awaiting_barrier]);
@@ -50,7 +51,7 @@ impl<E: Engine> Driver<E> {
         }
         self.answer_all(late, &Answer::Unavailable(no));
         let in_flight = self.in_flight.iter_mut().flat_map(|in_flight| &mut in_flight.pending);
-        let mut unknown: Vec<Pending> =
+        let mut unknown: Vec<PendingCommand> =
             in_flight.filter_map(|slot| slot.take_if(|pending| pending.due <= now)).collect();
         unknown.extend(self.forwarding.take_overdue(now));
         self.answer_all(unknown, &Answer::Unknown);
@@ -72,7 +73,7 @@ impl<E: Engine> Driver<E> {
         let in_flight =
             std::mem::take(&mut self.in_flight).into_iter().flat_map(|in_flight| in_flight.pending);
         let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, _)| pending);
-        let mut unknown: Vec<Pending> = in_flight.chain(completed).flatten().collect();
+        let mut unknown: Vec<PendingCommand> = in_flight.chain(completed).flatten().collect();
         unknown.extend(self.forwarding.drain());
         self.waiters.close_sessions();
         self.changes.drain().into_iter().for_each(|(changing, changed)| (changing.reply)(changed));

@@ -29,7 +29,7 @@ impl Shared {
 
     /// Whether reads and new connections should be throttled.
     pub(crate) fn is_pressed(&self) -> bool {
-        self.seen.load.load(Ordering::Relaxed) >= Load::Pressed as u8
+        self.seen.load.load(Ordering::Relaxed) >= Load::UnderPressure as u8
     }
 
     /// The retry hint for a rejected request.
