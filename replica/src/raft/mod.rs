@@ -7,7 +7,7 @@
 //! | [`peers`], [`links`] | openraft's network, and the routes to other members |
 //! | [`bootstrap`] | gets a new member to its first vote |
 //! | [`members`], [`reached`] | membership changes, and the check of a new address |
-//! | [`belonging`] | detects this member's removal |
+//! | [`removal`] | detects this member's removal |
 //! | [`touch`] | probes the voters for the failure detector |
 //!
 //! openraft's serde layout is used neither on disk nor on the wire: see `codec`.
@@ -20,7 +20,6 @@
 //! * `leader_id_std` allows one leader per term, so that terms can fence.
 //! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
 
-pub(crate) mod belonging;
 pub(crate) mod bootstrap;
 mod kept;
 mod links;
@@ -29,6 +28,7 @@ pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;
 mod reached;
+pub(crate) mod removal;
 mod touch;
 
 pub use peers::{Answering, Connection, Peers, asks_for_vote};
@@ -59,9 +59,9 @@ use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 use crate::{StartError, World};
-use belonging::Belonging;
 use links::Links;
 use machine::Machine;
+use removal::RemovalHandler;
 
 /// openraft's handle of one group.
 pub(crate) type Group<W> = openraft::Raft<Types<<W as World>::Runtime>, Machine<W>>;
@@ -72,7 +72,7 @@ pub(crate) struct Raft<W: World> {
     log: Log,
     shared: Arc<Shared>,
     links: Arc<Links<W::Network>>,
-    belonging: Belonging,
+    removal: RemovalHandler,
     /// Whether this member is executing a membership change.
     changing: Arc<AtomicBool>,
 }
@@ -84,7 +84,7 @@ impl<W: World> Clone for Raft<W> {
             log: self.log.clone(),
             shared: Arc::clone(&self.shared),
             links: Arc::clone(&self.links),
-            belonging: self.belonging.clone(),
+            removal: self.removal.clone(),
             changing: Arc::clone(&self.changing),
         }
     }
@@ -141,12 +141,12 @@ impl<W: World> Raft<W> {
     ) -> Result<Raft<W>, StartError> {
         let shared = Arc::clone(&machine.shared);
         let links = Arc::new(Links::new(network));
-        let belonging = Belonging::new(Arc::clone(&shared), cluster, member);
-        let remotes = peers::Remotes::new(Arc::clone(&links), belonging.clone());
+        let removal = RemovalHandler::new(Arc::clone(&shared), cluster, member);
+        let remotes = peers::Remotes::new(Arc::clone(&links), removal.clone());
         let raft = openraft::Raft::new(member, config::<W>(cluster)?, remotes, store, machine)
             .await
             .map_err(|error| StartError::Engine(error.to_string()))?;
-        Ok(Raft { raft, log, shared, links, belonging, changing: Arc::default() })
+        Ok(Raft { raft, log, shared, links, removal, changing: Arc::default() })
     }
 
     /// Initializes a new cluster on a member without a log. Every initial voter may call this, with
@@ -298,14 +298,14 @@ impl<W: World> Raft<W> {
     /// Sends a request to `member` at `address`.
     pub(crate) fn ask_at(&self, member: u64, address: &str, frame: Vec<u8>, patience: Duration) -> Asked {
         let asked = self.links.way(member, address).ask(frame);
-        let belonging = self.belonging.clone();
+        let removal = self.removal.clone();
         Box::pin(async move {
             let late = || Unreached::unanswered(format!("no answer within {patience:?}"));
             let answer =
                 <W::Runtime as AsyncRuntime>::timeout(patience, asked).await.unwrap_or_else(|_| Err(late()));
             match answer {
                 Ok(bytes) if says_removed(&bytes) => {
-                    belonging.is_over();
+                    removal.stop_member();
                     Err(Unreached::never_left("this member was removed"))
                 }
                 answer => answer,

@@ -26,8 +26,8 @@ use super::acknowledged::Acknowledged;
 use super::wire::{Lane, Piece, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
-use crate::raft::belonging::Belonging;
 use crate::raft::links::{Links, Way};
+use crate::raft::removal::RemovalHandler;
 use crate::raft_types::{Peer, Types, Vote};
 use crate::snapshot::SnapshotFile;
 
@@ -48,7 +48,7 @@ const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 /// Creates openraft's clients for the other members.
 pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
-    belonging: Belonging,
+    removal: RemovalHandler,
     acknowledged: BTreeMap<u64, Arc<Acknowledged>>,
 }
 
@@ -65,8 +65,8 @@ impl<R: AsyncRuntime, N: Network> RaftNetworkFactory<Types<R>> for Remotes<N> {
 }
 
 impl<N: Network> Remotes<N> {
-    pub(crate) fn new(links: Arc<Links<N>>, belonging: Belonging) -> Remotes<N> {
-        Remotes { links, belonging, acknowledged: BTreeMap::new() }
+    pub(crate) fn new(links: Arc<Links<N>>, removal: RemovalHandler) -> Remotes<N> {
+        Remotes { links, removal, acknowledged: BTreeMap::new() }
     }
 
     fn remote<R: AsyncRuntime>(&mut self, target: u64, node: &Peer, lane: Lane) -> Remote<R, N::Link> {
@@ -74,7 +74,7 @@ impl<N: Network> Remotes<N> {
         Remote {
             target,
             way: self.links.way(target, &node.address),
-            belonging: self.belonging.clone(),
+            removal: self.removal.clone(),
             lane,
             acknowledged,
             runtime: PhantomData,
@@ -86,7 +86,7 @@ impl<N: Network> Remotes<N> {
 pub(crate) struct Remote<R, L> {
     target: u64,
     way: Arc<Way<L>>,
-    belonging: Belonging,
+    removal: RemovalHandler,
     lane: Lane,
     acknowledged: Arc<Acknowledged>,
     runtime: PhantomData<fn() -> R>,
@@ -100,7 +100,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
         request: &Request<R>,
         patience: Duration,
     ) -> impl Future<Output = Result<Reply<R>, RPCError<Types<R>>>> + Send + use<R, L> {
-        let (asked, belonging) = (self.way.ask(request.encode()), self.belonging.clone());
+        let (asked, removal) = (self.way.ask(request.encode()), self.removal.clone());
         async move {
             let answer = R::timeout(patience, asked).await;
             let answer = answer.map_err(|_| not_reached(format!("no answer within {patience:?}")))?;
@@ -108,7 +108,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             match Reply::decode(&bytes) {
                 Ok(Reply::NotNow(why)) => Err(failed(why)),
                 Ok(Reply::Peer(PeerResponse::Removed)) => {
-                    belonging.is_over();
+                    removal.stop_member();
                     Err(failed("this member was removed".to_owned()))
                 }
                 Ok(reply) => Ok(reply),

@@ -33,19 +33,19 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 /// Stops this member once it is known to be removed.
 #[derive(Clone)]
-pub(crate) struct Belonging {
+pub(crate) struct RemovalHandler {
     shared: Arc<Shared>,
     cluster: u128,
     member: u64,
 }
 
-impl Belonging {
-    pub(super) fn new(shared: Arc<Shared>, cluster: u128, member: u64) -> Belonging {
-        Belonging { shared, cluster, member }
+impl RemovalHandler {
+    pub(super) fn new(shared: Arc<Shared>, cluster: u128, member: u64) -> RemovalHandler {
+        RemovalHandler { shared, cluster, member }
     }
 
     /// Stops the member with the error `removed`.
-    pub(crate) fn is_over(&self) {
+    pub(crate) fn stop_member(&self) {
         self.shared.end_because(format!(
             "removed: member {} was removed from cluster {:032x}, and its id cannot be reused. Remove \
              its data folder. To rejoin, use a new id and an empty folder: `tenure members invite ID`, \
@@ -55,22 +55,22 @@ impl Belonging {
     }
 
     /// Whether this member has applied its own removal.
-    fn knows_it_is_over(&self) -> bool {
+    fn is_applied(&self) -> bool {
         self.shared.state().removed.contains(&self.member)
     }
 }
 
 impl<W: World> Raft<W> {
     /// Checks periodically whether this member was removed, until it stops.
-    pub(crate) async fn look_whether_removed(self) {
+    pub(crate) async fn detect_removal(self) {
         let began = self.shared.clock.now();
         for turn in 0.. {
             W::Runtime::sleep(ASK_EVERY).await;
             if self.shared.engine_has_ended() || self.shared.is_stopping() {
                 return;
             }
-            if self.belonging.knows_it_is_over() {
-                return self.belonging.is_over();
+            if self.removal.is_applied() {
+                return self.removal.stop_member();
             }
             let alone_for = self.shared.leader_heard_ago().unwrap_or(self.shared.clock.now().since(began));
             if alone_for < ASK_AFTER || self.leader_here().is_some() {
