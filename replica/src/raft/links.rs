@@ -77,7 +77,7 @@ impl<N: Network> Links<N> {
 
     /// A temporary link for testing a new address. The route is left unchanged, because two lasting
     /// connections from one caller would keep closing each other.
-    pub(super) fn untried(&self, member: u64, address: &str) -> N::Link {
+    pub(super) fn temporary_link(&self, member: u64, address: &str) -> N::Link {
         self.network.link(member, address)
     }
 }

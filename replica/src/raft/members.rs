@@ -84,7 +84,7 @@ impl<W: World> Raft<W> {
             // A leader cannot call itself. It moves itself only if no other voter could be elected.
             && Some(*id) != self.leader_here()
         {
-            self.check_reached(*id, address).await?;
+            self.check_address(*id, address).await?;
             step = self.plan(&change, &removed)?;
         }
         self.take(step).await?;

@@ -6,7 +6,7 @@
 //! | [`machine`] | openraft's state machine |
 //! | [`peers`], [`links`] | openraft's network, and the routes to other members |
 //! | [`bootstrap`] | gets a new member to its first vote |
-//! | [`members`], [`reached`] | membership changes, and the check of a new address |
+//! | [`members`], [`address_check`] | membership changes, and the check of a new address |
 //! | [`removal`] | detects this member's removal |
 //! | [`touch`] | probes the voters for the failure detector |
 //!
@@ -20,6 +20,7 @@
 //! * `leader_id_std` allows one leader per term, so that terms can fence.
 //! * Reads always use ReadIndex, because lease reads are unsafe across a voter's restart.
 
+mod address_check;
 pub(crate) mod bootstrap;
 mod kept;
 mod links;
@@ -27,7 +28,6 @@ pub(crate) mod log;
 pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;
-mod reached;
 pub(crate) mod removal;
 mod touch;
 

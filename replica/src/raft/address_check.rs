@@ -19,8 +19,8 @@ const TRIES: u32 = 3;
 
 impl<W: World> Raft<W> {
     /// Checks that `member` responds at `address`. The handshake proves its id and cluster.
-    pub(super) async fn check_reached(&self, member: u64, address: &str) -> Result<(), Unchanged> {
-        let link = self.links.untried(member, address);
+    pub(super) async fn check_address(&self, member: u64, address: &str) -> Result<(), Unchanged> {
+        let link = self.links.temporary_link(member, address);
         let mut why = String::new();
         for _ in 0..TRIES {
             // All versions understand this request.
