@@ -1,7 +1,7 @@
 //! Implements openraft's log storage on the segmented log.
 //!
-//! Entries stay in memory until they are purged ([`Kept`]), so the disk is read only at startup. An
-//! appended entry is readable at once, and durable when the writer thread reports it.
+//! Entries stay in memory until they are purged ([`LogCache`]), so the disk is read only at
+//! startup. An appended entry is readable at once, and durable when the writer thread reports it.
 
 use std::fmt::Debug;
 use std::io;
@@ -15,7 +15,7 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 
-use super::kept::Kept;
+use super::log_cache::LogCache;
 use crate::codec::{Encoded, decode_payload};
 use crate::log::{Log, Record, Recovered};
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
@@ -43,7 +43,7 @@ struct Memory {
     /// Whether `committed` has yet to be written: it goes with the next entries.
     committed_unwritten: bool,
     purged: Option<LogId>,
-    entries: Kept,
+    entries: LogCache,
 }
 
 impl Memory {
@@ -75,7 +75,7 @@ impl<R> Store<R> {
             committed: recovered.committed.map(log_id),
             committed_unwritten: false,
             purged: recovered.purged.map(log_id),
-            entries: Kept::default(),
+            entries: LogCache::default(),
         };
         for entry in recovered.entries {
             written.fetch_add(entry.payload.len() as u64, Ordering::Relaxed);
@@ -114,7 +114,7 @@ impl<R: AsyncRuntime> Store<R> {
     ///
     /// # Errors
     /// The log could not be written.
-    pub(crate) async fn give_way(&mut self, snapshot: LogId) -> io::Result<()> {
+    pub(crate) async fn discard_conflicts(&mut self, snapshot: LogId) -> io::Result<()> {
         let keep = {
             let memory = self.memory();
             let place = snapshot.index.checked_sub(memory.first());

@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | [`log`], [`kept`] | openraft's log storage, and its entries in memory |
+//! | [`log`], [`log_cache`] | openraft's log storage, and its entries in memory |
 //! | [`machine`] | openraft's state machine |
 //! | [`peers`], [`links`] | openraft's network, and the routes to other members |
 //! | [`bootstrap`] | gets a new member to its first vote |
@@ -22,9 +22,9 @@
 
 mod address_check;
 pub(crate) mod bootstrap;
-mod kept;
 mod links;
 pub(crate) mod log;
+mod log_cache;
 pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;

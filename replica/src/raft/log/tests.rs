@@ -43,7 +43,7 @@ async fn entries_conflicting_with_a_snapshot_are_discarded() {
     let disk = MemoryDisk::new();
     led_alone(&disk).await;
     let (mut store, log) = begin(&disk);
-    store.give_way(id(17, 6)).await.unwrap();
+    store.discard_conflicts(id(17, 6)).await.unwrap();
     assert_eq!(state(&mut store).await, (Some(id(17, 6)), Some(id(17, 6))));
     assert_eq!(store.try_get_log_entries(..).await.unwrap(), []);
     log.stop();
@@ -61,11 +61,11 @@ async fn log_without_a_conflict_is_kept() {
     let (mut store, log) = begin(&disk);
     // These snapshots end at an uncommitted entry of the same or a newer term, or beyond the log.
     for snapshot in [id(16, 6), id(15, 5), id(15, 6), id(17, 8), id(17, 200)] {
-        store.give_way(snapshot).await.unwrap();
+        store.discard_conflicts(snapshot).await.unwrap();
         assert_eq!(state(&mut store).await, (None, Some(id(16, 7))), "{snapshot}");
     }
     // A snapshot cannot override a committed entry.
-    store.give_way(id(17, 3)).await.unwrap();
+    store.discard_conflicts(id(17, 3)).await.unwrap();
     assert_eq!(state(&mut store).await, (None, Some(id(16, 7))));
     log.stop();
 }

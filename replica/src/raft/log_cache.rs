@@ -17,46 +17,46 @@ use crate::codec::{decode_payload, encode_payload};
 use crate::raft_types::{Entry, LogId};
 
 /// The number of entries kept decoded. It exceeds the number in flight to an up-to-date member.
-const WHOLE: usize = 64;
+const DECODED_MAX: usize = 64;
 
 /// A contiguous range of entries.
 #[derive(Default)]
-pub(super) struct Kept {
-    old: VecDeque<(LogId, Box<[u8]>)>,
-    whole: VecDeque<Entry>,
+pub(super) struct LogCache {
+    encoded: VecDeque<(LogId, Box<[u8]>)>,
+    decoded: VecDeque<Entry>,
 }
 
-impl Kept {
+impl LogCache {
     pub(super) fn len(&self) -> usize {
-        self.old.len() + self.whole.len()
+        self.encoded.len() + self.decoded.len()
     }
 
     pub(super) fn last(&self) -> Option<LogId> {
-        self.whole.back().map(|entry| entry.log_id).or(self.old.back().map(|(id, _)| *id))
+        self.decoded.back().map(|entry| entry.log_id).or(self.encoded.back().map(|(id, _)| *id))
     }
 
     pub(super) fn push(&mut self, entry: Entry) {
-        self.whole.push_back(entry);
-        if self.whole.len() > WHOLE
-            && let Some(Entry { log_id, payload }) = self.whole.pop_front()
+        self.decoded.push_back(entry);
+        if self.decoded.len() > DECODED_MAX
+            && let Some(Entry { log_id, payload }) = self.decoded.pop_front()
         {
             let mut bytes = Vec::new();
             encode_payload(&payload, &mut bytes);
-            self.old.push_back((log_id, bytes.into()));
+            self.encoded.push_back((log_id, bytes.into()));
         }
     }
 
     /// Forgets all but the first `count`.
     pub(super) fn truncate(&mut self, count: usize) {
-        self.whole.truncate(count.saturating_sub(self.old.len()));
-        self.old.truncate(count);
+        self.decoded.truncate(count.saturating_sub(self.encoded.len()));
+        self.encoded.truncate(count);
     }
 
     /// Forgets the first `count`.
     pub(super) fn forget(&mut self, count: usize) {
-        let old = count.min(self.old.len());
-        self.old.drain(..old);
-        self.whole.drain(..(count - old).min(self.whole.len()));
+        let encoded = count.min(self.encoded.len());
+        self.encoded.drain(..encoded);
+        self.decoded.drain(..(count - encoded).min(self.decoded.len()));
     }
 
     /// The entry at offset `at`.
@@ -64,8 +64,8 @@ impl Kept {
     /// # Errors
     /// The entry cannot be decoded. That is a bug, because this process encoded it.
     pub(super) fn get(&self, at: usize) -> io::Result<Option<Entry>> {
-        let Some((log_id, bytes)) = self.old.get(at) else {
-            return Ok(self.whole.get(at.wrapping_sub(self.old.len())).cloned());
+        let Some((log_id, bytes)) = self.encoded.get(at) else {
+            return Ok(self.decoded.get(at.wrapping_sub(self.encoded.len())).cloned());
         };
         let payload = decode_payload(bytes).map_err(io::Error::other)?;
         Ok(Some(Entry { log_id: *log_id, payload }))
@@ -75,11 +75,11 @@ impl Kept {
     /// `first` is the index of the oldest cached entry.
     ///
     /// # Errors
-    /// As [`Kept::get`].
+    /// As [`LogCache::get`].
     pub(super) fn piece(&self, first: u64, range: Range<u64>, bytes: usize) -> io::Result<Vec<Entry>> {
         let start = range.start.max(first);
         let from = (start - first) as usize;
-        let mut sizes = self.old.iter().skip(from).map(|(_, bytes)| bytes.len());
+        let mut sizes = self.encoded.iter().skip(from).map(|(_, bytes)| bytes.len());
         let mut left = bytes;
         let read = sizes.position(|size| {
             let full = left < size;
@@ -126,34 +126,34 @@ mod tests {
         Entry { log_id, payload: EntryPayload::Normal(Data(Arc::new(batch))) }
     }
 
-    fn kept(count: u64) -> Kept {
-        let mut kept = Kept::default();
-        (0..count).for_each(|index| kept.push(entry(index)));
-        kept
+    fn cache(count: u64) -> LogCache {
+        let mut cache = LogCache::default();
+        (0..count).for_each(|index| cache.push(entry(index)));
+        cache
     }
 
-    fn indexes(kept: &Kept, first: u64, range: impl RangeBounds<u64>) -> Vec<u64> {
-        let entries = kept.range(first, range).unwrap();
+    fn indexes(cache: &LogCache, first: u64, range: impl RangeBounds<u64>) -> Vec<u64> {
+        let entries = cache.range(first, range).unwrap();
         entries.iter().for_each(|it| assert_eq!(*it, entry(it.log_id.index), "the entry is unchanged"));
         entries.iter().map(|entry| entry.log_id.index).collect()
     }
 
     #[test]
     fn encoded_and_decoded_entries_read_alike() {
-        let kept = kept(200);
-        assert_eq!((kept.old.len(), kept.whole.len()), (200 - WHOLE, WHOLE));
-        assert_eq!(indexes(&kept, 0, ..), (0..200).collect::<Vec<_>>());
-        assert_eq!(indexes(&kept, 0, 130..=140), (130..=140).collect::<Vec<_>>());
-        assert_eq!(indexes(&kept, 0, 198..), [198, 199]);
-        assert!(indexes(&kept, 0, 200..).is_empty());
+        let cache = cache(200);
+        assert_eq!((cache.encoded.len(), cache.decoded.len()), (200 - DECODED_MAX, DECODED_MAX));
+        assert_eq!(indexes(&cache, 0, ..), (0..200).collect::<Vec<_>>());
+        assert_eq!(indexes(&cache, 0, 130..=140), (130..=140).collect::<Vec<_>>());
+        assert_eq!(indexes(&cache, 0, 198..), [198, 199]);
+        assert!(indexes(&cache, 0, 200..).is_empty());
     }
 
     #[test]
     fn limited_read_is_bounded_and_never_empty() {
-        let kept = kept(200);
-        let size = kept.old[0].1.len();
+        let cache = cache(200);
+        let size = cache.encoded[0].1.len();
         let piece = |range: Range<u64>, bytes| {
-            let entries = kept.piece(0, range, bytes).unwrap();
+            let entries = cache.piece(0, range, bytes).unwrap();
             entries.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>()
         };
         assert_eq!(piece(0..200, 0), [0]);
@@ -162,7 +162,7 @@ mod tests {
         assert_eq!(piece(3..5, 4 * size), [3, 4]);
         assert_eq!(piece(134..200, 2 * size), (134..200).collect::<Vec<_>>(), "decoded entries do not count");
         assert_eq!(piece(150..160, 0), (150..160).collect::<Vec<_>>());
-        let mut purged = kept;
+        let mut purged = cache;
         purged.forget(100);
         let entries = purged.piece(100, 0..200, 0).unwrap();
         assert_eq!(entries.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>(), [100]);
@@ -172,15 +172,15 @@ mod tests {
     fn purge_and_truncate_cover_both_parts() {
         for purged in [0, 3, 136, 150, 200] {
             for left in [0, 1, 100, 170] {
-                let mut kept = kept(200);
-                kept.forget(purged);
+                let mut cache = cache(200);
+                cache.forget(purged);
                 let count = left.min(200 - purged);
-                kept.truncate(count);
+                cache.truncate(count);
                 let end = (purged + count) as u64;
-                assert_eq!(indexes(&kept, purged as u64, ..), (purged as u64..end).collect::<Vec<_>>());
-                assert_eq!(kept.last().map(|id| id.index), (count > 0).then(|| end - 1));
-                kept.push(entry(end));
-                assert_eq!(kept.len(), count + 1);
+                assert_eq!(indexes(&cache, purged as u64, ..), (purged as u64..end).collect::<Vec<_>>());
+                assert_eq!(cache.last().map(|id| id.index), (count > 0).then(|| end - 1));
+                cache.push(entry(end));
+                assert_eq!(cache.len(), count + 1);
             }
         }
     }
