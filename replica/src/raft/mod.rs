@@ -8,7 +8,7 @@
 //! | [`bootstrap`] | gets a new member to its first vote |
 //! | [`members`], [`address_check`] | membership changes, and the check of a new address |
 //! | [`removal`] | detects this member's removal |
-//! | [`touch`] | probes the voters for the failure detector |
+//! | [`probe`] | probes the voters for the failure detector |
 //!
 //! openraft's serde layout is used neither on disk nor on the wire: see `codec`.
 //!
@@ -28,8 +28,8 @@ mod log_cache;
 pub(crate) mod machine;
 mod members;
 pub(crate) mod peers;
+mod probe;
 pub(crate) mod removal;
-mod touch;
 
 pub use peers::{Answering, Connection, Peers, asks_for_vote};
 

@@ -23,7 +23,7 @@ const ALONE: Duration = Duration::from_secs(1);
 
 impl<W: World> Raft<W> {
     /// Probes the voters until the member stops.
-    pub(crate) async fn stay_in_touch(self) {
+    pub(crate) async fn probe_voters(self) {
         let me = self.shared.status().member;
         let (mut contacts, mut asked) = (Contacts::default(), FuturesUnordered::new());
         while !self.shared.engine_has_ended() {
