@@ -12,8 +12,8 @@ use openraft::entry::RaftEntry as _;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender as _};
 
-use super::arriving::Arriving;
-use super::wire::{Lane, Piece, Reply, Request};
+use super::snapshot_receiver::SnapshotReceiver;
+use super::wire::{Chunk, Lane, Reply, Request};
 use crate::frame::WireError;
 use crate::peer_messages::{PeerRequest, PeerResponse};
 use openraft_rt::watch::WatchReceiver as _;
@@ -31,7 +31,7 @@ use crate::snapshot::Snapshots;
 /// Accepts connections from other members.
 pub struct Peers<W: World> {
     group: Group<W>,
-    arriving: Arc<Arriving>,
+    receiver: Arc<SnapshotReceiver>,
     shared: Arc<Shared>,
     log: Log,
 }
@@ -40,7 +40,7 @@ impl<W: World> Clone for Peers<W> {
     fn clone(&self) -> Peers<W> {
         Peers {
             group: self.group.clone(),
-            arriving: Arc::clone(&self.arriving),
+            receiver: Arc::clone(&self.receiver),
             shared: Arc::clone(&self.shared),
             log: self.log.clone(),
         }
@@ -49,7 +49,7 @@ impl<W: World> Clone for Peers<W> {
 
 impl<W: World> Peers<W> {
     pub(crate) fn new(group: Group<W>, snapshots: Snapshots, shared: Arc<Shared>, log: Log) -> Peers<W> {
-        Peers { group, arriving: Arc::new(Arriving::new(snapshots)), shared, log }
+        Peers { group, receiver: Arc::new(SnapshotReceiver::new(snapshots)), shared, log }
     }
 
     /// Why this member must not vote, if so: it cannot store a vote, or may have forgotten one.
@@ -119,7 +119,7 @@ fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
         Request::Peer(PeerRequest::Members(MemberChange::Add { id, .. }, _)) if *id == caller => false,
         // A removed leader is deposed by a higher term. Its frames are too frequent to check each
         // one.
-        Request::Append(..) | Request::Piece(_) => false,
+        Request::Append(..) | Request::Chunk(_) => false,
         Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Peer(_) => true,
     }
 }
@@ -147,7 +147,7 @@ impl<W: World> Connection<W> {
             {
                 answering(async { Reply::<W::Runtime>::Peer(PeerResponse::Removed) })
             }
-            Request::Append(..) | Request::Piece(_)
+            Request::Append(..) | Request::Chunk(_)
                 if peers.shared.bootstrap_stage() == BootstrapStage::Ready =>
             {
                 answering(async {
@@ -190,7 +190,7 @@ impl<W: World> Connection<W> {
                     Err(fatal) => not_now(fatal),
                 }
             }),
-            Request::Piece(piece) => answering(async move { peers.take_piece(piece).await }),
+            Request::Chunk(piece) => answering(async move { peers.take_chunk(piece).await }),
             Request::Peer(request) => {
                 if request == PeerRequest::Version {
                     peers.shared.note_asked(self.caller);
@@ -207,7 +207,7 @@ fn caller<R: AsyncRuntime>(request: &Request<R>) -> Option<u64> {
     match request {
         Request::Append(_, append) => Some(append.vote.leader_id.voted_for),
         Request::Vote(vote) | Request::PreVote(vote) => Some(vote.vote.leader_id.voted_for),
-        Request::Piece(piece) => Some(piece.vote.leader_id.voted_for),
+        Request::Chunk(piece) => Some(piece.vote.leader_id.voted_for),
         Request::Lead(_) | Request::Peer(_) => None,
     }
 }
@@ -227,9 +227,9 @@ fn not_now<R: AsyncRuntime>(why: impl ToString) -> Reply<R> {
 }
 
 impl<W: World> Peers<W> {
-    async fn take_piece(&self, piece: Piece) -> Reply<W::Runtime> {
-        let (vote, arriving) = (piece.vote, Arc::clone(&self.arriving));
-        let taken = <W::Runtime as AsyncRuntime>::spawn_blocking(move || arriving.take(&piece)).await;
+    async fn take_chunk(&self, piece: Chunk) -> Reply<W::Runtime> {
+        let (vote, receiver) = (piece.vote, Arc::clone(&self.receiver));
+        let taken = <W::Runtime as AsyncRuntime>::spawn_blocking(move || receiver.take(&piece)).await;
         match taken.and_then(|taken| taken) {
             Ok(Ok(snapshot)) => {
                 let installed = self.group.install_full_snapshot(vote, snapshot).await;

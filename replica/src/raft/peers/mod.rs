@@ -6,8 +6,9 @@
 //!                   └────────────────── reply ◀───────────────────────┘
 //! ```
 //!
-//! [`wire`] encodes frames, [`remote`] sends requests and [`incoming`] handles them. [`arriving`]
-//! receives snapshots, and [`acknowledged`] detects members that have lost entries.
+//! [`wire`] encodes frames, [`remote`] sends requests and [`incoming`] handles them.
+//! [`snapshot_receiver`] receives snapshots, and [`acknowledged`] detects members that have lost
+//! entries.
 //!
 //! * Appends are pipelined: up to 32 are in flight to a member, which handles them in order.
 //! * Heartbeats have their own lane, so that a slow disk does not delay them.
@@ -15,11 +16,11 @@
 //!   twice.
 
 mod acknowledged;
-mod arriving;
 mod incoming;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod remote;
+mod snapshot_receiver;
 mod wire;
 
 pub use incoming::{Answering, Connection, Peers};

@@ -23,7 +23,7 @@ use openraft::{OptionalSend, RaftNetworkFactory};
 use openraft_rt::Select2;
 
 use super::acknowledged::Acknowledged;
-use super::wire::{Lane, Piece, Reply, Request};
+use super::wire::{Chunk, Lane, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
 use crate::raft::links::{Links, Way};
@@ -41,7 +41,7 @@ const TOLD_WITHIN: Duration = Duration::from_millis(500);
 const PIECE_BYTES: usize = 256 * 1024;
 /// The timeout of a snapshot chunk. The last chunk is answered only after the snapshot is
 /// installed.
-const PIECE_PATIENCE: Duration = Duration::from_secs(30);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The rate limit for snapshots to one member, so that they do not crowd out extends.
 const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 
@@ -282,8 +282,8 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             let read = R::spawn_blocking(move || file.piece(offset, PIECE_BYTES)).await;
             let (total, bytes) = read.and_then(|read| read).map_err(|error| failed(error.to_string()))?;
             let pace = Duration::from_micros(bytes.len() as u64 * 1_000_000 / SNAPSHOT_BYTES_A_SECOND);
-            let piece = Piece { vote, last, total, offset, bytes };
-            match self.ask(&Request::Piece(piece), PIECE_PATIENCE).await? {
+            let piece = Chunk { vote, last, total, offset, bytes };
+            match self.ask(&Request::Chunk(piece), CHUNK_TIMEOUT).await? {
                 Reply::Have(have) => offset = have,
                 Reply::Installed(answer) => return Ok(answer),
                 other => return Err(nonsense(&other)),

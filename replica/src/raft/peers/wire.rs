@@ -58,13 +58,13 @@ pub(crate) enum Request<R: AsyncRuntime> {
     Vote(VoteRequest<Types<R>>),
     PreVote(VoteRequest<Types<R>>),
     Lead(TransferLeaderRequest<Types<R>>),
-    Piece(Piece),
+    Chunk(Chunk),
     Peer(PeerRequest),
 }
 
 /// A chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Piece {
+pub(crate) struct Chunk {
     /// The sending leader's vote.
     pub(crate) vote: Vote,
     /// The snapshot's last entry.
@@ -111,7 +111,7 @@ impl<R: AsyncRuntime> Request<R> {
                 put_u64(*lead.to_node_id(), &mut to);
                 put_id(lead.last_log_id(), &mut to);
             }
-            Request::Piece(piece) => {
+            Request::Chunk(piece) => {
                 to.push(5);
                 put_vote(&piece.vote, &mut to);
                 put_id(piece.last.as_ref(), &mut to);
@@ -147,7 +147,7 @@ impl<R: AsyncRuntime> Request<R> {
                 let (vote, to) = (vote(&mut from)?, from.u64()?);
                 Request::Lead(TransferLeaderRequest::new(vote, to, id(&mut from)?))
             }
-            5 => Request::Piece(Piece {
+            5 => Request::Chunk(Chunk {
                 vote: vote(&mut from)?,
                 last: id(&mut from)?,
                 total: from.u64()?,

@@ -3,14 +3,14 @@
 use std::io;
 use std::sync::{Mutex, PoisonError};
 
-use super::wire::Piece;
+use super::wire::Chunk;
 use crate::log::LogFile;
 use crate::raft_types::LogId;
 use crate::snapshot::{Snapshot, Snapshots};
 
 /// Receives one snapshot at a time; the first chunk of another replaces it. A transfer resumes
 /// after a lost connection, because an out-of-order chunk is answered with the expected offset.
-pub(crate) struct Arriving {
+pub(crate) struct SnapshotReceiver {
     snapshots: Snapshots,
     part: Mutex<Option<Part>>,
 }
@@ -22,9 +22,9 @@ struct Part {
     file: Box<dyn LogFile>,
 }
 
-impl Arriving {
-    pub(crate) fn new(snapshots: Snapshots) -> Arriving {
-        Arriving { snapshots, part: Mutex::new(None) }
+impl SnapshotReceiver {
+    pub(crate) fn new(snapshots: Snapshots) -> SnapshotReceiver {
+        SnapshotReceiver { snapshots, part: Mutex::new(None) }
     }
 
     /// Stores a chunk. Returns the verified snapshot once it is complete, and otherwise the number
@@ -32,21 +32,21 @@ impl Arriving {
     ///
     /// # Errors
     /// The disk failed, or the data is not a snapshot of this cluster and was discarded.
-    pub(crate) fn take(&self, piece: &Piece) -> io::Result<Result<Snapshot, u64>> {
+    pub(crate) fn take(&self, piece: &Chunk) -> io::Result<Result<Snapshot, u64>> {
         let mut part = self.part.lock().unwrap_or_else(PoisonError::into_inner);
         let is_its = |part: &Part| part.last == piece.last && part.total == piece.total;
         if piece.offset == 0 && !part.as_ref().is_some_and(is_its) {
             let file = self.snapshots.create_incoming()?;
             *part = Some(Part { last: piece.last, total: piece.total, have: 0, file });
         }
-        let Some(arriving) = part.as_mut().filter(|part| is_its(part)) else { return Ok(Err(0)) };
-        if piece.offset != arriving.have {
-            return Ok(Err(arriving.have));
+        let Some(receiver) = part.as_mut().filter(|part| is_its(part)) else { return Ok(Err(0)) };
+        if piece.offset != receiver.have {
+            return Ok(Err(receiver.have));
         }
-        arriving.file.write_at(arriving.have, &piece.bytes)?;
-        arriving.have += piece.bytes.len() as u64;
-        if arriving.have < arriving.total {
-            return Ok(Err(arriving.have));
+        receiver.file.write_at(receiver.have, &piece.bytes)?;
+        receiver.have += piece.bytes.len() as u64;
+        if receiver.have < receiver.total {
+            return Ok(Err(receiver.have));
         }
         match part.take() {
             Some(whole) => self.snapshots.take_incoming(whole.file).map(Ok),
