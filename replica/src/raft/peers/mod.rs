@@ -7,15 +7,15 @@
 //! ```
 //!
 //! [`wire`] encodes frames, [`remote`] sends requests and [`incoming`] handles them.
-//! [`snapshot_receiver`] receives snapshots, and [`acknowledged`] detects members that have lost
-//! entries.
+//! [`snapshot_receiver`] receives snapshots, and [`acknowledgements`] detects members that have
+//! lost entries.
 //!
 //! * Appends are pipelined: up to 32 are in flight to a member, which handles them in order.
 //! * Heartbeats have their own lane, so that a slow disk does not delay them.
 //! * A failed link fails all its requests, and openraft retries. Any request may therefore arrive
 //!   twice.
 
-mod acknowledged;
+mod acknowledgements;
 mod incoming;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;

@@ -22,7 +22,7 @@ use openraft::type_config::alias::SnapshotOf;
 use openraft::{OptionalSend, RaftNetworkFactory};
 use openraft_rt::Select2;
 
-use super::acknowledged::Acknowledged;
+use super::acknowledgements::Acknowledgements;
 use super::wire::{Chunk, Lane, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
@@ -49,7 +49,7 @@ const SNAPSHOT_BYTES_A_SECOND: u64 = 64 * 1024 * 1024;
 pub(crate) struct Remotes<N: Network> {
     links: Arc<Links<N>>,
     removal: RemovalHandler,
-    acknowledged: BTreeMap<u64, Arc<Acknowledged>>,
+    acknowledged: BTreeMap<u64, Arc<Acknowledgements>>,
 }
 
 impl<R: AsyncRuntime, N: Network> RaftNetworkFactory<Types<R>> for Remotes<N> {
@@ -88,7 +88,7 @@ pub(crate) struct Remote<R, L> {
     way: Arc<Way<L>>,
     removal: RemovalHandler,
     lane: Lane,
-    acknowledged: Arc<Acknowledged>,
+    acknowledged: Arc<Acknowledgements>,
     runtime: PhantomData<fn() -> R>,
 }
 

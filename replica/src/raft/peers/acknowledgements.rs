@@ -9,15 +9,15 @@ use std::sync::{Mutex, PoisonError};
 
 /// One member's highest acknowledgement, across all connections to it.
 #[derive(Default)]
-pub(super) struct Acknowledged(Mutex<Newest>);
+pub(super) struct Acknowledgements(Mutex<HighestAck>);
 
 #[derive(Clone, Copy, Default)]
-struct Newest {
+struct HighestAck {
     term: u64,
     index: Option<u64>,
 }
 
-impl Acknowledged {
+impl Acknowledgements {
     /// The last index acknowledged in `term`. Entries acknowledged in earlier terms may have been
     /// overwritten.
     pub(super) fn in_term(&self, term: u64) -> Option<u64> {
@@ -29,7 +29,7 @@ impl Acknowledged {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let before = newest.index.filter(|_| newest.term == term);
         if newest.term <= term {
-            *newest = Newest { term, index: before.max(Some(index)) };
+            *newest = HighestAck { term, index: before.max(Some(index)) };
         }
     }
 }
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn acknowledgements_of_earlier_terms_are_ignored() {
-        let acknowledged = Acknowledged::default();
+        let acknowledged = Acknowledgements::default();
         assert_eq!(acknowledged.in_term(0), None);
         acknowledged.add(2, 7);
         acknowledged.add(2, 5);
