@@ -88,7 +88,7 @@ const PULL_LOOKS_MAX: usize = 4_096;
 pub(crate) struct Events {
     window: Window,
     /// How many watches there may be.
-    room: usize,
+    capacity: usize,
     ring: VecDeque<Kept>,
     bytes: usize,
     newest: Revision,
@@ -142,7 +142,7 @@ impl Events {
     pub(crate) fn new(window: Window) -> Events {
         Events {
             window,
-            room: WATCHES_MAX,
+            capacity: WATCHES_MAX,
             ring: VecDeque::new(),
             bytes: 0,
             newest: Revision(0),
@@ -161,12 +161,12 @@ impl Events {
 
     /// Whether another watch may be requested.
     pub(crate) fn has_room(&self) -> bool {
-        self.asked.len() + self.watches.len() < self.room
+        self.asked.len() + self.watches.len() < self.capacity
     }
 
     #[cfg(test)]
-    pub(crate) fn set_room(&mut self, room: usize) {
-        self.room = room;
+    pub(crate) fn set_capacity(&mut self, capacity: usize) {
+        self.capacity = capacity;
     }
 
     /// Clears the ring after a snapshot at `revision` has replaced the state. Returns the watches
@@ -198,7 +198,7 @@ impl Events {
     }
 
     /// Appends the events of a batch. Returns the watches to wake.
-    pub(crate) fn take_in(&mut self, events: &[Event], now: Mono) -> Vec<Wake> {
+    pub(crate) fn on_applied(&mut self, events: &[Event], now: Mono) -> Vec<Wake> {
         let (mut wakes, mut scratch) = (Vec::new(), Vec::new());
         for event in events {
             self.wake_for(event, &mut wakes);

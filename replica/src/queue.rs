@@ -314,7 +314,7 @@ impl Queue {
     }
 
     /// Updates the queues after an applied batch. Returns the answers for the granted waiters.
-    pub(crate) fn take_in(&mut self, applied: &Applied, table: &Table, at: Reading) -> Vec<DueAnswer> {
+    pub(crate) fn on_applied(&mut self, applied: &Applied, table: &Table, at: Reading) -> Vec<DueAnswer> {
         self.freed(&applied.freed);
         let mut due = Vec::new();
         for event in &applied.events {

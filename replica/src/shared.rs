@@ -7,11 +7,11 @@
 //! No lock is held while a response is sent, except `state` for reads. Code that changes something
 //! the driver must see also wakes the driver.
 
-mod asked;
-mod hearing;
+mod liveness;
 mod load;
 mod members;
 mod state;
+mod submit;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -30,10 +30,10 @@ use crate::raft_types::{LogId, Membership};
 use crate::response::Reading;
 use crate::status::Status;
 use crate::waits::Waits;
-pub(crate) use asked::RETRY_AFTER;
-use hearing::Hearing;
-use load::Seen;
+use liveness::Liveness;
+use load::LoadGauge;
 pub(crate) use state::State;
+pub(crate) use submit::RETRY_AFTER;
 
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
@@ -52,10 +52,10 @@ pub(crate) struct Shared {
     /// A snapshot waits for room on the disk.
     snapshot_waits: AtomicBool,
     /// The load as of the driver's last step.
-    seen: Seen,
+    load: LoadGauge,
     /// The most commands that may wait in each class.
-    room: usize,
-    hearing: Hearing,
+    capacity: usize,
+    liveness: Liveness,
     bootstrap_stage: Mutex<BootstrapStage>,
     /// The fatal error that stopped the member.
     why_ended: Mutex<Option<String>>,
@@ -85,22 +85,22 @@ impl Shared {
             reads: AtomicUsize::new(0),
             engine_ended: AtomicBool::new(false),
             snapshot_waits: AtomicBool::new(false),
-            seen: Seen::default(),
-            room: QUEUE_MAX,
-            hearing: Hearing::default(),
+            load: LoadGauge::default(),
+            capacity: QUEUE_MAX,
+            liveness: Liveness::default(),
             bootstrap_stage: Mutex::default(),
             why_ended: Mutex::default(),
         }
     }
 
     /// Sets the most commands that may wait in each class.
-    pub(crate) fn with_room_for(self, commands: usize) -> Shared {
-        Shared { room: commands.min(QUEUE_MAX), ..self }
+    pub(crate) fn with_capacity(self, commands: usize) -> Shared {
+        Shared { capacity: commands.min(QUEUE_MAX), ..self }
     }
 
     /// The most commands that may wait in each class.
-    pub(crate) fn room(&self) -> usize {
-        self.room
+    pub(crate) fn capacity(&self) -> usize {
+        self.capacity
     }
 
     // Poisoning is harmless: no update of the inbox can panic halfway.
@@ -125,9 +125,9 @@ impl Shared {
         let Some(batch) = batch else { return (Applied::default(), state.reading()) };
         let applied = state.table.apply(id.leader_id.term, batch);
         let reading = state.reading();
-        let told = state.take_in(id.leader_id.term, &applied, reading, self.clock.now());
+        let notifications = state.on_applied(id.leader_id.term, &applied, reading, self.clock.now());
         drop(state);
-        told.tell(reading);
+        notifications.send(reading);
         (applied, reading)
     }
 

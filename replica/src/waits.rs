@@ -22,7 +22,7 @@ use crate::response::{Reading, ReplyFn, Waited};
 /// All waits of one member. The caller supplies the table lookups.
 pub(crate) struct Waits {
     /// The most waits allowed.
-    room: usize,
+    capacity: usize,
     waits: BTreeMap<u64, Wait>,
     by_key: BTreeMap<Key, BTreeSet<u64>>,
     by_revision: BTreeSet<(Revision, u64)>,
@@ -31,7 +31,7 @@ pub(crate) struct Waits {
 impl Default for Waits {
     fn default() -> Waits {
         Waits {
-            room: WAITS_MAX,
+            capacity: WAITS_MAX,
             waits: BTreeMap::new(),
             by_key: BTreeMap::new(),
             by_revision: BTreeSet::new(),
@@ -62,12 +62,12 @@ impl Waits {
 
     /// Whether the limit is reached.
     pub(crate) fn is_full(&self) -> bool {
-        self.len() >= self.room
+        self.len() >= self.capacity
     }
 
     #[cfg(test)]
-    pub(crate) fn set_room(&mut self, room: usize) {
-        self.room = room;
+    pub(crate) fn set_capacity(&mut self, capacity: usize) {
+        self.capacity = capacity;
     }
 
     /// Registers a wait without checking it. It becomes active at revision `after`, or by default
@@ -163,7 +163,7 @@ impl Waits {
 }
 
 /// Notifies the due waits that their lease is free.
-pub(crate) fn tell_free(due: DueWaits, reading: Reading) {
+pub(crate) fn notify_free(due: DueWaits, reading: Reading) {
     for reply in due {
         reply(Waited::Free(reading));
     }
@@ -196,7 +196,7 @@ mod tests {
     }
 
     fn told(due: DueWaits, told: &Told) -> Vec<u64> {
-        tell_free(due, Reading::default());
+        notify_free(due, Reading::default());
         std::mem::take(&mut *told.lock().unwrap_or_else(|e| e.into_inner()))
     }
 

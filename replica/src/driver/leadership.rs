@@ -123,7 +123,7 @@ impl<E: Engine> Driver<E> {
         if let Some(age) = self.engine.news_age() {
             let at = Mono(now.0.saturating_sub(age.as_nanos() as u64));
             self.quorum_contact_at = self.quorum_contact_at.max(at);
-            self.shared.note_news(at);
+            self.shared.note_quorum_contact(at);
         }
         if !self.is_behind(now) {
             self.behind_since = None;

@@ -188,7 +188,7 @@ impl Flood {
 fn overload_rejects_reads_then_claims_but_not_extends() {
     const ROOM: usize = 100;
     let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
-    let shared = Shared::new(clock, Table::new(0), Window::default()).with_room_for(ROOM);
+    let shared = Shared::new(clock, Table::new(0), Window::default()).with_capacity(ROOM);
     let shared = Arc::new(shared);
     let leadership = Leadership { term: 1, leader: Some(2), leads: false };
     let engine = SilentEngine { leadership, ..SilentEngine::default() };

@@ -121,7 +121,7 @@ mod tests {
     fn led(events: &mut Events, batch: &[Event]) -> bool {
         let woken = events.lead(batch);
         wake(woken.iter().cloned().collect());
-        events.take_in(batch, Mono(batch[0].revision.0));
+        events.on_applied(batch, Mono(batch[0].revision.0));
         woken.is_some()
     }
 
@@ -135,11 +135,11 @@ mod tests {
         let mut events = small(100);
         let (woken, waker) = counter();
         events.keep_ledger(waker);
-        events.take_in(&[granted(1, "a")], Mono(1));
+        events.on_applied(&[granted(1, "a")], Mono(1));
         assert_eq!(pulled(&mut events, 9), (vec![], 0, false), "another leader's batch");
         assert!(led(&mut events, &[granted(2, "a"), pinned(3), granted(4, "b")]));
         assert!(!led(&mut events, &[granted(5, "c")]), "it has not pulled yet");
-        events.take_in(&[granted(6, "d")], Mono(1));
+        events.on_applied(&[granted(6, "d")], Mono(1));
         assert!(!led(&mut events, &[granted(7, "e")]));
         assert_eq!(pulled(&mut events, 3), (vec![2, 4], 0, true));
         assert_eq!(pulled(&mut events, 9), (vec![5, 7], 0, false));
@@ -153,7 +153,7 @@ mod tests {
         let (_, waker) = counter();
         events.keep_ledger(waker);
         led(&mut events, &[granted(1, "a"), pinned(2), granted(3, "b")]);
-        events.take_in(&[granted(4, "x")], Mono(4));
+        events.on_applied(&[granted(4, "x")], Mono(4));
         led(&mut events, &[granted(5, "c"), granted(6, "d"), granted(7, "e")]);
         // Of revisions 1 to 4, the second is not a grant and the fourth is another leader's.
         assert_eq!(pulled(&mut events, 9), (vec![5, 6, 7], 2, false));

@@ -52,13 +52,13 @@ fn watch_is_woken_once_and_sees_each_event_in_order() {
     let mut events = small(100);
     let (woken, waker) = counter();
     assert_eq!(events.watch(1, prefix("db/"), None, waker), Ok(Revision(0)));
-    wake(events.take_in(&[granted(1, "cron"), granted(2, "db/a"), granted(3, "db/b")], Mono(1)));
-    wake(events.take_in(&[granted(4, "db/c")], Mono(2)));
+    wake(events.on_applied(&[granted(1, "cron"), granted(2, "db/a"), granted(3, "db/b")], Mono(1)));
+    wake(events.on_applied(&[granted(4, "db/c")], Mono(2)));
     assert_eq!(woken.load(Ordering::Relaxed), 1, "it has not pulled yet");
     assert_eq!(revisions(&mut events, 1, 2), (vec![2, 3], true));
     assert_eq!(revisions(&mut events, 1, 2), (vec![4], false));
     assert_eq!(revisions(&mut events, 1, 2), (vec![], false));
-    wake(events.take_in(&[granted(5, "cron"), granted(6, "db/a")], Mono(3)));
+    wake(events.on_applied(&[granted(5, "cron"), granted(6, "db/a")], Mono(3)));
     assert_eq!(woken.load(Ordering::Relaxed), 2);
     assert_eq!(revisions(&mut events, 1, 2), (vec![6], false));
 }
@@ -69,17 +69,17 @@ fn unrelated_events_neither_wake_nor_compact_a_watch() {
     let (woken, waker) = counter();
     assert_eq!(events.watch(1, Watched::Lease(key("a")), None, waker), Ok(Revision(0)));
     for revision in 1..=20 {
-        wake(events.take_in(&[granted(revision, "b")], Mono(revision)));
+        wake(events.on_applied(&[granted(revision, "b")], Mono(revision)));
     }
     assert_eq!(woken.load(Ordering::Relaxed), 0);
-    wake(events.take_in(&[granted(21, "a")], Mono(21)));
+    wake(events.on_applied(&[granted(21, "a")], Mono(21)));
     assert_eq!(revisions(&mut events, 1, 9), (vec![21], false));
 }
 
 #[test]
 fn watch_starts_after_its_revision() {
     let mut events = small(100);
-    wake(events.take_in(&[granted(1, "a"), granted(2, "b"), granted(3, "a")], Mono(1)));
+    wake(events.on_applied(&[granted(1, "a"), granted(2, "b"), granted(3, "a")], Mono(1)));
     assert_eq!(events.watch(1, Watched::Lease(key("a")), Some(Revision(1)), counter().1), Ok(Revision(1)));
     assert_eq!(revisions(&mut events, 1, 9), (vec![3], false));
     let ahead = events.watch(2, prefix(""), Some(Revision(4)), counter().1);
@@ -92,7 +92,7 @@ fn slow_watch_is_compacted_without_affecting_others() {
     assert_eq!(events.watch(1, prefix(""), None, counter().1), Ok(Revision(0)));
     assert_eq!(events.watch(2, prefix(""), None, counter().1), Ok(Revision(0)));
     for revision in 1..=10 {
-        wake(events.take_in(&[granted(revision, "a")], Mono(revision)));
+        wake(events.on_applied(&[granted(revision, "a")], Mono(revision)));
         assert_eq!(revisions(&mut events, 2, 9), (vec![revision], false));
     }
     let Err(Unwatchable::Compacted { first }) = events.pull(1, 9) else {
@@ -108,14 +108,14 @@ fn slow_watch_is_compacted_without_affecting_others() {
 fn retention_depends_on_age_and_size() {
     let mut events = Events::new(Window { events: 2, age: Ttl::from_nanos(10), bytes: usize::MAX });
     for revision in 1..=8 {
-        events.take_in(&[granted(revision, "a")], Mono(revision));
+        events.on_applied(&[granted(revision, "a")], Mono(revision));
     }
     assert_eq!(events.first(), Revision(1), "none is old");
-    events.take_in(&[granted(9, "a")], Mono(15));
+    events.on_applied(&[granted(9, "a")], Mono(15));
     assert_eq!(events.first(), Revision(5), "those before 5 are older than 10 ns");
     let mut events = Events::new(Window { events: 100, age: Ttl::from_nanos(10), bytes: 210 });
     for revision in 1..=8 {
-        events.take_in(&[granted(revision, "a")], Mono(revision));
+        events.on_applied(&[granted(revision, "a")], Mono(revision));
     }
     assert_eq!(events.first(), Revision(6), "three take 204 bytes");
 }

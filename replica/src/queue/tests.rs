@@ -42,7 +42,7 @@ impl Rig {
         let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
         let batch = Batch { term: 1, stamp: Time::from_nanos(1), sweep: SWEEP_MAX, requests };
         let applied = self.table.apply(1, &batch);
-        let due = self.queue.take_in(&applied, &self.table, Reading::default());
+        let due = self.queue.on_applied(&applied, &self.table, Reading::default());
         send_all(due);
         applied.outcomes
     }

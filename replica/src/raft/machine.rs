@@ -19,7 +19,7 @@ use crate::log::is_room;
 use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::shared::{Shared, State};
 use crate::snapshot::{Head, Snapshot, SnapshotFile, Snapshots};
-use crate::waits::tell_free;
+use crate::waits::notify_free;
 
 /// The state machine as openraft sees it.
 pub(crate) struct Machine<W> {
@@ -61,7 +61,7 @@ impl<W: World> Machine<W> {
         let watches = state.events.restart(reading.revision);
         W::installed(self.snapshots.owner.member, state.applied.map(super::log::record_id), &state.table);
         drop(state);
-        tell_free(due, reading);
+        notify_free(due, reading);
         watches.iter().for_each(|wake| wake());
         self.shared.poke();
         before

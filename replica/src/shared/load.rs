@@ -10,7 +10,7 @@ use crate::admission::Load;
 
 /// The load as of the driver's last step.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct LoadGauge {
     load: AtomicU8,
     retry_after: AtomicU64,
 }
@@ -18,23 +18,23 @@ pub(super) struct Seen {
 impl Shared {
     /// Publishes the load level and the retry hint.
     pub(crate) fn set_load(&self, load: Load, retry_after: Ttl) {
-        self.seen.load.store(load as u8, Ordering::Relaxed);
-        self.seen.retry_after.store(retry_after.as_nanos(), Ordering::Relaxed);
+        self.load.load.store(load as u8, Ordering::Relaxed);
+        self.load.retry_after.store(retry_after.as_nanos(), Ordering::Relaxed);
     }
 
     /// Whether there is no room for claims.
     pub(crate) fn is_full(&self) -> bool {
-        self.seen.load.load(Ordering::Relaxed) >= Load::Full as u8
+        self.load.load.load(Ordering::Relaxed) >= Load::Full as u8
     }
 
     /// Whether reads and new connections should be throttled.
     pub(crate) fn is_pressed(&self) -> bool {
-        self.seen.load.load(Ordering::Relaxed) >= Load::UnderPressure as u8
+        self.load.load.load(Ordering::Relaxed) >= Load::UnderPressure as u8
     }
 
     /// The retry hint for a rejected request.
     pub(crate) fn retry_after(&self) -> Ttl {
-        Ttl::from_nanos(self.seen.retry_after.load(Ordering::Relaxed)).max(RETRY_AFTER_MIN)
+        Ttl::from_nanos(self.load.retry_after.load(Ordering::Relaxed)).max(RETRY_AFTER_MIN)
     }
 
     /// How many reads may wait.

@@ -9,7 +9,7 @@ use crate::events::{Events, Wake};
 use crate::queue::{self, Queue};
 use crate::raft_types::{LogId, Membership};
 use crate::response::{Reading, send_all};
-use crate::waits::{self, Waits, tell_free};
+use crate::waits::{self, Waits, notify_free};
 
 /// The applied state, with the waiters and watches that depend on it.
 pub(crate) struct State {
@@ -27,29 +27,35 @@ pub(crate) struct State {
 }
 
 /// The notifications of an applied batch, to be sent once the lock is released.
-pub(crate) struct Told {
+pub(crate) struct Notifications {
     free: waits::DueWaits,
     granted: Vec<queue::DueAnswer>,
     watches: Vec<Wake>,
 }
 
-impl Told {
-    pub(crate) fn tell(self, reading: Reading) {
+impl Notifications {
+    pub(crate) fn send(self, reading: Reading) {
         send_all(self.granted);
-        tell_free(self.free, reading);
+        notify_free(self.free, reading);
         self.watches.iter().for_each(|wake| wake());
     }
 }
 
 impl State {
     /// Updates the waits, the queue and the events after a batch of `term`.
-    pub(crate) fn take_in(&mut self, term: u64, applied: &Applied, at: Reading, now: Mono) -> Told {
+    pub(crate) fn on_applied(
+        &mut self,
+        term: u64,
+        applied: &Applied,
+        at: Reading,
+        now: Mono,
+    ) -> Notifications {
         let State { table, waits, queue, events, led, .. } = self;
         let free = waits.batch_applied(&applied.freed, at.revision, |key| table.is_free(key));
-        let granted = queue.take_in(applied, table, at);
+        let granted = queue.on_applied(applied, table, at);
         let reader = led.filter(|led| *led == term).and_then(|_| events.lead(&applied.events));
-        let watches = events.take_in(&applied.events, now).into_iter().chain(reader).collect();
-        Told { free, granted, watches }
+        let watches = events.on_applied(&applied.events, now).into_iter().chain(reader).collect();
+        Notifications { free, granted, watches }
     }
 
     pub(crate) fn reading(&self) -> Reading {

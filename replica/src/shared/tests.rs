@@ -5,9 +5,9 @@ use crate::clock::Mono;
 use crate::events::{Unwatchable, Watched};
 use crate::response::{Unavailable, Waited};
 
-struct Still;
+struct StoppedClock;
 
-impl Clock for Still {
+impl Clock for StoppedClock {
     fn now(&self) -> Mono {
         Mono(0)
     }
@@ -15,47 +15,47 @@ impl Clock for Still {
 
 #[test]
 fn wait_over_the_limit_is_rejected() {
-    let shared = Shared::new(Arc::new(Still), Table::new(0), Window::default());
-    shared.state().waits.set_room(2);
-    let told = Arc::new(Mutex::new(Vec::new()));
+    let shared = Shared::new(Arc::new(StoppedClock), Table::new(0), Window::default());
+    shared.state().waits.set_capacity(2);
+    let notifications = Arc::new(Mutex::new(Vec::new()));
     let wait = || {
         let key = Key { namespace: Namespace::parse("n").unwrap(), name: Name::parse("a").unwrap() };
-        let told = Arc::clone(&told);
-        let reply = move |waited| told.lock().unwrap().push(waited);
+        let notifications = Arc::clone(&notifications);
+        let reply = move |waited| notifications.lock().unwrap().push(waited);
         shared.wait(key, Some(Revision(9)), Box::new(reply))
     };
     let first = wait();
     wait();
-    assert!(told.lock().unwrap().is_empty());
+    assert!(notifications.lock().unwrap().is_empty());
     wait();
     let no = Waited::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
-    assert_eq!(*told.lock().unwrap(), [no]);
+    assert_eq!(*notifications.lock().unwrap(), [no]);
     assert_eq!(shared.status().waits, 2);
     // There is room again.
     assert!(shared.cancel(first));
     wait();
-    assert_eq!((shared.status().waits, told.lock().unwrap().len()), (2, 1));
+    assert_eq!((shared.status().waits, notifications.lock().unwrap().len()), (2, 1));
 }
 
 #[test]
 fn watch_over_the_limit_is_rejected() {
-    let shared = Shared::new(Arc::new(Still), Table::new(0), Window::default());
-    shared.state().events.set_room(2);
-    let told = Arc::new(Mutex::new(Vec::new()));
+    let shared = Shared::new(Arc::new(StoppedClock), Table::new(0), Window::default());
+    shared.state().events.set_capacity(2);
+    let notifications = Arc::new(Mutex::new(Vec::new()));
     let watch = || {
-        let told = Arc::clone(&told);
+        let notifications = Arc::clone(&notifications);
         let watched = Watched::Prefix(Namespace::parse("n").unwrap(), String::new());
-        let reply = move |begun| told.lock().unwrap().push(begun);
+        let reply = move |begun| notifications.lock().unwrap().push(begun);
         shared.watch(watched, None, Arc::new(|| {}), Box::new(reply))
     };
     let first = watch();
     watch();
-    assert!(told.lock().unwrap().is_empty());
+    assert!(notifications.lock().unwrap().is_empty());
     watch();
     let no = Unwatchable::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
-    assert_eq!(*told.lock().unwrap(), [Err(no)]);
+    assert_eq!(*notifications.lock().unwrap(), [Err(no)]);
     // There is room again.
     shared.unwatch(first);
     watch();
-    assert_eq!(told.lock().unwrap().len(), 1);
+    assert_eq!(notifications.lock().unwrap().len(), 1);
 }

@@ -193,7 +193,7 @@ impl<W: World> Connection<W> {
             Request::Chunk(piece) => answering(async move { peers.take_chunk(piece).await }),
             Request::Peer(request) => {
                 if request == PeerRequest::Version {
-                    peers.shared.note_asked(self.caller);
+                    peers.shared.note_probe(self.caller);
                 }
                 let response = peers.shared.serve(request);
                 answering(async move { Reply::<W::Runtime>::Peer(response.await) })

@@ -14,7 +14,7 @@ use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, Waited, send_all};
 use crate::waiter_sessions::Registration;
-use crate::waits::tell_free;
+use crate::waits::notify_free;
 
 /// The retry hint when a queue is full.
 pub(crate) const RETRY_AFTER: Ttl = RETRY_AFTER_MIN;
@@ -31,13 +31,13 @@ impl Shared {
         let mut refused = Vec::new();
         for proposal in proposals {
             // The priorities match the batcher's: extends are rejected last, and claims first.
-            let room = match &proposal.command {
-                Command::Extend { .. } => 2 * self.room,
+            let capacity = match &proposal.command {
+                Command::Extend { .. } => 2 * self.capacity,
                 Command::Claim(_) if is_full => 0,
-                Command::Claim(_) => self.room,
-                _ => self.room + self.room / 2,
+                Command::Claim(_) => self.capacity,
+                _ => self.capacity + self.capacity / 2,
             };
-            match inbox.proposals.len() + backlog < room {
+            match inbox.proposals.len() + backlog < capacity {
                 true => {
                     let due = now.after(proposal.deadline);
                     inbox.proposals.push((proposal, due));
@@ -99,7 +99,7 @@ impl Shared {
                 let State { table, waits, .. } = &mut *state;
                 let due = waits.batch_applied(&[], reading.revision, |key| table.is_free(key));
                 drop(state);
-                tell_free(due, reading);
+                notify_free(due, reading);
             }
             false => {
                 drop(state);

@@ -18,11 +18,11 @@ use crate::contact::{Contact, Round};
 use crate::status::Age;
 
 #[derive(Default)]
-pub(super) struct Hearing {
+pub(super) struct Liveness {
     /// The newest term in which a leader was heard, and the time of its last message.
     heard: Mutex<Option<(u64, Mono)>>,
     /// The last quorum contact, as of the driver's last step.
-    news: Mutex<Option<Mono>>,
+    quorum_contact: Mutex<Option<Mono>>,
     /// The probes and connections received in the current round.
     round: Mutex<Round>,
     /// The connectivity after the last round.
@@ -33,7 +33,7 @@ impl Shared {
     /// Records entries or a heartbeat from the leader of `term`.
     pub(crate) fn hear_leader(&self, term: u64) {
         let now = self.clock.now();
-        let mut heard = self.hearing.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut heard = self.liveness.heard.lock().unwrap_or_else(PoisonError::into_inner);
         if heard.is_none_or(|(newest, _)| newest <= term) {
             *heard = Some((term, now));
         }
@@ -41,35 +41,35 @@ impl Shared {
 
     /// How long ago a leader of the newest term was heard.
     pub(crate) fn leader_heard_ago(&self) -> Option<Ttl> {
-        let heard = *self.hearing.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = *self.liveness.heard.lock().unwrap_or_else(PoisonError::into_inner);
         heard.map(|(_, at)| self.clock.now().since(at))
     }
 
     /// Records a contact with a quorum.
-    pub(crate) fn note_news(&self, at: Mono) {
-        let mut news = self.hearing.news.lock().unwrap_or_else(PoisonError::into_inner);
-        *news = (*news).max(Some(at));
+    pub(crate) fn note_quorum_contact(&self, at: Mono) {
+        let mut quorum_contact = self.liveness.quorum_contact.lock().unwrap_or_else(PoisonError::into_inner);
+        *quorum_contact = (*quorum_contact).max(Some(at));
     }
 
     pub(crate) fn age(&self) -> Age {
         let member = self.status.lock().unwrap_or_else(PoisonError::into_inner).member;
-        let news = *self.hearing.news.lock().unwrap_or_else(PoisonError::into_inner);
-        let looked = news.map(|at| self.clock.now().since(at));
+        let quorum_contact = *self.liveness.quorum_contact.lock().unwrap_or_else(PoisonError::into_inner);
+        let looked = quorum_contact.map(|at| self.clock.now().since(at));
         // An idle driver steps only once a second, so a heartbeat may be more recent.
         let heard_ago = [looked, self.leader_heard_ago()].into_iter().flatten().min();
         Age { member, heard_ago }
     }
 
     fn round(&self) -> MutexGuard<'_, Round> {
-        self.hearing.round.lock().unwrap_or_else(PoisonError::into_inner)
+        self.liveness.round.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn contact(&self) -> MutexGuard<'_, Contact> {
-        self.hearing.contact.lock().unwrap_or_else(PoisonError::into_inner)
+        self.liveness.contact.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a probe from another member.
-    pub(crate) fn note_asked(&self, caller: u64) {
+    pub(crate) fn note_probe(&self, caller: u64) {
         self.round().asked.insert(caller);
     }
 
