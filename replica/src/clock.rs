@@ -82,7 +82,7 @@ impl LeaseClock {
         LeaseClock { term, now0: applied, mono0: mono, grace, skipped: Ttl::ZERO }
     }
 
-    /// The term whose batches this clock may stamp.
+    /// The term in which this clock may stamp batches.
     pub fn term(&self) -> u64 {
         self.term
     }

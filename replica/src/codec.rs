@@ -22,13 +22,13 @@ const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
 /// A payload that the log's writer thread will encode.
-pub(crate) struct Encoded {
+pub(crate) struct LogPayload {
     pub(crate) payload: Payload,
     /// Counts the bytes that have been written to the log.
     pub(crate) written: Arc<AtomicU64>,
 }
 
-impl crate::log::Payload for Encoded {
+impl crate::log::Payload for LogPayload {
     fn encode(&self, into: &mut Vec<u8>) {
         let before = into.len();
         encode_payload(&self.payload, into);

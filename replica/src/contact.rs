@@ -30,7 +30,7 @@ const UNHEARD_ROUNDS: u32 = 3;
 const TOGETHER_ROUNDS: u32 = 4;
 /// A voter cannot reach this member if it responds but has sent no probe for this many rounds. The
 /// threshold is lower because the responses show that the voter is not slow.
-const UNASKED_ROUNDS: u32 = 4;
+const UNPROBED_ROUNDS: u32 = 4;
 /// After probes in this many consecutive rounds, a voter is expected to probe in every round. Older
 /// versions send no probes.
 const REGULAR_ROUNDS: u32 = 5;
@@ -41,7 +41,7 @@ pub(crate) struct Round {
     /// The voters that answered a probe.
     pub(crate) answered: BTreeSet<u64>,
     /// The members that sent a probe.
-    pub(crate) asked: BTreeSet<u64>,
+    pub(crate) probed: BTreeSet<u64>,
     /// The members that opened a new connection, possibly after a change of version.
     pub(crate) connected: BTreeSet<u64>,
 }
@@ -69,16 +69,16 @@ pub(crate) struct Contacts {
     /// started yet.
     has_met_quorum: bool,
     /// A quorum of other voters fell silent together, and no quorum has responded since.
-    is_left: bool,
+    is_isolated: bool,
 }
 
 /// The history of another voter. All counts are consecutive rounds.
 #[derive(Debug, Default)]
 struct Voter {
     unanswered: u32,
-    asked: u32,
-    unasked: u32,
-    asks_regularly: bool,
+    probed: u32,
+    unprobed: u32,
+    probes_regularly: bool,
 }
 
 impl Voter {
@@ -92,20 +92,20 @@ impl Voter {
 
     /// Whether the voter is alive but its requests do not arrive here.
     fn cannot_ask(&self) -> bool {
-        self.is_heard() && self.asks_regularly && self.unasked >= UNASKED_ROUNDS
+        self.is_heard() && self.probes_regularly && self.unprobed >= UNPROBED_ROUNDS
     }
 
-    fn take(&mut self, answered: bool, asked: bool, connected: bool) {
+    fn take(&mut self, answered: bool, probed: bool, connected: bool) {
         if connected {
-            (self.asked, self.unasked, self.asks_regularly) = (0, 0, false);
+            (self.probed, self.unprobed, self.probes_regularly) = (0, 0, false);
         }
         self.unanswered = if answered { 0 } else { self.unanswered.saturating_add(1) };
-        if asked {
-            (self.asked, self.unasked) = (self.asked.saturating_add(1), 0);
+        if probed {
+            (self.probed, self.unprobed) = (self.probed.saturating_add(1), 0);
         } else {
-            (self.asked, self.unasked) = (0, self.unasked.saturating_add(1));
+            (self.probed, self.unprobed) = (0, self.unprobed.saturating_add(1));
         }
-        self.asks_regularly |= self.asked >= REGULAR_ROUNDS;
+        self.probes_regularly |= self.probed >= REGULAR_ROUNDS;
     }
 }
 
@@ -115,7 +115,7 @@ impl Contacts {
         self.voters.retain(|id, _| voters.contains(id));
         for id in voters.iter().filter(|id| **id != me) {
             let voter = self.voters.entry(*id).or_default();
-            voter.take(round.answered.contains(id), round.asked.contains(id), round.connected.contains(id));
+            voter.take(round.answered.contains(id), round.probed.contains(id), round.connected.contains(id));
         }
         let majority = voters.len() / 2 + 1;
         let myself = usize::from(voters.contains(&me));
@@ -124,11 +124,11 @@ impl Contacts {
         let unable_to_ask = self.voters.values().filter(|voter| voter.cannot_ask()).count();
         let lost = |voter: &&Voter| voter.is_silent() && voter.unanswered < SILENT_ROUNDS + TOGETHER_ROUNDS;
         let lost_together = self.voters.values().filter(lost).count();
-        self.is_left = answering < majority && (self.is_left || lost_together >= majority);
+        self.is_isolated = answering < majority && (self.is_isolated || lost_together >= majority);
         self.has_met_quorum |= myself + round.answered.len() >= majority;
         Contact {
             silent: self.voters.iter().filter(|(_, voter)| voter.is_silent()).map(|(id, _)| *id).collect(),
-            is_cut_off: self.has_met_quorum && (self.is_left || unable_to_ask >= majority),
+            is_cut_off: self.has_met_quorum && (self.is_isolated || unable_to_ask >= majority),
             lacks_quorum: self.has_met_quorum && answering < majority,
             hears_no_quorum: self.has_met_quorum && heard < majority,
         }
@@ -142,10 +142,10 @@ mod tests {
     const ALL: [u64; 2] = [2, 3];
 
     /// Runs `count` identical rounds on member 1 of three.
-    fn rounds(contacts: &mut Contacts, count: u32, answered: &[u64], asked: &[u64]) -> Contact {
+    fn rounds(contacts: &mut Contacts, count: u32, answered: &[u64], probed: &[u64]) -> Contact {
         let round = Round {
             answered: answered.iter().copied().collect(),
-            asked: asked.iter().copied().collect(),
+            probed: probed.iter().copied().collect(),
             connected: BTreeSet::new(),
         };
         (0..count).map(|_| contacts.take(1, &BTreeSet::from([1, 2, 3]), &round)).last().unwrap_or_default()
@@ -189,12 +189,12 @@ mod tests {
     #[test]
     fn unreachable_member_is_cut_off() {
         let mut contacts = in_touch();
-        assert!(!rounds(&mut contacts, UNASKED_ROUNDS - 1, &ALL, &[]).is_cut_off);
+        assert!(!rounds(&mut contacts, UNPROBED_ROUNDS - 1, &ALL, &[]).is_cut_off);
         assert!(rounds(&mut contacts, 1, &ALL, &[]).is_cut_off);
         assert!(rounds(&mut contacts, 1, &[], &[]).is_cut_off, "an answer may come a round late");
         assert!(!rounds(&mut contacts, 1, &ALL, &[3]).is_cut_off);
         // Voters that neither probe nor respond are more likely down.
-        assert!(!rounds(&mut in_touch(), UNASKED_ROUNDS, &[], &[]).is_cut_off);
+        assert!(!rounds(&mut in_touch(), UNPROBED_ROUNDS, &[], &[]).is_cut_off);
     }
 
     #[test]
@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(rounds(&mut contacts, 100, &ALL, &[]), Contact::default());
         // The same holds after a downgrade, which opens a new connection.
         let mut contacts = in_touch();
-        let back = Round { answered: ALL.into(), asked: BTreeSet::new(), connected: ALL.into() };
+        let back = Round { answered: ALL.into(), probed: BTreeSet::new(), connected: ALL.into() };
         contacts.take(1, &BTreeSet::from([1, 2, 3]), &back);
         assert_eq!(rounds(&mut contacts, 100, &ALL, &[]), Contact::default());
     }

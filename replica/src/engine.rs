@@ -50,8 +50,8 @@ pub trait Engine: Send + Sync + 'static {
     }
 
     /// Sends a frame to another member's [`Peers`](crate::Peers). Fails if no response arrives
-    /// within `patience`.
-    fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked;
+    /// within `timeout`.
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> Asked;
 
     /// Whether this member is draining, according to the newest membership in its log.
     fn drains(&self) -> bool;

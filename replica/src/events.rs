@@ -89,30 +89,30 @@ pub(crate) struct Events {
     window: Window,
     /// How many watches there may be.
     capacity: usize,
-    ring: VecDeque<Kept>,
+    ring: VecDeque<StoredEvent>,
     bytes: usize,
     newest: Revision,
     /// Watches that wait for their barrier.
-    asked: BTreeSet<u64>,
+    reserved: BTreeSet<u64>,
     watches: BTreeMap<u64, Watch>,
     by_key: BTreeMap<Key, BTreeSet<u64>>,
     by_prefix: BTreeMap<Namespace, BTreeMap<String, BTreeSet<u64>>>,
     ledger: Option<Ledger>,
 }
 
-struct Kept {
+struct StoredEvent {
     /// The encoded event, which takes a third of the memory of a decoded one.
     bytes: Box<[u8]>,
     at: Mono,
 }
 
-impl Kept {
+impl StoredEvent {
     /// Encodes the event in `scratch` and copies it out. Shrinking a vector instead would fragment
     /// the heap, by 13 MB for a million leases.
-    fn of(event: &Event, at: Mono, scratch: &mut Vec<u8>) -> Kept {
+    fn of(event: &Event, at: Mono, scratch: &mut Vec<u8>) -> StoredEvent {
         scratch.clear();
         event.encode(scratch);
-        Kept { bytes: scratch.as_slice().into(), at }
+        StoredEvent { bytes: scratch.as_slice().into(), at }
     }
 
     fn event(&self) -> Event {
@@ -124,7 +124,7 @@ impl Kept {
 
     /// The approximate memory use, including the ring slot and allocator overhead.
     fn size(&self) -> usize {
-        const FIXED: usize = size_of::<Kept>() + 16;
+        const FIXED: usize = size_of::<StoredEvent>() + 16;
         FIXED + self.bytes.len()
     }
 }
@@ -146,7 +146,7 @@ impl Events {
             ring: VecDeque::new(),
             bytes: 0,
             newest: Revision(0),
-            asked: BTreeSet::new(),
+            reserved: BTreeSet::new(),
             watches: BTreeMap::new(),
             by_key: BTreeMap::new(),
             by_prefix: BTreeMap::new(),
@@ -161,7 +161,7 @@ impl Events {
 
     /// Whether another watch may be requested.
     pub(crate) fn has_room(&self) -> bool {
-        self.asked.len() + self.watches.len() < self.capacity
+        self.reserved.len() + self.watches.len() < self.capacity
     }
 
     #[cfg(test)]
@@ -174,7 +174,7 @@ impl Events {
     pub(crate) fn restart(&mut self, revision: Revision) -> Vec<Wake> {
         let first = self.first();
         if let Some(ledger) = &mut self.ledger {
-            (first.0..).zip(&self.ring).for_each(|(at, kept)| ledger.lose(Revision(at), kept));
+            (first.0..).zip(&self.ring).for_each(|(at, stored)| ledger.lose(Revision(at), stored));
         }
         self.ring.clear();
         (self.bytes, self.newest) = (0, revision);
@@ -203,22 +203,22 @@ impl Events {
         for event in events {
             self.wake_for(event, &mut wakes);
             self.newest = event.revision;
-            let kept = Kept::of(event, now, &mut scratch);
-            self.bytes += kept.size();
-            self.ring.push_back(kept);
+            let stored = StoredEvent::of(event, now, &mut scratch);
+            self.bytes += stored.size();
+            self.ring.push_back(stored);
         }
         self.trim(now);
         wakes
     }
 
     /// Reserves a slot for a watch that waits for its barrier.
-    pub(crate) fn ask(&mut self, id: u64) {
-        self.asked.insert(id);
+    pub(crate) fn reserve(&mut self, id: u64) {
+        self.reserved.insert(id);
     }
 
     /// Removes a reservation. Returns false if the watch was cancelled meanwhile.
-    pub(crate) fn take_asked(&mut self, id: u64) -> bool {
-        self.asked.remove(&id)
+    pub(crate) fn take_reservation(&mut self, id: u64) -> bool {
+        self.reserved.remove(&id)
     }
 
     /// Starts a watch after revision `after`, by default the newest. Returns that revision.
@@ -252,7 +252,7 @@ impl Events {
 
     /// Ends a watch.
     pub(crate) fn unwatch(&mut self, id: u64) {
-        self.asked.remove(&id);
+        self.reserved.remove(&id);
         let Some(watch) = self.watches.remove(&id) else { return };
         match &watch.watched {
             Watched::Lease(key) => drop_from(&mut self.by_key, key, id),
@@ -282,12 +282,12 @@ impl Events {
         let from = (next.0 - first.0) as usize;
         let mut pulled = Pulled::default();
         let mut at = from;
-        while let Some(kept) = self.ring.get(at) {
+        while let Some(stored) = self.ring.get(at) {
             if pulled.events.len() >= limit || at - from >= PULL_LOOKS_MAX {
                 break;
             }
-            if watch.watched.concerns(&kept.bytes) {
-                pulled.events.push(kept.event());
+            if watch.watched.concerns(&stored.bytes) {
+                pulled.events.push(stored.event());
             }
             at += 1;
         }

@@ -37,7 +37,7 @@ pub(crate) const UNDER_WAY: &str = "another membership change is under way: wait
 /// A candidate for a leadership transfer must have responded within this time.
 pub(crate) const HEARD_LATELY: Duration = Duration::from_millis(500);
 /// The most log entries that an observer may lag at its promotion.
-const NEAR: u64 = 4_096;
+const LAG_MAX: u64 = 4_096;
 
 /// One member, as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,7 +140,7 @@ impl std::error::Error for Unchanged {}
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// Nothing.
-    Look,
+    Nothing,
     /// Adds a learner at this address.
     Add(u64, String),
     /// Changes an address, once the member responds there.
@@ -155,7 +155,7 @@ pub(crate) enum Step {
 
 /// The membership at the time of a request.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Standing {
+pub(crate) struct MembershipState {
     /// The members, by id.
     pub(crate) members: BTreeMap<u64, MemberView>,
     /// The ids of removed members.

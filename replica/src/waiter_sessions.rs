@@ -69,7 +69,7 @@ pub(crate) struct Registration {
 /// A change that the driver must make to the queue.
 #[derive(Debug, PartialEq)]
 pub(crate) enum QueueCommand {
-    /// A new acquire, whose answer goes to [`WaiterSessions::answered`].
+    /// A new acquire. Its answer goes to [`WaiterSessions::answered`].
     Acquire {
         id: u64,
         via: RemoteAcquire,

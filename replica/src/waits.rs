@@ -177,7 +177,7 @@ mod tests {
 
     use super::*;
 
-    type Told = Arc<Mutex<Vec<u64>>>;
+    type Notifications = Arc<Mutex<Vec<u64>>>;
 
     fn key(name: &str) -> Key {
         let namespace = Namespace::parse("n").unwrap_or_else(|error| panic!("{error}"));
@@ -185,7 +185,7 @@ mod tests {
         Key { namespace, name }
     }
 
-    fn wait(waits: &mut Waits, told: &Told, id: u64, name: &str, after: Option<u64>) {
+    fn wait(waits: &mut Waits, told: &Notifications, id: u64, name: &str, after: Option<u64>) {
         let told = Arc::clone(told);
         waits.register(
             id,
@@ -195,7 +195,7 @@ mod tests {
         );
     }
 
-    fn told(due: DueWaits, told: &Told) -> Vec<u64> {
+    fn told(due: DueWaits, told: &Notifications) -> Vec<u64> {
         notify_free(due, Reading::default());
         std::mem::take(&mut *told.lock().unwrap_or_else(|e| e.into_inner()))
     }
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn freeing_batch_answers_the_wait() {
-        let (mut waits, list) = (Waits::default(), Told::default());
+        let (mut waits, list) = (Waits::default(), Notifications::default());
         wait(&mut waits, &list, 1, "a", None);
         assert!(waits.admit(1, at(5), |_| false).is_none());
         assert!(told(waits.batch_applied(&[key("b")], Revision(6), |_| true), &list).is_empty());
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn lease_regranted_in_the_same_batch_triggers_no_wait() {
-        let (mut waits, list) = (Waits::default(), Told::default());
+        let (mut waits, list) = (Waits::default(), Notifications::default());
         wait(&mut waits, &list, 1, "a", None);
         assert!(waits.admit(1, at(5), |_| false).is_none());
         assert!(told(waits.batch_applied(&[key("a")], Revision(7), |_| false), &list).is_empty());
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn wait_is_checked_once_its_revision_is_applied() {
-        let (mut waits, list) = (Waits::default(), Told::default());
+        let (mut waits, list) = (Waits::default(), Notifications::default());
         wait(&mut waits, &list, 1, "a", Some(9));
         assert!(
             told(waits.batch_applied(&[], Revision(8), |_| true), &list).is_empty(),
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn wait_for_a_future_revision_is_rejected() {
-        let (mut waits, list) = (Waits::default(), Told::default());
+        let (mut waits, list) = (Waits::default(), Notifications::default());
         for id in [1, 2] {
             wait(&mut waits, &list, id, "a", Some(9));
         }
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn cancelled_wait_is_never_answered() {
-        let (mut waits, list) = (Waits::default(), Told::default());
+        let (mut waits, list) = (Waits::default(), Notifications::default());
         wait(&mut waits, &list, 1, "a", Some(9));
         wait(&mut waits, &list, 2, "a", None);
         assert!(waits.admit(2, at(3), |_| false).is_none());

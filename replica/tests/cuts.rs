@@ -35,7 +35,7 @@ async fn in_touch() -> (Cluster, u64, [u64; 2]) {
     let others = cluster.others(leader);
     until(|| cluster.members.keys().all(|id| cluster.status(*id).serving)).await;
     // After ten probes, each member expects regular probes from the others.
-    until(|| cluster.switch.questions(&[1, 2, 3]) >= 10).await;
+    until(|| cluster.switch.probes(&[1, 2, 3]) >= 10).await;
     (cluster, leader, [others[0], others[1]])
 }
 

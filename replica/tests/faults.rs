@@ -51,9 +51,9 @@ impl Clock for JumpingClock {
 }
 
 /// The seeded random generator SplitMix64 (Steele, Lea and Flood, 2014).
-struct Chance(u64);
+struct Random(u64);
 
-impl Chance {
+impl Random {
     fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -64,11 +64,16 @@ impl Chance {
 }
 
 /// The acknowledged token of each lease; `None` after a release.
-type Acknowledged = BTreeMap<String, Option<Token>>;
+type ExpectedTokens = BTreeMap<String, Option<Token>>;
 
 /// Claims or releases a random lease, and records the acknowledged result.
-async fn work(handle: &replica::Handle, chance: &mut Chance, seq: &mut u64, acknowledged: &mut Acknowledged) {
-    let name = format!("lease-{}", chance.below(12));
+async fn work(
+    handle: &replica::Handle,
+    random: &mut Random,
+    seq: &mut u64,
+    acknowledged: &mut ExpectedTokens,
+) {
+    let name = format!("lease-{}", random.below(12));
     *seq += 1;
     match acknowledged.get(&name).copied().flatten() {
         Some(token) => {
@@ -86,7 +91,7 @@ async fn work(handle: &replica::Handle, chance: &mut Chance, seq: &mut u64, ackn
     }
 }
 
-async fn assert_all_there(handle: &replica::Handle, acknowledged: &Acknowledged, seed: u64) {
+async fn assert_all_there(handle: &replica::Handle, acknowledged: &ExpectedTokens, seed: u64) {
     let acknowledged = acknowledged.clone();
     read(handle, move |table, _| {
         for (name, token) in &acknowledged {
@@ -100,18 +105,18 @@ async fn assert_all_there(handle: &replica::Handle, acknowledged: &Acknowledged,
 #[tokio::test]
 async fn a_power_cut_loses_nothing_acknowledged() {
     for seed in 0..40 {
-        let mut chance = Chance(seed);
-        let (mut disks, mut acknowledged, mut seq) = (Disks::default(), Acknowledged::new(), 0);
+        let mut random = Random(seed);
+        let (mut disks, mut acknowledged, mut seq) = (Disks::default(), ExpectedTokens::new(), 0);
         let mut options = small();
         for _ in 0..4 {
             let member = disks.start(options).await.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             let handle = member.handle();
             assert_all_there(&handle, &acknowledged, seed).await;
-            for _ in 0..chance.below(150) {
-                work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
+            for _ in 0..random.below(150) {
+                work(&handle, &mut random, &mut seq, &mut acknowledged).await;
             }
             // Copy the disks, keeping a random part of the unsynced data.
-            let mut keep = |_: Unsynced<'_>| chance.below(2) == 0;
+            let mut keep = |_: Unsynced<'_>| random.below(2) == 0;
             let snapshots = disks.snapshots.power_cut(&mut keep);
             let log = disks.log.power_cut(&mut keep);
             member.stop().await;
@@ -155,8 +160,8 @@ async fn full_disk_is_reported_and_recovers_automatically() {
     let member = disks.start(options).await.unwrap();
     let handle = member.handle();
     disks.log.set_room(Some(3 * SEGMENT));
-    let mut acknowledged = Acknowledged::new();
-    let (mut chance, mut seq) = (Chance(1), 0);
+    let mut acknowledged = ExpectedTokens::new();
+    let (mut random, mut seq) = (Random(1), 0);
     // Claim until the disk is full. The last claim is rejected or unknown.
     let full = loop {
         seq += 1;
@@ -183,7 +188,7 @@ async fn full_disk_is_reported_and_recovers_automatically() {
     };
     acknowledged.insert("more".to_owned(), Some(token(&served)));
     assert_all_there(&handle, &acknowledged, 0).await;
-    work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
+    work(&handle, &mut random, &mut seq, &mut acknowledged).await;
     member.stop().await;
     let member = disks.start(begun()).await.unwrap();
     assert_all_there(&member.handle(), &acknowledged, 0).await;
@@ -196,10 +201,10 @@ async fn snapshot_resumes_once_there_is_space() {
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
     disks.snapshots.set_room(Some(100));
-    let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(5), 0);
+    let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(5), 0);
     while handle.status().trouble != Some(Unavailable::DiskFull) {
         // Work until a snapshot is due. The log still has space, so every command succeeds.
-        work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
+        work(&handle, &mut random, &mut seq, &mut acknowledged).await;
         assert!(seq < 100_000, "no snapshot was due");
     }
     let left = replica::log::Disk::list(&disks.snapshots).unwrap();
@@ -224,9 +229,9 @@ async fn snapshot_resumes_after_a_read_only_disk() {
         Act::Create => Err(io::ErrorKind::ReadOnlyFilesystem.into()),
         _ => Ok(()),
     }));
-    let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(6), 0);
+    let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(6), 0);
     while handle.status().trouble != Some(Unavailable::DiskFull) {
-        work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
+        work(&handle, &mut random, &mut seq, &mut acknowledged).await;
         assert!(seq < 100_000, "no snapshot was due");
     }
     disks.snapshots.calm();
@@ -241,9 +246,9 @@ async fn snapshot_resumes_after_a_read_only_disk() {
 async fn startup_syncs_the_folder_before_removing_an_old_snapshot() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
-    let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(7), 0);
+    let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(7), 0);
     for _ in 0..400 {
-        work(&member.handle(), &mut chance, &mut seq, &mut acknowledged).await;
+        work(&member.handle(), &mut random, &mut seq, &mut acknowledged).await;
     }
     member.stop().await;
     // A kill between the rename and the folder sync leaves the older snapshot behind.
@@ -274,7 +279,7 @@ async fn snapshot_write_error_stops_the_member_without_loss() {
         Act::Write { .. } => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
-    let mut acknowledged = Acknowledged::new();
+    let mut acknowledged = ExpectedTokens::new();
     for seq in 0.. {
         let name = format!("lease-{seq}");
         match ask(&handle, claim(&name, "h", seq, 3_600_000)).await {
@@ -336,9 +341,9 @@ async fn damaged_snapshot_is_rejected_by_file_name() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
-    let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(3), 0);
+    let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(3), 0);
     for _ in 0..400 {
-        work(&handle, &mut chance, &mut seq, &mut acknowledged).await;
+        work(&handle, &mut random, &mut seq, &mut acknowledged).await;
     }
     member.stop().await;
     let name = replica::log::Disk::list(&disks.snapshots).unwrap().pop().expect("a snapshot");
@@ -368,10 +373,10 @@ async fn damaged_snapshot_is_rejected_by_file_name() {
 async fn a_log_without_its_snapshot_is_refused() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
-    let (mut acknowledged, mut chance, mut seq) = (Acknowledged::new(), Chance(3), 0);
+    let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(3), 0);
     // Write enough entries for the start of the log to be purged.
     for _ in 0..2_500 {
-        work(&member.handle(), &mut chance, &mut seq, &mut acknowledged).await;
+        work(&member.handle(), &mut random, &mut seq, &mut acknowledged).await;
     }
     member.stop().await;
     let bare = Disks { log: disks.log.fork(), ..Disks::default() };

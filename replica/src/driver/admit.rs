@@ -179,7 +179,7 @@ impl<E: Engine> Driver<E> {
             }
             BarrierWaiter::Watch(PendingWatch { id, watched, after, wake, reply, .. }) => {
                 let mut state = self.shared.state();
-                if !state.events.take_asked(id) {
+                if !state.events.take_reservation(id) {
                     return;
                 }
                 let begun = state.events.watch(id, watched, after, Arc::clone(&wake));

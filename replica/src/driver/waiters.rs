@@ -26,7 +26,7 @@ use crate::waiter_sync::WaiterSync;
 const PAUSE: Ttl = Ttl::from_millis(20);
 /// The timeout of a sync request. It must outlast the long poll, but one lost request must not make
 /// this member seem silent.
-const PATIENCE: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
+const TIMEOUT: Duration = Duration::from_nanos(2 * LONG_POLL.as_nanos());
 
 pub(super) struct Waiters {
     sync: WaiterSync,
@@ -264,7 +264,7 @@ impl<E: Engine> Driver<E> {
             let Some(request) = request else { return };
             let registration = self.waiters.sync.registration();
             let announced = request.changes.iter().filter_map(joins).collect();
-            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), PATIENCE);
+            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);
             self.waiters.syncs.push(InFlightSync { registration, announced, asked });
         }
     }

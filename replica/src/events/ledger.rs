@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use lease::{Event, Revision, What};
 
-use super::{Events, Kept, Wake};
+use super::{Events, StoredEvent, Wake};
 
 /// The result of one pull from the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Ledger {
     }
 
     /// Records that the oldest event leaves the ring.
-    pub(super) fn lose(&mut self, revision: Revision, kept: &Kept) {
+    pub(super) fn lose(&mut self, revision: Revision, stored: &StoredEvent) {
         let Some(oldest) = self.unread.front_mut().filter(|oldest| oldest.contains(&revision.0)) else {
             return;
         };
@@ -55,7 +55,7 @@ impl Ledger {
         if oldest.is_empty() {
             self.unread.pop_front();
         }
-        self.missed += u64::from(belongs(&kept.event()));
+        self.missed += u64::from(belongs(&stored.event()));
     }
 }
 
@@ -89,8 +89,8 @@ impl Events {
             let end = oldest.end.min(oldest.start.saturating_add(left));
             left -= end - oldest.start;
             let from = (oldest.start - first.0) as usize;
-            let kept = self.ring.range(from..(end - first.0) as usize);
-            led.events.extend(kept.map(Kept::event).filter(belongs));
+            let stored = self.ring.range(from..(end - first.0) as usize);
+            led.events.extend(stored.map(StoredEvent::event).filter(belongs));
             oldest.start = end;
             if oldest.is_empty() {
                 ledger.unread.pop_front();

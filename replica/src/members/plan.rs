@@ -5,57 +5,57 @@ use std::time::Duration;
 
 use super::address::HOST_BYTES_MAX;
 use super::{
-    HEARD_LATELY, MEMBERS_MAX, MemberChange, MemberView, NEAR, Standing, Step, UNDER_WAY, Unchanged,
-    VOTERS_MAX, is_address,
+    HEARD_LATELY, LAG_MAX, MEMBERS_MAX, MemberChange, MemberView, MembershipState, Step, UNDER_WAY,
+    Unchanged, VOTERS_MAX, is_address,
 };
 
-type Planned = Result<Step, Unchanged>;
+type PlanResult = Result<Step, Unchanged>;
 
 /// Returns the Raft operation for `change`.
 ///
 /// # Errors
 ///
 /// [`Unchanged::Refused`] if the change would break a rule, or has to wait.
-pub(crate) fn plan(standing: &Standing, change: &MemberChange) -> Planned {
-    if standing.changing
+pub(crate) fn plan(state: &MembershipState, change: &MemberChange) -> PlanResult {
+    if state.changing
         && !matches!(change, MemberChange::List | MemberChange::Knows(_) | MemberChange::Lead(_))
     {
         return refused(UNDER_WAY.to_owned());
     }
     match change {
-        MemberChange::List | MemberChange::Knows(_) => Ok(Step::Look),
-        MemberChange::Add { id, address } => add(standing, *id, address),
-        MemberChange::Join { id, .. } if standing.members.contains_key(id) => refused(format!(
+        MemberChange::List | MemberChange::Knows(_) => Ok(Step::Nothing),
+        MemberChange::Add { id, address } => add(state, *id, address),
+        MemberChange::Join { id, .. } if state.members.contains_key(id) => refused(format!(
             "the token is used: member {id} already exists. Create a new token with `tenure members \
              invite {}`",
-            unused(standing)
+            unused(state)
         )),
-        MemberChange::Join { id, address } => add(standing, *id, address),
-        MemberChange::Promote(ids) => promote(standing, ids),
-        MemberChange::Remove(ids) => remove(standing, ids),
-        MemberChange::Replace { old, new } => replace(standing, *old, *new),
-        MemberChange::Move { id, address } => relocate(standing, *id, address),
-        MemberChange::Drain { id, on } => drain(standing, *id, *on),
+        MemberChange::Join { id, address } => add(state, *id, address),
+        MemberChange::Promote(ids) => promote(state, ids),
+        MemberChange::Remove(ids) => remove(state, ids),
+        MemberChange::Replace { old, new } => replace(state, *old, *new),
+        MemberChange::Move { id, address } => relocate(state, *id, address),
+        MemberChange::Drain { id, on } => drain(state, *id, *on),
         MemberChange::Lead(None) => Ok(Step::Lead(None)),
-        MemberChange::Lead(Some(to)) => lead(standing, *to),
+        MemberChange::Lead(Some(to)) => lead(state, *to),
     }
 }
 
-fn add(standing: &Standing, id: u64, address: &str) -> Planned {
-    let Standing { members, .. } = standing;
+fn add(state: &MembershipState, id: u64, address: &str) -> PlanResult {
+    let MembershipState { members, .. } = state;
     check_address(members, id, address)?;
     match members.get(&id) {
         // A retry after a lost response.
-        Some(member) if member.address == *address => Ok(Step::Look),
+        Some(member) if member.address == *address => Ok(Step::Nothing),
         Some(member) => refused(format!(
             "member {id} already exists, at {}: give a new member an unused id, or change this \
              member's address with set-address",
             member.address
         )),
-        None if was_removed(standing, id) => refused(format!(
+        None if was_removed(state, id) => refused(format!(
             "member {id} was removed, and its past votes and acknowledgements still count: give the \
              new member an unused id, such as {}, and its own data folder",
-            unused(standing)
+            unused(state)
         )),
         None if id == 0 => refused("a member's id must be a number from 1 upwards".to_owned()),
         None if members.len() >= MEMBERS_MAX => refused(format!(
@@ -66,43 +66,43 @@ fn add(standing: &Standing, id: u64, address: &str) -> Planned {
     }
 }
 
-fn was_removed(standing: &Standing, id: u64) -> bool {
+fn was_removed(state: &MembershipState, id: u64) -> bool {
     lease::planted!(RemovedIdTaken => return false);
-    standing.removed.contains(&id)
+    state.removed.contains(&id)
 }
 
-fn promote(standing: &Standing, ids: &BTreeSet<u64>) -> Planned {
+fn promote(state: &MembershipState, ids: &BTreeSet<u64>) -> PlanResult {
     for id in ids {
-        let member = known(standing, *id)?;
+        let member = known(state, *id)?;
         if !member.is_voter {
             check_near(member)?;
         }
     }
-    check_voters(&standing.members, ids, &BTreeSet::new())?;
+    check_voters(&state.members, ids, &BTreeSet::new())?;
     Ok(Step::Change { promote: ids.clone(), remove: BTreeSet::new() })
 }
 
-fn remove(standing: &Standing, ids: &BTreeSet<u64>) -> Planned {
+fn remove(state: &MembershipState, ids: &BTreeSet<u64>) -> PlanResult {
     // Removal is idempotent.
-    let remove = ids - &standing.removed;
-    remove.iter().try_for_each(|id| known(standing, *id).map(drop))?;
+    let remove = ids - &state.removed;
+    remove.iter().try_for_each(|id| known(state, *id).map(drop))?;
     if remove.is_empty() {
-        return Ok(Step::Look);
+        return Ok(Step::Nothing);
     }
-    check_voters(&standing.members, &BTreeSet::new(), &remove)?;
+    check_voters(&state.members, &BTreeSet::new(), &remove)?;
     Ok(Step::Change { promote: BTreeSet::new(), remove })
 }
 
-fn replace(standing: &Standing, old: u64, new: u64) -> Planned {
+fn replace(state: &MembershipState, old: u64, new: u64) -> PlanResult {
     if old == new {
         return refused(format!(
             "member {old} cannot replace itself: name the voter to remove and the observer to promote"
         ));
     }
-    if !known(standing, old)?.is_voter {
+    if !known(state, old)?.is_voter {
         return refused(format!("member {old} is not a voter: remove it, and add the new member"));
     }
-    let new = known(standing, new)?;
+    let new = known(state, new)?;
     if new.is_voter {
         return refused(format!(
             "member {} is a voter already: name an observer, or remove two voters at a time",
@@ -111,7 +111,7 @@ fn replace(standing: &Standing, old: u64, new: u64) -> Planned {
     }
     check_near(new)?;
     // The only voter leads, and cannot transfer leadership before it is removed.
-    if standing.members.values().filter(|it| it.is_voter).count() == 1 {
+    if state.members.values().filter(|it| it.is_voter).count() == 1 {
         return refused(format!(
             "member {old} is the only voter, so no other member can lead before it is removed. Add a \
              second observer besides member {0} and promote both at once; run transfer-leadership to \
@@ -120,16 +120,16 @@ fn replace(standing: &Standing, old: u64, new: u64) -> Planned {
         ));
     }
     let (promote, remove) = (BTreeSet::from([new.id]), BTreeSet::from([old]));
-    check_voters(&standing.members, &promote, &remove)?;
+    check_voters(&state.members, &promote, &remove)?;
     Ok(Step::Change { promote, remove })
 }
 
-fn relocate(standing: &Standing, id: u64, address: &str) -> Planned {
-    let Standing { members, .. } = standing;
+fn relocate(state: &MembershipState, id: u64, address: &str) -> PlanResult {
+    let MembershipState { members, .. } = state;
     check_address(members, id, address)?;
-    let member = known(standing, id)?;
+    let member = known(state, id)?;
     if member.address == *address {
-        return Ok(Step::Look);
+        return Ok(Step::Nothing);
     }
     if member.leads && others_could_lead(members, id) {
         return refused(format!(
@@ -140,12 +140,12 @@ fn relocate(standing: &Standing, id: u64, address: &str) -> Planned {
     Ok(Step::Move(id, address.to_owned()))
 }
 
-fn drain(standing: &Standing, id: u64, on: bool) -> Planned {
-    let member = known(standing, id)?;
+fn drain(state: &MembershipState, id: u64, on: bool) -> PlanResult {
+    let member = known(state, id)?;
     if member.drains == on && !(on && member.leads) {
-        return Ok(Step::Look);
+        return Ok(Step::Nothing);
     }
-    let voters = || standing.members.values().filter(|it| it.is_voter);
+    let voters = || state.members.values().filter(|it| it.is_voter);
     if on && voters().all(|it| it.id == id || it.drains) {
         return refused(match voters().count() {
             ..=1 => "it is the only voter, and one voter must be able to lead: add voters first".to_owned(),
@@ -157,13 +157,13 @@ fn drain(standing: &Standing, id: u64, on: bool) -> Planned {
     Ok(Step::Drain(id, on))
 }
 
-fn lead(standing: &Standing, to: u64) -> Planned {
-    let member = known(standing, to)?;
+fn lead(state: &MembershipState, to: u64) -> PlanResult {
+    let member = known(state, to)?;
     if !member.is_voter {
         return refused(format!("member {to} is an observer, and cannot lead: promote it first"));
     }
     if member.leads {
-        return Ok(Step::Look);
+        return Ok(Step::Nothing);
     }
     if member.drains {
         return refused(format!(
@@ -180,18 +180,18 @@ fn lead(standing: &Standing, to: u64) -> Planned {
     }
 }
 
-fn refused(why: String) -> Planned {
+fn refused(why: String) -> PlanResult {
     Err(Unchanged::Refused(why))
 }
 
 /// An id that was never used.
-fn unused(standing: &Standing) -> u64 {
-    let last = [standing.members.keys().next_back(), standing.removed.last()];
+fn unused(state: &MembershipState) -> u64 {
+    let last = [state.members.keys().next_back(), state.removed.last()];
     last.into_iter().flatten().max().map_or(1, |id| id.saturating_add(1))
 }
 
-fn known(standing: &Standing, id: u64) -> Result<&MemberView, Unchanged> {
-    let Standing { members, removed, .. } = standing;
+fn known(state: &MembershipState, id: u64) -> Result<&MemberView, Unchanged> {
+    let MembershipState { members, removed, .. } = state;
     members.get(&id).ok_or_else(|| {
         let ids: Vec<String> = members.keys().map(u64::to_string).collect();
         let was = if removed.contains(&id) { ", it was removed" } else { "" };
@@ -238,8 +238,8 @@ fn check_near(member: &MemberView) -> Result<(), Unchanged> {
              that it has caught up",
             member.address
         ))),
-        Some(lacks) if lacks > NEAR => Err(Unchanged::Refused(format!(
-            "member {id} lacks {lacks} log entries, and the limit is {NEAR}: wait until it has caught \
+        Some(lacks) if lacks > LAG_MAX => Err(Unchanged::Refused(format!(
+            "member {id} lacks {lacks} log entries, and the limit is {LAG_MAX}: wait until it has caught \
              up"
         ))),
         Some(_) => Ok(()),

@@ -12,7 +12,7 @@ use crate::network::Link as _;
 use crate::peer_messages::{PeerRequest, decode_response, encode_request};
 
 /// The timeout of one attempt, including connection and handshake.
-const PATIENCE: Duration = Duration::from_millis(2_500);
+const TIMEOUT: Duration = Duration::from_millis(2_500);
 /// The number of attempts if the connection closes early. That can happen because connections to
 /// the old and the new address close each other.
 const TRIES: u32 = 3;
@@ -25,7 +25,7 @@ impl<W: World> Raft<W> {
         for _ in 0..TRIES {
             // All versions understand this request.
             let asked = link.ask(encode_request(&PeerRequest::ReadIndex));
-            match <W::Runtime as AsyncRuntime>::timeout(PATIENCE, asked).await {
+            match <W::Runtime as AsyncRuntime>::timeout(TIMEOUT, asked).await {
                 Ok(Ok(bytes)) if decode_response(&bytes).is_ok() => return Ok(()),
                 Ok(Ok(_)) => why = format!("member {member} at {address}: unexpected response"),
                 Ok(Err(error)) => {
@@ -35,7 +35,7 @@ impl<W: World> Raft<W> {
                     }
                 }
                 Err(_) => {
-                    why = format!("member {member} at {address}: no answer within {PATIENCE:?}");
+                    why = format!("member {member} at {address}: no answer within {TIMEOUT:?}");
                     break;
                 }
             }

@@ -15,10 +15,10 @@ use crate::shared::Shared;
 use crate::{First, StartError, World};
 
 /// The interval for polling the other voters, and for checking whether this member has caught up.
-const ASK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The timeout of one request.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The number of polls between two log lines that say what bootstrap is waiting for.
 const POLLS_PER_LOG_LINE: u32 = 100;
@@ -149,7 +149,7 @@ async fn poll_voters<W: World>(
                  that peer.voters is the same on every voter"
             );
         }
-        W::Runtime::sleep(ASK_EVERY).await;
+        W::Runtime::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
@@ -160,7 +160,7 @@ pub(crate) async fn request_stage<W: World>(
     member: u64,
     address: &str,
 ) -> Option<BootstrapStage> {
-    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::BootstrapStage), PATIENCE).await;
+    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::BootstrapStage), TIMEOUT).await;
     match decode_response(&asked.ok()?) {
         Ok(PeerResponse::BootstrapStage(stage)) => Some(stage),
         _ => None,
@@ -170,7 +170,7 @@ pub(crate) async fn request_stage<W: World>(
 /// Requests the highest cluster version that another member supports. Returns `None` if it does not
 /// respond.
 pub(crate) async fn request_version<W: World>(raft: &Raft<W>, member: u64, address: &str) -> Option<u32> {
-    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::Version), PATIENCE).await;
+    let asked = raft.ask_at(member, address, encode_request(&PeerRequest::Version), TIMEOUT).await;
     match decode_response(&asked.ok()?) {
         Ok(PeerResponse::Version(version)) => Some(version),
         _ => None,
@@ -184,7 +184,7 @@ async fn wait_until_caught_up<W: World>(raft: Raft<W>, me: u64, mark: OnBegun) -
         match raft.catch_up_state() {
             CatchUpState::Voter => return Err(lost_vote(me)),
             CatchUpState::CaughtUp => break,
-            CatchUpState::Behind => W::Runtime::sleep(ASK_EVERY).await,
+            CatchUpState::Behind => W::Runtime::sleep(POLL_INTERVAL).await,
         }
         if round % POLLS_PER_LOG_LINE == POLLS_PER_LOG_LINE - 1 {
             tracing::warn!(

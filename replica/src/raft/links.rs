@@ -17,60 +17,60 @@ use crate::network::{Asked, Link, Network};
 /// One route to each other member.
 pub(crate) struct Links<N: Network> {
     network: N,
-    ways: Mutex<BTreeMap<u64, Arc<Way<N::Link>>>>,
+    routes: Mutex<BTreeMap<u64, Arc<Route<N::Link>>>>,
 }
 
 /// A route to one member, which stays valid when the member's address changes.
-pub(crate) struct Way<L>(Mutex<Known<L>>);
+pub(crate) struct Route<L>(Mutex<Target<L>>);
 
-struct Known<L> {
+struct Target<L> {
     address: String,
     link: Arc<L>,
 }
 
-impl<L: Link> Way<L> {
-    fn known(&self) -> MutexGuard<'_, Known<L>> {
+impl<L: Link> Route<L> {
+    fn target(&self) -> MutexGuard<'_, Target<L>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends a frame to the member's current address.
     pub(crate) fn ask(&self, frame: Vec<u8>) -> Asked {
-        let link = Arc::clone(&self.known().link);
+        let link = Arc::clone(&self.target().link);
         link.ask(frame)
     }
 }
 
 impl<N: Network> Links<N> {
     pub(super) fn new(network: N) -> Links<N> {
-        Links { network, ways: Mutex::default() }
+        Links { network, routes: Mutex::default() }
     }
 
-    fn ways(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Way<N::Link>>>> {
-        self.ways.lock().unwrap_or_else(PoisonError::into_inner)
+    fn routes(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Route<N::Link>>>> {
+        self.routes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the route to `member`, pointed at `address`.
-    pub(crate) fn way(&self, member: u64, address: &str) -> Arc<Way<N::Link>> {
+    pub(crate) fn route(&self, member: u64, address: &str) -> Arc<Route<N::Link>> {
         let new = || {
             let (address, link) = (address.to_owned(), Arc::new(self.network.link(member, address)));
-            Known { address, link }
+            Target { address, link }
         };
-        let mut ways = self.ways();
-        let way = ways.entry(member).or_insert_with(|| Arc::new(Way(Mutex::new(new()))));
-        let mut known = way.known();
-        if known.address != address {
-            *known = new();
+        let mut routes = self.routes();
+        let route = routes.entry(member).or_insert_with(|| Arc::new(Route(Mutex::new(new()))));
+        let mut target = route.target();
+        if target.address != address {
+            *target = new();
         }
-        drop(known);
-        Arc::clone(way)
+        drop(target);
+        Arc::clone(route)
     }
 
     /// Points the existing routes at the members' current addresses.
     pub(super) fn follow<'a>(&self, members: impl Iterator<Item = (u64, &'a str)>) {
         for (member, address) in members {
-            let known = self.ways().contains_key(&member);
-            if known {
-                self.way(member, address);
+            let target = self.routes().contains_key(&member);
+            if target {
+                self.route(member, address);
             }
         }
     }
@@ -106,8 +106,8 @@ mod tests {
         }
     }
 
-    fn leads_to(way: &Way<Signpost>) -> String {
-        let mut asked = way.ask(Vec::new());
+    fn leads_to(route: &Route<Signpost>) -> String {
+        let mut asked = route.ask(Vec::new());
         let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
         match asked.as_mut().poll(&mut cx) {
             std::task::Poll::Ready(Err(unreached)) => unreached.why,
@@ -120,10 +120,10 @@ mod tests {
     #[test]
     fn route_in_use_follows_an_address_change() {
         let links = Links::new(Signposts);
-        let way = links.way(2, "old:1");
-        assert_eq!(leads_to(&way), "2 at old:1");
+        let route = links.route(2, "old:1");
+        assert_eq!(leads_to(&route), "2 at old:1");
         links.follow([(1, "one:1"), (2, "new:1")].into_iter());
-        assert_eq!(leads_to(&way), "2 at new:1");
-        assert!(links.ways().keys().eq([&2]), "routes are created on first use");
+        assert_eq!(leads_to(&route), "2 at new:1");
+        assert!(links.routes().keys().eq([&2]), "routes are created on first use");
     }
 }

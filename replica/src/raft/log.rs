@@ -16,7 +16,7 @@ use openraft::type_config::async_runtime::oneshot::{Oneshot, OneshotSender};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 
 use super::log_cache::LogCache;
-use crate::codec::{Encoded, decode_payload};
+use crate::codec::{LogPayload, decode_payload};
 use crate::log::{Log, Record, Recovered};
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 
@@ -213,7 +213,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
         }
         for entry in entries {
             let written = Arc::clone(&self.inner.written);
-            let payload = Arc::new(Encoded { payload: entry.payload.clone(), written });
+            let payload = Arc::new(LogPayload { payload: entry.payload.clone(), written });
             records.push(Record::Entry { id: record_id(entry.log_id), payload });
             memory.entries.push(entry);
         }

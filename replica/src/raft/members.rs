@@ -15,15 +15,15 @@ use super::bootstrap::{request_stage, request_version};
 use crate::World;
 use crate::bootstrap::BootstrapStage;
 use crate::engine::Engine as _;
-use crate::members::{MemberChange, MemberView, Standing, Step, UNDER_WAY, Unchanged, plan};
+use crate::members::{MemberChange, MemberView, MembershipState, Step, UNDER_WAY, Unchanged, plan};
 use crate::raft_types::{Peer, Types};
 
 /// The timeout of a leadership transfer.
-const HAND_ON_WITHIN: Duration = Duration::from_secs(3);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a promotion waits for a nearly caught-up observer to finish bootstrap.
 const BEGINS_WITHIN: Duration = Duration::from_secs(1);
 /// The polling interval during these waits.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl<W: World> Raft<W> {
     /// The members as known here, and whether the configuration is joint.
@@ -98,7 +98,7 @@ impl<W: World> Raft<W> {
             return Err(Unchanged::NoLeader);
         }
         let changing = joint || self.changing.load(Ordering::Acquire);
-        plan(&Standing { members, removed: removed.clone(), changing }, change)
+        plan(&MembershipState { members, removed: removed.clone(), changing }, change)
     }
 
     /// Checks that each observer to be promoted has its mark: see [`crate::bootstrap`].
@@ -109,7 +109,7 @@ impl<W: World> Raft<W> {
             let asks = async {
                 while stage != Some(BootstrapStage::Begun) {
                     stage = request_stage(self, member.id, &member.address).await;
-                    W::Runtime::sleep(LOOK_EVERY).await;
+                    W::Runtime::sleep(POLL_INTERVAL).await;
                 }
             };
             // After a timeout, the last response decides.
@@ -144,7 +144,7 @@ impl<W: World> Raft<W> {
 
     async fn take(&self, step: Step) -> Result<(), Unchanged> {
         match step {
-            Step::Look => Ok(()),
+            Step::Nothing => Ok(()),
             Step::Add(id, address) => {
                 self.change(ChangeMembers::AddNodes(BTreeMap::from([(id, Peer::at(address))]))).await
             }
@@ -178,16 +178,16 @@ impl<W: World> Raft<W> {
         if !on || self.leader_here() != Some(id) {
             return Ok(());
         }
-        for _ in 0..how_often(HAND_ON_WITHIN) {
+        for _ in 0..how_often(TRANSFER_TIMEOUT) {
             // The driver starts the leadership transfer.
             if self.members().0.values().any(|member| member.leads && member.id != id) {
                 return Ok(());
             }
-            W::Runtime::sleep(LOOK_EVERY).await;
+            W::Runtime::sleep(POLL_INTERVAL).await;
         }
         Err(Unchanged::Refused(format!(
             "member {id} is draining but still leads: no other voter took over within \
-             {HAND_ON_WITHIN:?}. It keeps trying. Check with `tenure members list` that another voter \
+             {TRANSFER_TIMEOUT:?}. It keeps trying. Check with `tenure members list` that another voter \
              is reachable and caught up, and wait until that voter leads before you stop member {id}"
         )))
     }
@@ -257,14 +257,14 @@ impl<W: World> Raft<W> {
         };
         self.until_caught_up(to).await?;
         self.raft.trigger().transfer_leader(to).await.map_err(|_| Unchanged::NoLeader)?;
-        for _ in 0..how_often(HAND_ON_WITHIN) {
+        for _ in 0..how_often(TRANSFER_TIMEOUT) {
             if self.members().0.get(&to).is_some_and(|member| member.leads) {
                 return Ok(());
             }
-            W::Runtime::sleep(LOOK_EVERY).await;
+            W::Runtime::sleep(POLL_INTERVAL).await;
         }
         Err(Unchanged::Refused(format!(
-            "member {to} did not become leader within {HAND_ON_WITHIN:?}: `tenure members list` shows \
+            "member {to} did not become leader within {TRANSFER_TIMEOUT:?}: `tenure members list` shows \
              the current leader"
         )))
     }
@@ -274,17 +274,17 @@ impl<W: World> Raft<W> {
     /// was elected.
     async fn until_caught_up(&self, to: u64) -> Result<(), Unchanged> {
         let last = self.raft.metrics().borrow_watched().last_log_index;
-        for _ in 0..how_often(HAND_ON_WITHIN) {
+        for _ in 0..how_often(TRANSFER_TIMEOUT) {
             if self.leader_here().is_none() {
                 return Err(Unchanged::NoLeader);
             }
             if self.matched(to) >= last {
                 return Ok(());
             }
-            W::Runtime::sleep(LOOK_EVERY).await;
+            W::Runtime::sleep(POLL_INTERVAL).await;
         }
         Err(Unchanged::Refused(format!(
-            "member {to} has not caught up within {HAND_ON_WITHIN:?}: wait until `tenure members \
+            "member {to} has not caught up within {TRANSFER_TIMEOUT:?}: wait until `tenure members \
              list` shows that it lacks no entries, or name another voter"
         )))
     }
@@ -335,12 +335,12 @@ impl Drop for ChangeGuard<'_> {
 }
 
 fn how_often(within: Duration) -> u128 {
-    within.as_millis() / LOOK_EVERY.as_millis()
+    within.as_millis() / POLL_INTERVAL.as_millis()
 }
 
-type Failed<W> = RaftError<Types<<W as World>::Runtime>, ClientWriteError<Types<<W as World>::Runtime>>>;
+type WriteError<W> = RaftError<Types<<W as World>::Runtime>, ClientWriteError<Types<<W as World>::Runtime>>>;
 
-fn unchanged<W: World>(error: &Failed<W>) -> Unchanged {
+fn unchanged<W: World>(error: &WriteError<W>) -> Unchanged {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Unchanged::NoLeader,
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Unchanged::Unknown,

@@ -91,9 +91,9 @@ impl<W: World> Clone for Raft<W> {
 }
 
 /// A proposal in flight.
-pub(crate) struct Proposing<W: World>(Answered<W>);
+pub(crate) struct Proposing<W: World>(WriteReceiver<W>);
 
-type Answered<W> = <<<W as World>::Runtime as AsyncRuntime>::Oneshot as Oneshot>::Receiver<
+type WriteReceiver<W> = <<<W as World>::Runtime as AsyncRuntime>::Oneshot as Oneshot>::Receiver<
     ClientWriteResult<Types<<W as World>::Runtime>>,
 >;
 
@@ -128,7 +128,7 @@ fn config<W: World>(cluster: u128) -> Result<Arc<Config>, StartError> {
 
 /// The interval between checks for an incomplete membership change. Each leadership change also
 /// triggers a check.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 impl<W: World> Raft<W> {
     pub(crate) async fn start(
@@ -166,7 +166,7 @@ impl<W: World> Raft<W> {
         let mut metrics = self.raft.server_metrics();
         // The timeout retries an incomplete membership change. openraft rejects it until the first
         // entry of the term is committed, and does not signal that moment.
-        while !matches!(W::Runtime::timeout(LOOK_EVERY, metrics.changed()).await, Ok(Err(_))) {
+        while !matches!(W::Runtime::timeout(POLL_INTERVAL, metrics.changed()).await, Ok(Err(_))) {
             self.shared.poke();
             self.follow_members();
             let raft = self.clone();
@@ -230,12 +230,12 @@ impl<W: World> Engine for Raft<W> {
         self.log.no_room()
     }
 
-    fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked {
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> Asked {
         let Some(peer) = self.peer(member) else {
             let why = format!("member {member} does not belong to this cluster");
             return Box::pin(std::future::ready(Err(Unreached::never_left(why))));
         };
-        self.ask_at(member, &peer.address, frame, patience)
+        self.ask_at(member, &peer.address, frame, timeout)
     }
 
     fn change(
@@ -296,13 +296,13 @@ impl<W: World> Raft<W> {
     }
 
     /// Sends a request to `member` at `address`.
-    pub(crate) fn ask_at(&self, member: u64, address: &str, frame: Vec<u8>, patience: Duration) -> Asked {
-        let asked = self.links.way(member, address).ask(frame);
+    pub(crate) fn ask_at(&self, member: u64, address: &str, frame: Vec<u8>, timeout: Duration) -> Asked {
+        let asked = self.links.route(member, address).ask(frame);
         let removal = self.removal.clone();
         Box::pin(async move {
-            let late = || Unreached::unanswered(format!("no answer within {patience:?}"));
+            let late = || Unreached::unanswered(format!("no answer within {timeout:?}"));
             let answer =
-                <W::Runtime as AsyncRuntime>::timeout(patience, asked).await.unwrap_or_else(|_| Err(late()));
+                <W::Runtime as AsyncRuntime>::timeout(timeout, asked).await.unwrap_or_else(|_| Err(late()));
             match answer {
                 Ok(bytes) if says_removed(&bytes) => {
                     removal.stop_member();

@@ -17,7 +17,7 @@ use crate::contact::{Contacts, ROUND, SILENT_ROUNDS};
 use crate::peer_messages::{PeerRequest, encode_request};
 
 /// The timeout of a probe. A response that is a few rounds late still proves connectivity.
-const PATIENCE: Duration = ROUND.saturating_mul(SILENT_ROUNDS);
+const TIMEOUT: Duration = ROUND.saturating_mul(SILENT_ROUNDS);
 /// How often the only voter checks for new voters.
 const ALONE: Duration = Duration::from_secs(1);
 
@@ -32,7 +32,7 @@ impl<W: World> Raft<W> {
                 // All versions answer this request at once, without their driver and without side
                 // effects.
                 let (id, answer) =
-                    (*id, self.ask_at(*id, address, encode_request(&PeerRequest::Version), PATIENCE));
+                    (*id, self.ask_at(*id, address, encode_request(&PeerRequest::Version), TIMEOUT));
                 asked.push(async move { answer.await.is_ok().then_some(id) });
             }
             let is_alone = voters.keys().all(|id| *id == me);

@@ -27,9 +27,9 @@ use crate::shared::Shared;
 /// How long a member hears no leader before it polls the others.
 const ASK_AFTER: Ttl = Ttl::from_millis(3_000);
 /// The interval between polls. Each poll goes to the next member.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of one poll.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Stops this member once it is known to be removed.
 #[derive(Clone)]
@@ -65,7 +65,7 @@ impl<W: World> Raft<W> {
     pub(crate) async fn detect_removal(self) {
         let began = self.shared.clock.now();
         for turn in 0.. {
-            W::Runtime::sleep(ASK_EVERY).await;
+            W::Runtime::sleep(POLL_INTERVAL).await;
             if self.shared.engine_has_ended() || self.shared.is_stopping() {
                 return;
             }
@@ -78,7 +78,7 @@ impl<W: World> Raft<W> {
             }
             if let Some((id, address)) = self.another(turn) {
                 // Any request can get the response `removed`, and all versions understand this one.
-                drop(self.ask_at(id, &address, encode_request(&PeerRequest::ReadIndex), PATIENCE).await);
+                drop(self.ask_at(id, &address, encode_request(&PeerRequest::ReadIndex), TIMEOUT).await);
             }
         }
     }

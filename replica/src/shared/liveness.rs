@@ -70,7 +70,7 @@ impl Shared {
 
     /// Records a probe from another member.
     pub(crate) fn note_probe(&self, caller: u64) {
-        self.round().asked.insert(caller);
+        self.round().probed.insert(caller);
     }
 
     /// Records a new connection from another member.

@@ -179,7 +179,7 @@ impl Shared {
             reply(Err(Unwatchable::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER })));
             return WaitId(id);
         }
-        state.events.ask(id);
+        state.events.reserve(id);
         drop(state);
         inbox.watches.push(PendingWatch { id, watched, after, wake, due, reply });
         drop(inbox);

@@ -14,9 +14,9 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{ProcessClock, options};
 
-pub struct Wired;
+pub struct ClusterWorld;
 
-impl World for Wired {
+impl World for ClusterWorld {
     type Runtime = TokioRuntime;
     type Network = Port;
 }
@@ -24,7 +24,7 @@ impl World for Wired {
 /// The frame kind of a snapshot chunk.
 const PIECE: u8 = 5;
 /// The frame kind of a probe.
-const QUESTION: u8 = 23;
+const PROBE: u8 = 23;
 /// Frame kinds below this one are Raft's.
 const FIRST_ASK: u8 = 16;
 
@@ -36,7 +36,7 @@ pub struct Switch(Arc<Mutex<Wires>>);
 
 #[derive(Default)]
 struct Wires {
-    members: BTreeMap<u64, Peers<Wired>>,
+    members: BTreeMap<u64, Peers<ClusterWorld>>,
     connections: BTreeMap<(u64, u64), mpsc::UnboundedSender<Frame>>,
     /// Members that are isolated in both directions.
     cut: BTreeSet<u64>,
@@ -47,7 +47,7 @@ struct Wires {
     /// The number of snapshot chunks delivered.
     pieces: usize,
     /// The number of probes for each pair `(from, to)`.
-    questions: BTreeMap<(u64, u64), usize>,
+    probes: BTreeMap<(u64, u64), usize>,
 }
 
 /// One member's connection to the switch.
@@ -86,10 +86,10 @@ impl Switch {
     }
 
     /// The lowest number of probes between any two of these members.
-    pub fn questions(&self, members: &[u64]) -> usize {
+    pub fn probes(&self, members: &[u64]) -> usize {
         let wires = self.0.lock().unwrap();
         let pairs = members.iter().flat_map(|a| members.iter().map(move |b| (*a, *b)));
-        let count = |pair| wires.questions.get(&pair).copied().unwrap_or_default();
+        let count = |pair| wires.probes.get(&pair).copied().unwrap_or_default();
         pairs.filter(|(a, b)| a != b).map(count).min().unwrap_or_default()
     }
 
@@ -118,14 +118,14 @@ impl Switch {
             .ok_or_else(|| Unreached::never_left("the member is not running"))?;
         let connection = wires.connections.entry((from, to)).or_insert_with(|| connect(&peers, from));
         let (answer, answered) = oneshot::channel();
-        let (is_piece, is_question) = (frame[3] == PIECE, frame[3] == QUESTION);
+        let (is_piece, is_probe) = (frame[3] == PIECE, frame[3] == PROBE);
         connection.send((frame, answer)).map_err(|_| lost())?;
         wires.pieces += usize::from(is_piece);
-        *wires.questions.entry((from, to)).or_default() += usize::from(is_question);
+        *wires.probes.entry((from, to)).or_default() += usize::from(is_probe);
         Ok(answered)
     }
 
-    fn join(&self, id: u64, peers: Peers<Wired>) {
+    fn join(&self, id: u64, peers: Peers<ClusterWorld>) {
         let mut wires = self.0.lock().unwrap();
         wires.members.insert(id, peers);
         wires.connections.retain(|(_, to), _| *to != id);
@@ -154,7 +154,7 @@ impl Switch {
     }
 }
 
-fn connect(peers: &Peers<Wired>, caller: u64) -> mpsc::UnboundedSender<Frame> {
+fn connect(peers: &Peers<ClusterWorld>, caller: u64) -> mpsc::UnboundedSender<Frame> {
     let (sender, mut frames) = mpsc::unbounded_channel::<Frame>();
     let mut connection = peers.connection(caller);
     tokio::spawn(async move {
@@ -172,7 +172,7 @@ pub struct Cluster {
     /// The number of initial voters, numbered from 1.
     size: u64,
     disks: BTreeMap<u64, (MemoryDisk, MemoryDisk)>,
-    pub members: BTreeMap<u64, Member<Wired>>,
+    pub members: BTreeMap<u64, Member<ClusterWorld>>,
     /// The members that have the bootstrap mark, each with its log as of that moment.
     begun: Arc<Mutex<BTreeMap<u64, MemoryDisk>>>,
     /// Members with drifting clocks.
@@ -260,7 +260,7 @@ impl Cluster {
         let new = || (MemoryDisk::new(), MemoryDisk::new());
         let (log, snapshots) = self.disks.entry(id).or_insert_with(new).clone();
         let begun = self.begun.lock().unwrap().contains_key(&id);
-        let parts = Parts::<Wired> {
+        let parts = Parts::<ClusterWorld> {
             clock: Arc::new(StrayingClock {
                 clock: ProcessClock(Instant::now()),
                 member: id,

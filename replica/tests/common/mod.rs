@@ -153,12 +153,12 @@ impl Disks {
 }
 
 /// A pending acquire.
-pub struct Waiting {
+pub struct PendingAcquire {
     pub id: WaitId,
     pub answered: oneshot::Receiver<Answer>,
 }
 
-impl Waiting {
+impl PendingAcquire {
     pub async fn granted(self) -> Granted {
         match self.answered.await.expect("every acquire is answered") {
             Answer::Decided { outcome: Outcome::Granted(granted), .. } => granted,
@@ -168,9 +168,9 @@ impl Waiting {
 }
 
 /// Acquires a lease with a ttl of one minute.
-pub fn acquire(handle: &Handle, name: &str, holder: &str) -> Waiting {
+pub fn acquire(handle: &Handle, name: &str, holder: &str) -> PendingAcquire {
     let Command::Claim(claim) = claim(name, holder, 1, 60_000) else { panic!("expected a claim") };
     let (sender, answered) = oneshot::channel();
     let reply = move |answer| _ = sender.send(answer);
-    Waiting { id: handle.acquire(claim, Box::new(reply)), answered }
+    PendingAcquire { id: handle.acquire(claim, Box::new(reply)), answered }
 }

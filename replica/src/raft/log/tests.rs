@@ -18,7 +18,7 @@ fn id(term: u64, index: u64) -> LogId {
 }
 
 fn blank(term: u64, index: u64) -> Record {
-    let payload = Encoded { payload: EntryPayload::Blank, written: Arc::default() };
+    let payload = LogPayload { payload: EntryPayload::Blank, written: Arc::default() };
     Record::Entry { id: record_id(id(term, index)), payload: Arc::new(payload) }
 }
 

@@ -250,9 +250,9 @@ struct Appends<R: AsyncRuntime> {
     queue: Arc<Queue<R>>,
 }
 
-struct Queue<R: AsyncRuntime>(Mutex<Queued<R>>);
+struct Queue<R: AsyncRuntime>(Mutex<QueueState<R>>);
 
-struct Queued<R: AsyncRuntime> {
+struct QueueState<R: AsyncRuntime> {
     appends: VecDeque<(Rpc<R>, ResultTo<R>)>,
     /// The number of the stream that currently consumes the queue.
     stream: u64,
@@ -262,11 +262,11 @@ struct Queued<R: AsyncRuntime> {
 
 impl<R: AsyncRuntime> Queue<R> {
     // Poisoning is harmless: no update can panic halfway.
-    fn state(&self) -> MutexGuard<'_, Queued<R>> {
+    fn state(&self) -> MutexGuard<'_, QueueState<R>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Queued<R>)) {
+    fn change(&self, change: impl FnOnce(&mut QueueState<R>)) {
         let waker = {
             let mut state = self.state();
             change(&mut state);
@@ -292,7 +292,7 @@ impl<R: AsyncRuntime> Queue<R> {
 
 impl<R: AsyncRuntime> Appends<R> {
     fn start<W: World<Runtime = R>>(group: Group<W>) -> Appends<R> {
-        let queued = Queued { appends: VecDeque::new(), stream: 0, waker: None, closed: false };
+        let queued = QueueState { appends: VecDeque::new(), stream: 0, waker: None, closed: false };
         let queue = Arc::new(Queue(Mutex::new(queued)));
         drop(R::spawn(serve(group, Arc::clone(&queue))));
         Appends { queue }
@@ -311,7 +311,7 @@ impl<R: AsyncRuntime> Appends<R> {
 
 impl<R: AsyncRuntime> Drop for Appends<R> {
     fn drop(&mut self) {
-        self.queue.change(Queued::close);
+        self.queue.change(QueueState::close);
     }
 }
 
@@ -343,7 +343,7 @@ async fn serve<W: World>(group: Group<W>, queue: Arc<Queue<W::Runtime>>) {
     }
 }
 
-impl<R: AsyncRuntime> Queued<R> {
+impl<R: AsyncRuntime> QueueState<R> {
     /// Fails all queued and future appends.
     fn close(&mut self) {
         self.closed = true;

@@ -26,7 +26,7 @@ use super::acknowledgements::Acknowledgements;
 use super::wire::{Chunk, Lane, Reply, Request};
 use crate::network::{Link, Network};
 use crate::peer_messages::{PeerRequest, PeerResponse, encode_request};
-use crate::raft::links::{Links, Way};
+use crate::raft::links::{Links, Route};
 use crate::raft::removal::RemovalHandler;
 use crate::raft_types::{Peer, Types, Vote};
 use crate::snapshot::SnapshotFile;
@@ -34,9 +34,9 @@ use crate::snapshot::SnapshotFile;
 /// The most appends in flight to one member.
 const APPENDS_MAX: usize = 32;
 /// The timeout of an append. It allows for a short disk stall.
-const APPEND_PATIENCE: Duration = Duration::from_secs(3);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for notifying a member that it has lost entries. The next append repeats the notice.
-const TOLD_WITHIN: Duration = Duration::from_millis(500);
+const NOTICE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot in one frame.
 const PIECE_BYTES: usize = 256 * 1024;
 /// The timeout of a snapshot chunk. The last chunk is answered only after the snapshot is
@@ -73,7 +73,7 @@ impl<N: Network> Remotes<N> {
         let acknowledged = Arc::clone(self.acknowledged.entry(target).or_default());
         Remote {
             target,
-            way: self.links.way(target, &node.address),
+            route: self.links.route(target, &node.address),
             removal: self.removal.clone(),
             lane,
             acknowledged,
@@ -85,7 +85,7 @@ impl<N: Network> Remotes<N> {
 /// openraft's client for one member.
 pub(crate) struct Remote<R, L> {
     target: u64,
-    way: Arc<Way<L>>,
+    route: Arc<Route<L>>,
     removal: RemovalHandler,
     lane: Lane,
     acknowledged: Arc<Acknowledgements>,
@@ -94,16 +94,16 @@ pub(crate) struct Remote<R, L> {
 
 impl<R: AsyncRuntime, L: Link> Remote<R, L> {
     /// Sends a request at once, after all earlier ones. Fails if no reply arrives within
-    /// `patience`.
+    /// `timeout`.
     fn ask(
         &self,
         request: &Request<R>,
-        patience: Duration,
+        timeout: Duration,
     ) -> impl Future<Output = Result<Reply<R>, RPCError<Types<R>>>> + Send + use<R, L> {
-        let (asked, removal) = (self.way.ask(request.encode()), self.removal.clone());
+        let (asked, removal) = (self.route.ask(request.encode()), self.removal.clone());
         async move {
-            let answer = R::timeout(patience, asked).await;
-            let answer = answer.map_err(|_| not_reached(format!("no answer within {patience:?}")))?;
+            let answer = R::timeout(timeout, asked).await;
+            let answer = answer.map_err(|_| not_reached(format!("no answer within {timeout:?}")))?;
             let bytes = answer.map_err(|error| not_reached(error.why))?;
             match Reply::decode(&bytes) {
                 Ok(Reply::NotNow(why)) => Err(failed(why)),
@@ -126,7 +126,7 @@ fn failed<R: AsyncRuntime>(why: String) -> RPCError<Types<R>> {
     RPCError::Network(NetworkError::from_string(why))
 }
 
-fn nonsense<R: AsyncRuntime>(reply: &Reply<R>) -> RPCError<Types<R>> {
+fn unexpected_reply<R: AsyncRuntime>(reply: &Reply<R>) -> RPCError<Types<R>> {
     failed(format!("unexpected kind of reply: {reply:?}"))
 }
 
@@ -148,8 +148,8 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
     where
         S: Stream<Item = AppendEntriesRequest<Types<R>>> + OptionalSend + Unpin + 'static,
     {
-        let patience = match self.lane {
-            Lane::Entries => APPEND_PATIENCE,
+        let timeout = match self.lane {
+            Lane::Entries => APPEND_TIMEOUT,
             Lane::Heartbeats => option.soft_ttl(),
         };
         let remote = &*self;
@@ -158,7 +158,7 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
             .map(move |append| {
                 let term = append.vote.leader_id.term;
                 let had = remote.acknowledged.in_term(term);
-                let asked = remote.ask(&Request::Append(remote.lane, append), patience);
+                let asked = remote.ask(&Request::Append(remote.lane, append), timeout);
                 async move { remote.appended(asked.await?, term, had).await }
             })
             .buffered(APPENDS_MAX);
@@ -191,7 +191,8 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
                      an older copy, or was empty"
                 );
                 let told =
-                    R::timeout(TOLD_WITHIN, self.way.ask(encode_request(&PeerRequest::DataLost(had)))).await;
+                    R::timeout(NOTICE_TIMEOUT, self.route.ask(encode_request(&PeerRequest::DataLost(had))))
+                        .await;
                 drop(told);
                 Err(failed(format!("member {target} has lost entry {} of the log", at.index)))
             }
@@ -201,7 +202,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
                 }
                 Ok(result)
             }
-            (other, _) => Err(nonsense(&other)),
+            (other, _) => Err(unexpected_reply(&other)),
         }
     }
 
@@ -212,7 +213,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
     ) -> Result<VoteResponse<Types<R>>, RPCError<Types<R>>> {
         match self.ask(request, option.soft_ttl()).await? {
             Reply::Vote(answer) => Ok(answer),
-            other => Err(nonsense(&other)),
+            other => Err(unexpected_reply(&other)),
         }
     }
 }
@@ -245,7 +246,7 @@ impl<R: AsyncRuntime, L: Link> NetTransferLeader<Types<R>> for Remote<R, L> {
         match self.ask(&Request::Lead(lead), option.soft_ttl()).await? {
             Reply::Lead(Ok(())) => Ok(Ok(())),
             Reply::Lead(Err(why)) => Err(failed(why)),
-            other => Err(nonsense(&other)),
+            other => Err(unexpected_reply(&other)),
         }
     }
 }
@@ -286,7 +287,7 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
             match self.ask(&Request::Chunk(piece), CHUNK_TIMEOUT).await? {
                 Reply::Have(have) => offset = have,
                 Reply::Installed(answer) => return Ok(answer),
-                other => return Err(nonsense(&other)),
+                other => return Err(unexpected_reply(&other)),
             }
             R::sleep(pace).await;
         }
