@@ -1,0 +1,166 @@
+use lease::{Claim, Holder, Instance, Name, Namespace, SWEEP_MAX, Seq, Successor, Token, Ttl};
+
+use super::*;
+
+fn pending(command: Command, due: u64) -> PendingCommand {
+    PendingCommand {
+        request: Request { not_after: None, command },
+        named: None,
+        heir: TransferPolicy::Wait,
+        due: Mono(due),
+        origin: Origin::Client(Box::new(|_| {})),
+    }
+}
+
+fn extend(token: u64) -> Command {
+    Command::Extend { token: Token::from_u64(token), ttl: Ttl::from_millis(1_000) }
+}
+
+fn release(token: u64) -> Command {
+    Command::Release { token: Token::from_u64(token) }
+}
+
+fn claim(name: &str) -> Command {
+    let namespace = Namespace::parse("n").unwrap_or_else(|error| panic!("{error}"));
+    let name = Name::parse(name).unwrap_or_else(|error| panic!("{error}"));
+    let holder = Holder::parse("h").unwrap_or_else(|error| panic!("{error}"));
+    let ttl = Ttl::from_millis(1_000);
+    Command::Claim(Claim {
+        key: Key { namespace, name },
+        holder,
+        instance: Instance(1),
+        seq: Seq(1),
+        ttl,
+        value: None,
+    })
+}
+
+fn push(batcher: &mut Batcher, command: Command) {
+    assert!(batcher.push(pending(command, 100), Mono(0)).is_none());
+}
+
+fn seal(batcher: &mut Batcher, term: u64, stamp: u64) -> SealedBatch {
+    batcher.seal(term, Time::from_nanos(stamp), SWEEP_MAX, Mono(0), Vec::new(), |_| GrantPlacement::None)
+}
+
+fn commands(sealed: &SealedBatch) -> Vec<Command> {
+    sealed.batch.requests.iter().map(|request| request.command.clone()).collect()
+}
+
+#[test]
+fn commands_are_ordered_by_class_then_arrival() {
+    let mut batcher = Batcher::default();
+    for command in [claim("a"), release(1), extend(2), claim("b"), extend(3)] {
+        push(&mut batcher, command);
+    }
+    let sealed = seal(&mut batcher, 7, 9);
+    assert_eq!(commands(&sealed), [extend(2), extend(3), release(1), claim("a"), claim("b")]);
+    assert_eq!((sealed.batch.term, sealed.batch.stamp), (7, Time::from_nanos(9)));
+    assert_eq!(sealed.pending.len(), 5);
+    assert_eq!(batcher.len(), 0);
+}
+
+#[test]
+fn batch_respects_the_command_limit() {
+    let mut batcher = Batcher::default();
+    for token in 0..2_000 {
+        push(&mut batcher, extend(token));
+    }
+    assert_eq!(seal(&mut batcher, 1, 0).batch.requests.len(), BATCH_COMMANDS_MAX);
+    assert_eq!(batcher.len(), 2_000 - BATCH_COMMANDS_MAX);
+}
+
+#[test]
+fn batch_respects_the_byte_limit() {
+    let mut batcher = Batcher::default();
+    for _ in 0..1_000 {
+        push(&mut batcher, claim(&"x".repeat(200)));
+    }
+    let sealed = seal(&mut batcher, 1, 0);
+    let size: usize = sealed.batch.requests.iter().map(|request| size_of_command(&request.command)).sum();
+    assert!((BATCH_BYTES_SEAL..BATCH_BYTES_SEAL + 300).contains(&size), "{size} bytes");
+}
+
+#[test]
+fn full_class_rejects_only_its_own_commands() {
+    let mut batcher = Batcher::new(10);
+    for _ in 0..10 {
+        push(&mut batcher, claim("a"));
+    }
+    assert!(batcher.push(pending(claim("b"), 100), Mono(0)).is_some());
+    for _ in 0..10 {
+        push(&mut batcher, extend(1));
+    }
+    assert!(batcher.push(pending(extend(2), 100), Mono(0)).is_some());
+    push(&mut batcher, release(1));
+    let origin = Origin::Acquire(7);
+    assert!(batcher.push(PendingCommand { origin, ..pending(claim("c"), 100) }, Mono(0)).is_none());
+    assert_eq!((batcher.load(), batcher.len_of(Lane::Priority)), (Load::Full, 11));
+    let sealed = seal(&mut batcher, 1, 0);
+    assert!(matches!(sealed.pending[11].origin, Origin::Acquire(7)), "after releases, before claims");
+}
+
+#[test]
+fn returned_commands_go_first_in_order() {
+    let mut batcher = Batcher::default();
+    push(&mut batcher, extend(1));
+    push(&mut batcher, extend(2));
+    let sealed = seal(&mut batcher, 1, 0);
+    push(&mut batcher, extend(3));
+    batcher.put_back(sealed.pending);
+    assert_eq!(commands(&seal(&mut batcher, 2, 0)), [extend(1), extend(2), extend(3)]);
+}
+
+#[test]
+fn frame_contains_one_lane() {
+    let mut batcher = Batcher::default();
+    for command in [claim("a"), release(1), extend(2), claim("b")] {
+        push(&mut batcher, command);
+    }
+    let mut frame = |lane| -> Vec<Command> {
+        batcher.take_frame(lane, Mono(0)).into_iter().map(|pending| pending.request.command).collect()
+    };
+    assert_eq!(frame(Lane::Others), [claim("a"), claim("b")]);
+    assert_eq!(frame(Lane::Priority), [extend(2), release(1)]);
+    assert_eq!((frame(Lane::Priority), frame(Lane::Others)), (vec![], vec![]));
+}
+
+#[test]
+fn grant_next_is_adjacent_to_its_command() {
+    let mut batcher = Batcher::default();
+    for command in [claim("b"), claim("c"), claim("d"), release(1), release(2), extend(7)] {
+        push(&mut batcher, command);
+    }
+    let to = || Successor {
+        holder: Holder::parse("w").unwrap_or_else(|error| panic!("{error}")),
+        instance: Instance(1),
+        ttl: Ttl::from_millis(1_000),
+        confirm: Ttl::from_millis(500),
+    };
+    let Command::Claim(Claim { key, .. }) = claim("a") else { panic!("expected a claim") };
+    let grant = GrantNext { key, to: to() };
+    let placement = |command: &Command| match command {
+        it if *it == release(1) => GrantPlacement::After(grant.clone()),
+        it if *it == claim("b") => GrantPlacement::Before(grant.clone()),
+        it if *it == claim("c") => GrantPlacement::Defer,
+        _ => GrantPlacement::None,
+    };
+    let sealed = batcher.seal(1, Time::ZERO, SWEEP_MAX, Mono(0), vec![grant.clone()], placement);
+    let next = || Command::GrantNext(grant.clone());
+    assert_eq!(
+        commands(&sealed),
+        [extend(7), next(), release(1), next(), release(2), next(), claim("b"), claim("d")]
+    );
+    let later = sealed.later.into_iter().map(|pending| pending.request.command);
+    assert_eq!(later.collect::<Vec<_>>(), [claim("c")]);
+}
+
+#[test]
+fn removing_overdue_commands_keeps_the_order() {
+    let mut batcher = Batcher::default();
+    for (token, due) in [(1, 10), (2, 30), (3, 20), (4, 40)] {
+        assert!(batcher.push(pending(extend(token), due), Mono(0)).is_none());
+    }
+    assert_eq!(batcher.take_overdue(Mono(20)).len(), 2);
+    assert_eq!(commands(&seal(&mut batcher, 1, 0)), [extend(2), extend(4)]);
+}
