@@ -36,6 +36,11 @@ impl Queue {
                 None
             }
             None => {
+                // A serving leader never calls `end_given_up`, so drop answered ids here. The threshold keeps the
+                // amortized cost constant.
+                if self.given_up.len() >= 2 * self.acquires.len() {
+                    self.given_up.retain(|id| self.acquires.contains_key(id));
+                }
                 self.given_up.push(id);
                 None
             }

@@ -413,3 +413,15 @@ fn waiters_of_a_silent_member_are_skipped() {
     rig.queue.set_silent(2, false);
     assert_eq!(rig.queue.grant_next(&key("a")).unwrap().to.holder.as_str(), "h1");
 }
+
+#[test]
+fn leader_forgets_cancelled_acquires_once_answered() {
+    let (mut rig, _) = Rig::held();
+    rig.queue.lead();
+    for id in 1..=100 {
+        rig.acquire(id, claim("h1", 1, id));
+        rig.give_up(id);
+        assert!(rig.queue.join(id, 1, Reading::default()).is_some());
+    }
+    assert!(rig.queue.given_up.len() <= 2, "{:?}", rig.queue.given_up);
+}
