@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use lease::Quoted;
+
 use crate::tls::TlsError;
 
 /// Where a value was set.
@@ -145,7 +147,7 @@ impl fmt::Display for ConfigError {
                 write!(f, "{}:{line}:{column}: invalid TOML: {cause}", path.display())
             }
             ConfigError::UnknownKey { origin, key, nearest } => {
-                let key = crate::service::Echo(key).to_string();
+                let key = Quoted(key).to_string();
                 write!(f, "{origin}: there is no setting {}", input::secret::hidden(&key))?;
                 match nearest {
                     Some(nearest) => write!(f, "; did you mean \"{nearest}\"?"),
@@ -155,7 +157,7 @@ impl fmt::Display for ConfigError {
             ConfigError::UnknownVariable { name, meant } => write!(
                 f,
                 "there is no variable {}; did you mean {meant}? Rename it, or unset it",
-                crate::service::Echo(name)
+                Quoted(name)
             ),
             ConfigError::NotUtf8 { name } => write!(f, "{name} is not UTF-8: correct it, or unset it"),
             ConfigError::WrongValue { key, value, wanted, origin, beats } => {

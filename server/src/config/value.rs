@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use input::duration::GoDuration;
+use lease::Quoted;
 
 /// An unparsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +28,7 @@ pub(super) enum Raw {
 impl fmt::Display for Raw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Raw::Text(text) | Raw::Word(text) => write!(f, "{}", crate::service::Echo(text)),
+            Raw::Text(text) | Raw::Word(text) => write!(f, "{}", Quoted(text)),
             Raw::Path(path) => write!(f, "{}", path.display()),
             Raw::Bool(on) => write!(f, "{on}"),
             Raw::Integer(number) => write!(f, "{number}"),

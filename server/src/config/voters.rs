@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lease::Quoted;
 use replica::{VOTERS_MAX, is_address};
 
 use super::value::Raw;
@@ -14,7 +15,7 @@ pub(super) fn voters(raw: &Raw) -> Result<BTreeMap<u64, String>, String> {
     let mut voters = BTreeMap::new();
     let mut addresses = BTreeSet::new();
     for word in words.split(',') {
-        let wrong = || format!("{FORM}, not {}", crate::service::Echo(word));
+        let wrong = || format!("{FORM}, not {}", Quoted(word));
         let (id, address) = word.trim().split_once('=').ok_or_else(wrong)?;
         let is_number = id.bytes().all(|byte| byte.is_ascii_digit());
         let id: u64 = id.parse().ok().filter(|id| is_number && *id > 0).ok_or_else(wrong)?;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::service::Echo;
+use lease::Quoted;
 
 /// Why a data folder could not be opened. The folder is unchanged, except for the pid in `lock`.
 #[derive(Debug)]
@@ -212,7 +212,7 @@ impl fmt::Display for DataError {
 }
 
 fn some_of(names: &[String]) -> String {
-    let shown: Vec<String> = names.iter().take(3).map(|name| Echo(name).to_string()).collect();
+    let shown: Vec<String> = names.iter().take(3).map(|name| Quoted(name).to_string()).collect();
     let more = if names.len() > shown.len() { ", …" } else { "" };
     shown.join(", ") + more
 }

@@ -4,8 +4,9 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
+use lease::Quoted;
+
 use crate::error::ExitKind;
-use crate::service::Echo;
 
 /// Why a folder or certificate could not be created. Nothing is left behind.
 #[derive(Debug)]
@@ -162,7 +163,7 @@ impl fmt::Display for InitError {
                 f.write_str("the member needs a host name or address for its clients: give --host")
             }
             InitError::Operator { name, why } => {
-                write!(f, "the operator's name {} is not valid in a certificate: {why}", Echo(name))
+                write!(f, "the operator's name {} is not valid in a certificate: {why}", Quoted(name))
             }
             InitError::Authority { path, cause } => write!(
                 f,

@@ -4,9 +4,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use lease::Quoted;
 use rustls::pki_types::DnsName;
-
-use crate::service::Echo;
 
 /// A DNS name or IP address at which clients reach a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +53,7 @@ impl fmt::Display for InvalidHost {
             f,
             "the host {} is not a DNS name or IP address: write it without a port, such as \
              lease1.example, 10.0.0.7 or ::1",
-            Echo(&self.0)
+            Quoted(&self.0)
         )
     }
 }

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use lease::Quoted;
 use replica::Unchanged;
 
 use crate::error::{ExitKind, ServeError};
-use crate::service::Echo;
 
 /// Why a member could not join.
 #[derive(Debug)]
@@ -112,7 +112,7 @@ impl fmt::Display for JoinError {
                 f,
                 "{} is not an address: set --address to the HOST:PORT at which the other members will \
                  reach this one",
-                Echo(address)
+                Quoted(address)
             ),
             JoinError::NotListening { address, listen } => write!(
                 f,

@@ -4,11 +4,11 @@ use std::fmt;
 use std::net::IpAddr;
 use std::path::Path;
 
+use lease::Quoted;
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
 use super::{Name, TlsError};
-use crate::service::Echo;
 
 /// The maximum number of alternative names shown in a message.
 const SHOWN_MAX: usize = 8;
@@ -75,12 +75,12 @@ impl fmt::Display for Leaf {
             names => {
                 f.write_str("the certificate of ")?;
                 for (at, name) in names.iter().take(SHOWN_MAX).enumerate() {
-                    write!(f, "{}{}", if at == 0 { "" } else { ", " }, Echo(name))?;
+                    write!(f, "{}{}", if at == 0 { "" } else { ", " }, Quoted(name))?;
                 }
                 f.write_str(if names.len() > SHOWN_MAX { ", …" } else { "" })?;
             }
         }
-        write!(f, ", issued by {}", Echo(&self.issuer))
+        write!(f, ", issued by {}", Quoted(&self.issuer))
     }
 }
 
