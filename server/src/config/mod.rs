@@ -40,9 +40,9 @@ pub use print::{print_config, print_set};
 pub use raw::Mistake;
 use raw::Raws;
 pub(crate) use value::FirstToken;
-pub use value::{LogFormat, LogLevel};
 pub use voters::parse_voters;
 
+pub use crate::log::{LogFormat, LogLevel};
 use crate::tls::TlsFiles;
 
 /// The default address for clients.

@@ -8,6 +8,8 @@ use std::time::Duration;
 use input::duration::GoDuration;
 use lease::Quoted;
 
+use crate::log::{LogFormat, LogLevel};
+
 /// An unparsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Raw {
@@ -92,42 +94,6 @@ pub(super) fn first_token(raw: &Raw) -> Result<FirstToken, String> {
     raw.words()
         .and_then(read)
         .ok_or_else(|| "ID-HASH-NAME as `tenure init` writes it, or omit the setting".to_owned())
-}
-
-/// The log level. Each level includes those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogLevel {
-    /// Failures.
-    Error,
-    /// Conditions that may lead to a failure.
-    Warn,
-    /// Infrequent events.
-    Info,
-    /// Events of each connection.
-    Debug,
-    /// Everything.
-    Trace,
-}
-
-impl fmt::Display for LogLevel {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            LogLevel::Error => "error",
-            LogLevel::Warn => "warn",
-            LogLevel::Info => "info",
-            LogLevel::Debug => "debug",
-            LogLevel::Trace => "trace",
-        })
-    }
-}
-
-/// The log format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LogFormat {
-    /// Human-readable lines.
-    Text,
-    /// One JSON object per line.
-    Json,
 }
 
 /// Whether a setting's value must never be printed. `auth.first_token` should hold a hash, but an
