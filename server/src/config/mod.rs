@@ -17,8 +17,6 @@ mod former;
 mod juju;
 mod keys;
 mod print;
-#[cfg(test)]
-mod properties;
 mod raw;
 mod rules;
 #[cfg(test)]

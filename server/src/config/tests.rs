@@ -1,5 +1,7 @@
 //! Tests of valid and invalid configurations.
 
+mod properties;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 

@@ -3,8 +3,8 @@
 use input::duration::GoDuration;
 use proptest::prelude::*;
 
-use super::value::{Raw, bytes, duration};
-use super::*;
+use crate::config::value::{Raw, bytes, duration};
+use crate::config::*;
 use crate::parsers;
 use crate::parsers::edits::{edited_text, edits_of_text, within_bounds};
 
