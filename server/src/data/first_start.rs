@@ -20,7 +20,6 @@
 use std::path::Path;
 
 use super::DataError;
-use super::identity::{Identity, STORY, text_of};
 use crate::config::Config;
 
 /// Refuses to bootstrap the configured cluster unless the operator has declared it new.
@@ -33,9 +32,4 @@ pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
         }
         None => Ok(()),
     }
-}
-
-/// The identity file that `tenure init` writes for an initial voter. It permits the first start.
-pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
-    Ok(format!("{STORY}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
 }

@@ -20,7 +20,7 @@ const FORMAT: i64 = 2;
 /// The format for members that did not join, which older programs can read too.
 const FORMAT_NOT_JOINED: i64 = 1;
 /// The comment at the top of the file. It is part of the stored format.
-pub(super) const STORY: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
+const STORY: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
 
 /// A member's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,6 +124,11 @@ pub(super) fn write(root: &Path, identity: &Identity) -> Result<(), DataError> {
     let text = text_of(identity)
         .map_err(|error| DataError::Unreadable { path: path.clone(), cause: error.to_string() })?;
     files::replace(&path, &format!("{STORY}{text}")).map_err(|error| DataError::io("writing", &path, error))
+}
+
+/// The identity file that `tenure init` writes for an initial voter. It permits the first start.
+pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
+    Ok(format!("{STORY}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
 }
 
 pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {

@@ -9,7 +9,6 @@ use std::fs;
 use std::path::Path;
 
 use super::DataError;
-use super::identity::Identity;
 use crate::files;
 
 /// The file's name.
@@ -59,12 +58,9 @@ pub(super) fn read(root: &Path) -> Option<Mark> {
 }
 
 /// Marks an existing folder.
-pub(super) fn put(root: &Path, command: Command, founder: Option<&Identity>) -> Result<(), DataError> {
+pub(super) fn put(root: &Path, command: Command, had_founder: bool) -> Result<(), DataError> {
     let path = root.join(FILE);
-    let text = match founder {
-        Some(_) => format!("{command} {FOUNDER}\n"),
-        None => format!("{command}\n"),
-    };
+    let text = if had_founder { format!("{command} {FOUNDER}\n") } else { format!("{command}\n") };
     files::replace(&path, &text).map_err(|error| DataError::io("writing", &path, error))
 }
 

@@ -36,8 +36,7 @@ use std::sync::Arc;
 use replica::OnBegun;
 
 pub use error::DataError;
-pub(crate) use first_start::founder;
-pub(crate) use identity::{Identity, has_joined, identity_of};
+pub(crate) use identity::{Identity, founder, has_joined, identity_of};
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) use identity::{parse as parse_identity, text_of as text_of_identity};
 pub(crate) use mark::Command;

@@ -71,7 +71,7 @@ impl NewData {
         // Check again under the lock: its previous holder may have used the folder.
         let founder = check_free(root, whose)?;
         if mark::read(root).is_none_or(|mark| mark.command.is_empty()) {
-            mark::put(root, command, founder.as_ref())?;
+            mark::put(root, command, founder.is_some())?;
         }
         lock.write_pid(root)?;
         let new = NewData { root: root.to_owned(), was_there, founder, lock: Some(lock) };
