@@ -42,9 +42,9 @@ pub(crate) use fingerprint::{Fingerprint, fingerprints};
 pub(crate) use kept::{Kept, Rereads};
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
-pub(crate) use peers::{PEER_CA, PeerSides, member_of, peer_port};
+pub(crate) use peers::{PeerSides, member_of, peer_port};
 pub(crate) use port::client_port;
-pub(crate) use refused::words;
+pub(crate) use refused::{PEER_CA, words};
 pub(crate) use stream::Stream;
 
 /// The TLS files of one port.

@@ -21,10 +21,7 @@ use rustls::{
 use super::files::Texts;
 use super::port::{listening, mismatch, unusable};
 use super::telling::Asks;
-use super::{Kept, Leaf, Name, Role, TlsError, TlsFiles, provider, refused};
-
-/// The setting that names the CAs.
-pub(crate) const PEER_CA: &str = "peer.tls.ca";
+use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, refused};
 
 /// A member's TLS configurations for both directions.
 #[derive(Clone)]

@@ -5,9 +5,12 @@ use std::time::{Duration, Instant};
 use rustls::pki_types::CertificateDer;
 use rustls::{AlertDescription, CertificateError};
 
+use super::Leaf;
 use super::error::Date;
-use super::{Leaf, PEER_CA};
 use crate::log::Limited;
+
+/// The setting that names the peer CAs.
+pub(crate) const PEER_CA: &str = "peer.tls.ca";
 
 /// Keeps unauthenticated clients from flooding the log.
 static REFUSED: Limited = Limited::new(Duration::from_secs(1));
