@@ -21,7 +21,8 @@ use super::frame::{self, Broken};
 use super::hello::{self, Refusal};
 use super::line::{Ask, Waiting};
 use super::said::Said;
-use super::socket::{self, Stream};
+use super::socket;
+use super::stream::Stream;
 use super::{HELLO_WITHIN, Security, UNANSWERED_MAX, Who};
 
 /// The initial backoff after a failed or short-lived connection. It doubles each time.

@@ -8,7 +8,7 @@ use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::secure::Proven;
-use super::socket::Stream;
+use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, Who};
 use crate::tls;
 

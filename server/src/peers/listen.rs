@@ -19,7 +19,8 @@ use tokio::time::{sleep, timeout};
 use super::frame::{self, Broken};
 use super::hello::{self, Called, Refusal};
 use super::said::Said;
-use super::socket::{self, Stream};
+use super::socket;
+use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, Security, UNANSWERED_MAX, Who};
 
 /// The delay after a failed accept, for example when file descriptors run out.

@@ -39,8 +39,8 @@ mod listen;
 pub(crate) mod parsers;
 mod said;
 mod secure;
-mod secured;
 mod socket;
+mod stream;
 #[cfg(test)]
 mod tests;
 

@@ -17,8 +17,7 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::Who;
-use super::secured::Secured;
-use super::socket::Stream;
+use super::stream::{LenientEof, Stream};
 use crate::tls::{Kept, PeerSides, member_of};
 
 /// How long a rejected caller has to read the TLS alert.
@@ -43,7 +42,7 @@ impl Security {
         let stream = TlsConnector::from(kept.get().calls).connect(no_host(), tcp).await;
         let stream = stream.map_err(cut_short)?;
         let who = proven(stream.get_ref().1.peer_certificates())?;
-        Ok((Box::new(Secured(stream)), Some(who)))
+        Ok((Box::new(LenientEof(stream)), Some(who)))
     }
 
     /// Secures a connection that we accepted.
@@ -52,7 +51,7 @@ impl Security {
         match TlsAcceptor::from(kept.get().called).accept(tcp).into_fallible().await {
             Ok(stream) => {
                 let who = proven(stream.get_ref().1.peer_certificates())?;
-                Ok((Box::new(Secured(stream)), Some(who)))
+                Ok((Box::new(LenientEof(stream)), Some(who)))
             }
             Err((error, mut tcp)) => {
                 // Drain the input. Closing with unread data would reset the connection before the

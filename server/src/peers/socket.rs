@@ -5,26 +5,18 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::CONNECT_WITHIN;
 use super::secure::{Proven, Security};
+use super::stream::Stream;
 
 /// `TCP_USER_TIMEOUT`: a connection is dropped if sent data stays unacknowledged for this long.
 const UNACKNOWLEDGED_FOR: Duration = Duration::from_secs(2);
 /// The interval and the number of TCP keepalive probes.
 const TRY_AFTER: Duration = Duration::from_secs(1);
 const TRIES: u32 = 2;
-
-/// A connection between members.
-pub(super) type Stream = Box<dyn Carries>;
-
-/// A bidirectional byte stream.
-pub(super) trait Carries: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Carries for T {}
 
 /// Binds the peer listener.
 ///

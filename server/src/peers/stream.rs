@@ -1,4 +1,4 @@
-//! Adapts a TLS stream so that it reports the end of input like a plain one.
+//! The byte stream between two members, with or without TLS.
 
 use std::io;
 use std::pin::Pin;
@@ -6,11 +6,19 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+/// A connection between members.
+pub(super) type Stream = Box<dyn Transport>;
+
+/// A bidirectional byte stream.
+pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
+
 /// Treats an end of input without `close_notify` as a normal end, because members may be killed.
 /// This is safe: frames carry their length, so truncation is detected.
-pub(super) struct Secured<T>(pub(super) T);
+pub(super) struct LenientEof<T>(pub(super) T);
 
-impl<T: AsyncRead + Unpin> AsyncRead for Secured<T> {
+impl<T: AsyncRead + Unpin> AsyncRead for LenientEof<T> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -23,7 +31,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for Secured<T> {
     }
 }
 
-impl<T: AsyncWrite + Unpin> AsyncWrite for Secured<T> {
+impl<T: AsyncWrite + Unpin> AsyncWrite for LenientEof<T> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.0).poll_write(cx, bytes)
     }
