@@ -19,7 +19,7 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::frame::{self, Broken};
 use super::hello::{self, Refusal};
-use super::line::{Ask, Waiting};
+use super::request::{QueuedRequest, ResponseSender};
 use super::said::Said;
 use super::socket;
 use super::stream::Stream;
@@ -43,7 +43,7 @@ pub(super) struct Dialer {
     security: Security,
     member: u64,
     address: String,
-    asked: UnboundedReceiver<Ask>,
+    requests: UnboundedReceiver<QueuedRequest>,
     said: Said,
     /// Whether the member has been logged as unreachable.
     is_missed: bool,
@@ -55,15 +55,15 @@ impl Dialer {
         security: Security,
         member: u64,
         address: String,
-        asked: UnboundedReceiver<Ask>,
+        requests: UnboundedReceiver<QueuedRequest>,
     ) -> Dialer {
-        Dialer { me, security, member, address, asked, said: Said::default(), is_missed: false }
+        Dialer { me, security, member, address, requests, said: Said::default(), is_missed: false }
     }
 
     /// Runs until all senders of requests are dropped.
     pub(super) async fn run(mut self) {
         let mut pause = Duration::ZERO;
-        while let Some(first) = self.asked.recv().await {
+        while let Some(first) = self.requests.recv().await {
             let (why, worked) = match self.connect().await {
                 Ok(stream) => {
                     self.tell_connected();
@@ -100,11 +100,11 @@ impl Dialer {
 
     /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
     /// the reason.
-    async fn carry(&mut self, first: Ask, stream: Stream) -> String {
+    async fn carry(&mut self, first: QueuedRequest, stream: Stream) -> String {
         let (read, write) = tokio::io::split(stream);
         let (unanswered, silence) = (Unanswered::default(), self.silence());
         let why = tokio::select! {
-            why = send(first, &mut self.asked, write, &unanswered) => why,
+            why = send(first, &mut self.requests, write, &unanswered) => why,
             why = receive(read, &unanswered, silence) => why,
         };
         let why = why.to_string();
@@ -120,7 +120,7 @@ impl Dialer {
         loop {
             tokio::select! {
                 biased;
-                Some(ask) = self.asked.recv() => fail(ask, why.clone()),
+                Some(request) = self.requests.recv() => fail(request, why.clone()),
                 () = &mut pause => return,
             }
         }
@@ -151,14 +151,14 @@ impl Dialer {
     }
 }
 
-fn fail(ask: Ask, why: Unreached) {
+fn fail(request: QueuedRequest, why: Unreached) {
     // The requester may have given up.
-    drop(ask.answer.send(Err(why)));
+    drop(request.answer.send(Err(why)));
 }
 
 async fn send(
-    first: Ask,
-    asked: &mut UnboundedReceiver<Ask>,
+    first: QueuedRequest,
+    requests: &mut UnboundedReceiver<QueuedRequest>,
     to: impl AsyncWrite + Unpin,
     unanswered: &Unanswered,
 ) -> Broken {
@@ -167,19 +167,19 @@ async fn send(
     let mut number = 0;
     let sent = async {
         loop {
-            let ask = match next.take() {
-                Some(ask) => Some(ask),
-                None => match asked.try_recv() {
-                    Ok(ask) => Some(ask),
+            let request = match next.take() {
+                Some(request) => Some(request),
+                None => match requests.try_recv() {
+                    Ok(request) => Some(request),
                     Err(_) => {
                         to.flush().await?;
-                        asked.recv().await
+                        requests.recv().await
                     }
                 },
             };
             // All senders were dropped.
-            let Some(ask) = ask else { return Ok(()) };
-            let Some((sending, answer)) = ask.take() else { continue };
+            let Some(request) = request else { return Ok(()) };
+            let Some((sending, answer)) = request.take() else { continue };
             number += 1;
             if unanswered.add(number, answer) {
                 frame::write(&mut to, number, &sending.frame).await?;
@@ -247,11 +247,11 @@ impl Silence {
 
 /// The requests on a connection that await a response, by request id.
 #[derive(Default)]
-struct Unanswered(Mutex<BTreeMap<u64, (Instant, Waiting)>>);
+struct Unanswered(Mutex<BTreeMap<u64, (Instant, ResponseSender)>>);
 
 impl Unanswered {
     /// Registers a request. If the limit is reached, fails it and returns false.
-    fn add(&self, number: u64, answer: Waiting) -> bool {
+    fn add(&self, number: u64, answer: ResponseSender) -> bool {
         let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if waiting.len() >= UNANSWERED_MAX {
             waiting.retain(|_, (_, answer)| !answer.is_closed());
@@ -270,7 +270,7 @@ impl Unanswered {
     /// The age of the oldest pending request.
     fn oldest(&self) -> Duration {
         let waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        waiting.values().next().map_or(Duration::ZERO, |(asked, _)| asked.elapsed())
+        waiting.values().next().map_or(Duration::ZERO, |(sent, _)| sent.elapsed())
     }
 
     /// Delivers a response. It is dropped if its request is unknown or was abandoned.

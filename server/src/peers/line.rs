@@ -11,6 +11,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
 use super::dial::Dialer;
+use super::request::{QueuedRequest, Reservation};
 use super::{QUEUED_BYTES_MAX, Security, Who};
 
 /// The fixed cost of a queued frame, so that the number of empty frames is bounded too.
@@ -28,34 +29,8 @@ pub(crate) struct Carrier {
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     address: String,
-    asks: UnboundedSender<Ask>,
+    requests: UnboundedSender<QueuedRequest>,
     queued: Arc<AtomicUsize>,
-}
-
-/// The channel for a request's response.
-pub(super) type Waiting = oneshot::Sender<Result<Vec<u8>, Unreached>>;
-
-/// A queued frame and the channel for its response.
-#[derive(Debug)]
-pub(super) struct Ask {
-    pub(super) frame: Vec<u8>,
-    pub(super) answer: Waiting,
-    /// The frame's share of the queue, held until it is sent.
-    place: Place,
-}
-
-impl Ask {
-    /// Splits the request into frame and response channel. Returns `None` if the requester has
-    /// given up.
-    pub(super) fn take(self) -> Option<(Sending, Waiting)> {
-        (!self.answer.is_closed()).then_some((Sending { frame: self.frame, _place: self.place }, self.answer))
-    }
-}
-
-/// A frame that is being sent.
-pub(super) struct Sending {
-    pub(super) frame: Vec<u8>,
-    _place: Place,
 }
 
 impl Carrier {
@@ -86,13 +61,13 @@ impl Network for Carrier {
 
 impl Line {
     fn start(me: Who, security: &Security, member: u64, address: &str) -> Line {
-        let (asks, asked) = unbounded_channel();
-        let dialer = Dialer::new(me, security.clone(), member, address.to_owned(), asked);
+        let (requests, requests_rx) = unbounded_channel();
+        let dialer = Dialer::new(me, security.clone(), member, address.to_owned(), requests_rx);
         drop(tokio::spawn(dialer.run()));
-        Line { address: address.to_owned(), asks, queued: Arc::default() }
+        Line { address: address.to_owned(), requests, queued: Arc::default() }
     }
 
-    fn place(&self, frame: &[u8]) -> Result<Place, Unreached> {
+    fn reserve(&self, frame: &[u8]) -> Result<Reservation, Unreached> {
         if frame.len() > PEER_FRAME_BYTES_MAX {
             let bytes = frame.len();
             return Err(Unreached::never_left(format!(
@@ -102,7 +77,7 @@ impl Line {
         let cost = frame.len() + FRAME_COST;
         let room = |queued| (queued == 0 || queued + cost <= QUEUED_BYTES_MAX).then_some(queued + cost);
         match self.queued.fetch_update(Ordering::AcqRel, Ordering::Acquire, room) {
-            Ok(_) => Ok(Place { queued: Arc::clone(&self.queued), cost }),
+            Ok(_) => Ok(Reservation { queued: Arc::clone(&self.queued), cost }),
             Err(queued) => Err(Unreached::never_left(format!(
                 "{queued} bytes are already queued for {}; the limit is {QUEUED_BYTES_MAX}",
                 self.address
@@ -113,31 +88,18 @@ impl Line {
 
 impl Link for Line {
     fn ask(&self, frame: Vec<u8>) -> Asked {
-        let place = match self.place(&frame) {
-            Ok(place) => place,
+        let reservation = match self.reserve(&frame) {
+            Ok(reservation) => reservation,
             Err(why) => return Box::pin(ready(Err(why))),
         };
         let (answer, answered) = oneshot::channel();
         // If the dialer has ended, this drops the request and so closes its response channel.
-        drop(self.asks.send(Ask { frame, answer, place }));
+        drop(self.requests.send(QueuedRequest { frame, answer, reservation }));
         let address = self.address.clone();
         Box::pin(async move {
             answered.await.unwrap_or_else(|_| {
                 Err(Unreached::unanswered(format!("the connection to {address} was shut down")))
             })
         })
-    }
-}
-
-/// A reservation of bytes in the queue, released on drop.
-#[derive(Debug)]
-struct Place {
-    queued: Arc<AtomicUsize>,
-    cost: usize,
-}
-
-impl Drop for Place {
-    fn drop(&mut self) {
-        self.queued.fetch_sub(self.cost, Ordering::AcqRel);
     }
 }

@@ -37,6 +37,7 @@ mod line;
 mod listen;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
+mod request;
 mod said;
 mod secure;
 mod socket;
