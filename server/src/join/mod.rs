@@ -37,7 +37,7 @@ pub use token::{InvalidToken, JoinToken};
 use crate::config::Config;
 use crate::error::ServeError;
 use crate::failpoints::step;
-use crate::peers::{Carrier, Security, Who};
+use crate::peers::{Security, TcpNetwork, Who};
 use crate::tls;
 
 /// The timeout for one member's response.
@@ -94,9 +94,9 @@ pub fn join(join: Join) -> Result<Joined, JoinError> {
         .enable_all()
         .build()
         .map_err(|error| ServeError::System { what: "creating a runtime", error })?;
-    let carrier = Carrier::new(me, security);
+    let network = TcpNetwork::new(me, security);
     step("ask", &[&config.data]);
-    let asked = runtime.block_on(ask(&carrier, &token, &address, folder.asks(), patience));
+    let asked = runtime.block_on(ask(&network, &token, &address, folder.asks(), patience));
     step("asked", &[&config.data]);
     let is_served = folder.is_served();
     match &asked {
@@ -157,7 +157,7 @@ fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
 
 /// Sends the join request to each member in turn, until the leader responds.
 async fn ask(
-    carrier: &Carrier,
+    network: &TcpNetwork,
     token: &JoinToken,
     address: &str,
     mut asks: Asks,
@@ -169,7 +169,7 @@ async fn ask(
     while began.elapsed() < patience || why.is_empty() {
         why.clear();
         for (id, at) in &token.members {
-            let link = carrier.link(*id, at);
+            let link = network.link(*id, at);
             let asked = ask_to_join(&link, token.member, address, asks, within);
             let asked = tokio::time::timeout(ANSWER_WITHIN, asked).await;
             match asked {

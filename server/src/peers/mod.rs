@@ -33,7 +33,7 @@
 mod dial;
 mod frame;
 mod hello;
-mod line;
+mod link;
 mod listen;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
@@ -48,7 +48,7 @@ mod tests;
 use std::fmt;
 use std::time::Duration;
 
-pub(crate) use line::Carrier;
+pub(crate) use link::TcpNetwork;
 pub(crate) use listen::accept;
 pub(crate) use secure::Security;
 pub(crate) use socket::bind;

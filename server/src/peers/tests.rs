@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::hello::{Answer, Call, Versions};
-use super::line::Line;
+use super::link::TcpLink;
 use super::listen::{Answers, Takes};
 use super::*;
 
@@ -89,7 +89,7 @@ impl Member {
         Member { address, open, connections, task }
     }
 
-    fn link(&self) -> Line {
+    fn link(&self) -> TcpLink {
         link(ME, 2, self.address)
     }
 
@@ -104,11 +104,11 @@ impl Drop for Member {
     }
 }
 
-fn link(me: Who, member: u64, address: SocketAddr) -> Line {
-    Carrier::new(me, Security::Plain).link(member, &address.to_string())
+fn link(me: Who, member: u64, address: SocketAddr) -> TcpLink {
+    TcpNetwork::new(me, Security::Plain).link(member, &address.to_string())
 }
 
-pub(super) async fn ask(link: &Line, frame: &[u8]) -> Result<Vec<u8>, String> {
+pub(super) async fn ask(link: &TcpLink, frame: &[u8]) -> Result<Vec<u8>, String> {
     let answer = link.ask(frame.to_vec());
     let answer = tokio::time::timeout(PATIENCE, answer).await.expect("a response or an error");
     answer.map_err(|unreached| unreached.why)
@@ -124,7 +124,7 @@ async fn rest(stream: &mut TcpStream) -> Vec<u8> {
 }
 
 /// A fake listener that responds to the caller's hello with `answer`.
-async fn false_member(answer: Vec<u8>) -> (Line, TcpStream) {
+async fn false_member(answer: Vec<u8>) -> (TcpLink, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let link = link(ME, 2, listener.local_addr().unwrap());
     drop(link.ask(b"first".to_vec()));
@@ -164,15 +164,15 @@ async fn out_of_order_responses_match_their_requests() {
 #[tokio::test]
 async fn links_to_one_member_share_a_connection() {
     let member = Member::start();
-    let carrier = Carrier::new(ME, Security::Plain);
+    let network = TcpNetwork::new(ME, Security::Plain);
     for _ in 0..3 {
-        let link = carrier.link(2, &member.address.to_string());
+        let link = network.link(2, &member.address.to_string());
         assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
     }
     assert_eq!(*member.connections.borrow(), 1);
     // A member that has moved is reached at its new address.
     let moved = Member::start();
-    let link = carrier.link(2, &moved.address.to_string());
+    let link = network.link(2, &moved.address.to_string());
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
     assert_eq!((*member.connections.borrow(), *moved.connections.borrow()), (1, 1));
 }

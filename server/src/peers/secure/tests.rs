@@ -4,8 +4,8 @@ use std::path::Path;
 
 use replica::Network;
 
-use super::super::Carrier;
-use super::super::line::Line;
+use super::super::TcpNetwork;
+use super::super::link::TcpLink;
 use super::super::tests::{Member, ask};
 use super::*;
 use crate::init::{Further, Init};
@@ -60,23 +60,23 @@ impl Cluster {
 }
 
 /// A link that expects member 2 at the address of `to`.
-fn line(me: Who, security: Security, to: &Member) -> Line {
-    Carrier::new(me, security).link(2, &to.address.to_string())
+fn link(me: Who, security: Security, to: &Member) -> TcpLink {
+    TcpNetwork::new(me, security).link(2, &to.address.to_string())
 }
 
 /// Sends a request that must fail, and returns the error.
 async fn why(me: Who, security: Security, to: &Member) -> String {
-    ask(&line(me, security, to), b"a").await.unwrap_err()
+    ask(&link(me, security, to), b"a").await.unwrap_err()
 }
 
 #[tokio::test]
 async fn members_exchange_large_frames_over_tls() {
     let cluster = Cluster::new();
     let two = cluster.listening(cluster.security(2));
-    let line = line(cluster.who(1), cluster.security(1), &two);
-    assert_eq!(ask(&line, b"a").await.unwrap(), b"a\x01");
+    let link = link(cluster.who(1), cluster.security(1), &two);
+    assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
     let large = vec![7; 3_000_000];
-    assert_eq!(ask(&line, &large).await.unwrap(), [large, vec![1]].concat());
+    assert_eq!(ask(&link, &large).await.unwrap(), [large, vec![1]].concat());
 }
 
 /// Row 56: an unknown CA between members.

@@ -19,52 +19,52 @@ const FRAME_COST: usize = 128;
 
 /// This member's links to the other members, each created on first use.
 #[derive(Debug)]
-pub(crate) struct Carrier {
+pub(crate) struct TcpNetwork {
     me: Who,
     security: Security,
-    lines: Mutex<BTreeMap<u64, Line>>,
+    links: Mutex<BTreeMap<u64, TcpLink>>,
 }
 
 /// A handle to the request queue of one member.
 #[derive(Clone, Debug)]
-pub(crate) struct Line {
+pub(crate) struct TcpLink {
     address: String,
     requests: UnboundedSender<QueuedRequest>,
     queued: Arc<AtomicUsize>,
 }
 
-impl Carrier {
+impl TcpNetwork {
     /// Creates a network without links. A link runs on the tokio runtime in which it is first
     /// requested.
-    pub(crate) fn new(me: Who, security: Security) -> Carrier {
-        Carrier { me, security, lines: Mutex::default() }
+    pub(crate) fn new(me: Who, security: Security) -> TcpNetwork {
+        TcpNetwork { me, security, links: Mutex::default() }
     }
 }
 
-impl Network for Carrier {
-    type Link = Line;
+impl Network for TcpNetwork {
+    type Link = TcpLink;
 
-    fn link(&self, member: u64, address: &str) -> Line {
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        match lines.get(&member) {
-            Some(line) if line.address == address => line.clone(),
+    fn link(&self, member: u64, address: &str) -> TcpLink {
+        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        match links.get(&member) {
+            Some(link) if link.address == address => link.clone(),
             // The member is new or has moved. An old connection closes when its last handle is
             // dropped.
             _ => {
-                let line = Line::start(self.me, &self.security, member, address);
-                lines.insert(member, line.clone());
-                line
+                let link = TcpLink::start(self.me, &self.security, member, address);
+                links.insert(member, link.clone());
+                link
             }
         }
     }
 }
 
-impl Line {
-    fn start(me: Who, security: &Security, member: u64, address: &str) -> Line {
+impl TcpLink {
+    fn start(me: Who, security: &Security, member: u64, address: &str) -> TcpLink {
         let (requests, requests_rx) = unbounded_channel();
         let dialer = Dialer::new(me, security.clone(), member, address.to_owned(), requests_rx);
         drop(tokio::spawn(dialer.run()));
-        Line { address: address.to_owned(), requests, queued: Arc::default() }
+        TcpLink { address: address.to_owned(), requests, queued: Arc::default() }
     }
 
     fn reserve(&self, frame: &[u8]) -> Result<Reservation, Unreached> {
@@ -86,7 +86,7 @@ impl Line {
     }
 }
 
-impl Link for Line {
+impl Link for TcpLink {
     fn ask(&self, frame: Vec<u8>) -> Asked {
         let reservation = match self.reserve(&frame) {
             Ok(reservation) => reservation,
