@@ -19,8 +19,8 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::frame::{self, Broken};
 use super::hello::{self, Refusal};
+use super::log_dedup::LogDedup;
 use super::request::{QueuedRequest, ResponseSender};
-use super::said::Said;
 use super::socket;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, Security, UNANSWERED_MAX, Who};
@@ -44,7 +44,7 @@ pub(super) struct Dialer {
     member: u64,
     address: String,
     requests: UnboundedReceiver<QueuedRequest>,
-    said: Said,
+    dedup: LogDedup,
     /// Whether the member has been logged as unreachable.
     is_missed: bool,
 }
@@ -57,7 +57,7 @@ impl Dialer {
         address: String,
         requests: UnboundedReceiver<QueuedRequest>,
     ) -> Dialer {
-        Dialer { me, security, member, address, requests, said: Said::default(), is_missed: false }
+        Dialer { me, security, member, address, requests, dedup: LogDedup::default(), is_missed: false }
     }
 
     /// Runs until all senders of requests are dropped.
@@ -78,7 +78,7 @@ impl Dialer {
                 }
             };
             if worked {
-                self.said.forget();
+                self.dedup.forget();
             }
             self.tell(&why);
             pause = if worked { Duration::ZERO } else { (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX) };
@@ -135,7 +135,7 @@ impl Dialer {
     }
 
     fn tell(&mut self, why: &str) {
-        if self.said.is_news(why, Instant::now()) {
+        if self.dedup.should_log(why, Instant::now()) {
             tracing::warn!(member = self.member, address = self.address, why, "a member is unreachable");
             self.is_missed = true;
         }

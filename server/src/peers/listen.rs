@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::frame::{self, Broken};
 use super::hello::{self, Called, Refusal};
-use super::said::Said;
+use super::log_dedup::LogDedup;
 use super::socket;
 use super::stream::Stream;
 use super::{HELLO_WITHIN, INBOUND_MAX, Security, UNANSWERED_MAX, Who};
@@ -66,7 +66,7 @@ struct Listening<A> {
     me: Who,
     security: Security,
     answers: A,
-    said: Said,
+    dedup: LogDedup,
     /// For each caller, a sender that closes its current connection when dropped.
     newest: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     room: Arc<Semaphore>,
@@ -80,7 +80,7 @@ pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security:
         me,
         security,
         answers,
-        said: Said::default(),
+        dedup: LogDedup::default(),
         newest: Mutex::default(),
         room: Arc::new(Semaphore::new(INBOUND_MAX)),
         connection_admission: Arc::new(Semaphore::new(DOORSTEP_MAX)),
@@ -156,7 +156,7 @@ impl<A: Answers> Listening<A> {
     }
 
     fn tell(&self, line: String) {
-        if self.said.is_news(&line, Instant::now()) {
+        if self.dedup.should_log(&line, Instant::now()) {
             tracing::warn!("{line}");
         }
     }

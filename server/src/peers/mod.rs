@@ -35,10 +35,10 @@ mod frame;
 mod hello;
 mod link;
 mod listen;
+mod log_dedup;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
 mod request;
-mod said;
 mod secure;
 mod socket;
 mod stream;
