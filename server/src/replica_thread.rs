@@ -18,7 +18,7 @@ use crate::data::Data;
 use crate::error::ServeError;
 use crate::files;
 use crate::join_timeout::ends_within;
-use crate::peers::{self, Security, TcpNetwork, Who};
+use crate::peers::{self, PeerIdentity, Security, TcpNetwork};
 
 /// The exit code after a failure of the log or the replica: unavailable, restart the process.
 pub(crate) const EXIT_BROKEN: i32 = 3;
@@ -127,7 +127,7 @@ async fn run(
     started: SyncSender<Started>,
     stop: oneshot::Receiver<()>,
 ) {
-    let me = Who { cluster: options.cluster, member: options.member };
+    let me = PeerIdentity { cluster: options.cluster, member: options.member };
     let mut member = match replica::start::<Process>(options, parts).await {
         Ok(member) => member,
         Err(error) => return drop(started.send(Err(ServeError::Replica(error)))),
@@ -196,7 +196,10 @@ fn parts(data: &Data, security: Security) -> Result<Parts<Process>, ServeError> 
         clock: Arc::new(clock),
         log_disk: disk(&data.log())?,
         snapshot_disk: disk(&data.snapshots())?,
-        network: TcpNetwork::new(Who { cluster: identity.cluster, member: identity.member }, security),
+        network: TcpNetwork::new(
+            PeerIdentity { cluster: identity.cluster, member: identity.member },
+            security,
+        ),
         on_begun: data.on_begun(),
         on_fatal: Box::new(end_at_once),
     })
@@ -284,7 +287,7 @@ mod tests {
             clock: Arc::new(MachineClock::start().unwrap()),
             log_disk: Arc::new(log.clone()),
             snapshot_disk: Arc::new(MemoryDisk::new()),
-            network: TcpNetwork::new(Who { cluster: 7, member: 1 }, Security::Plain),
+            network: TcpNetwork::new(PeerIdentity { cluster: 7, member: 1 }, Security::Plain),
             on_begun: Arc::new(|| Ok(())),
             on_fatal: Box::new(|error| panic!("{error}")),
         };

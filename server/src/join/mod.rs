@@ -37,7 +37,7 @@ pub use token::{InvalidToken, JoinToken};
 use crate::config::Config;
 use crate::error::ServeError;
 use crate::failpoints::step;
-use crate::peers::{Security, TcpNetwork, Who};
+use crate::peers::{PeerIdentity, Security, TcpNetwork};
 use crate::tls;
 
 /// The timeout for one member's response.
@@ -89,7 +89,7 @@ pub fn join(join: Join) -> Result<Joined, JoinError> {
     (config.cluster, config.member) = (Some(token.cluster), Some(token.member));
     let security = security(&token, &config)?;
     let folder = Folder::open(&config, &token)?;
-    let me = Who { cluster: token.cluster, member: token.member };
+    let me = PeerIdentity { cluster: token.cluster, member: token.member };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -23,7 +23,7 @@ use super::log_dedup::LogDedup;
 use super::request::{QueuedRequest, ResponseSender};
 use super::socket;
 use super::stream::Stream;
-use super::{HELLO_WITHIN, Security, UNANSWERED_MAX, Who};
+use super::{HELLO_WITHIN, PeerIdentity, Security, UNANSWERED_MAX};
 
 /// The initial backoff after a failed or short-lived connection. It doubles each time.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -39,7 +39,7 @@ const BUFFER_BYTES: usize = 64 * 1024;
 
 /// The task that sends requests to one member.
 pub(super) struct Dialer {
-    me: Who,
+    me: PeerIdentity,
     security: Security,
     member: u64,
     address: String,
@@ -51,7 +51,7 @@ pub(super) struct Dialer {
 
 impl Dialer {
     pub(super) fn new(
-        me: Who,
+        me: PeerIdentity,
         security: Security,
         member: u64,
         address: String,
@@ -89,7 +89,7 @@ impl Dialer {
     async fn connect(&self) -> Result<Stream, Refusal> {
         let connected = socket::connect(&self.address, &self.security).await;
         let (mut stream, proven) = connected.map_err(Refusal::Unconnected)?;
-        let meant = Who { member: self.member, ..self.me };
+        let meant = PeerIdentity { member: self.member, ..self.me };
         if let Some(found) = proven.filter(|found| *found != meant) {
             return Err(Refusal::Certificate { found, wanted: meant });
         }

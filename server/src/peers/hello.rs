@@ -7,9 +7,9 @@ use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::secure::Proven;
+use super::secure::VerifiedIdentity;
 use super::stream::Stream;
-use super::{HELLO_WITHIN, INBOUND_MAX, Who};
+use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity};
 use crate::tls;
 
 /// The protocol versions that this program supports.
@@ -49,7 +49,7 @@ impl fmt::Display for Versions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) versions: Versions,
-    pub(super) caller: Who,
+    pub(super) caller: PeerIdentity,
     pub(super) meant: u64,
 }
 
@@ -57,7 +57,7 @@ pub(super) struct Call {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) versions: Versions,
-    pub(super) listener: Who,
+    pub(super) listener: PeerIdentity,
     pub(super) verdict: u8,
 }
 
@@ -73,7 +73,7 @@ pub(super) enum Refusal {
     /// A member called itself, or two have the same id.
     Itself(u64),
     /// The peer's certificate does not match its claimed or expected identity.
-    Certificate { found: Who, wanted: Who },
+    Certificate { found: PeerIdentity, wanted: PeerIdentity },
     /// The listener reports that this member's certificate does not match its hello.
     Disbelieved,
     /// The listener has reached its connection limit.
@@ -159,7 +159,7 @@ impl From<io::Error> for Refusal {
 }
 
 /// Sends the caller's hello, and checks the listener's response.
-pub(super) async fn call(stream: &mut Stream, caller: Who, meant: u64) -> Result<(), Refusal> {
+pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, meant: u64) -> Result<(), Refusal> {
     stream.write_all(&Call { versions: OURS, caller, meant }.encode()).await?;
     stream.flush().await?;
     let mut bytes = [0; ANSWER_BYTES];
@@ -187,8 +187,8 @@ pub(super) async fn call(stream: &mut Stream, caller: Who, meant: u64) -> Result
 /// certificate. `room` says whether another connection is allowed.
 pub(super) async fn answer(
     stream: &mut Stream,
-    listener: Who,
-    proven: Proven,
+    listener: PeerIdentity,
+    proven: VerifiedIdentity,
     room: bool,
 ) -> Result<Called, Refusal> {
     let mut bytes = [0; CALL_BYTES];
@@ -207,7 +207,7 @@ pub(super) struct Called {
     pub(super) judged: Result<(), Refusal>,
 }
 
-fn judge(call: Call, listener: Who, proven: Proven, room: bool) -> Result<(), Refusal> {
+fn judge(call: Call, listener: PeerIdentity, proven: VerifiedIdentity, room: bool) -> Result<(), Refusal> {
     let Call { versions, caller, meant } = call;
     if !OURS.has_common(versions) {
         return Err(Refusal::Version { theirs: versions, ours: OURS });
@@ -238,7 +238,7 @@ impl Call {
     pub(super) fn decode(bytes: &[u8; CALL_BYTES]) -> Option<Call> {
         let (versions, cluster, rest) = read_start(CALLS, bytes)?;
         let (member, meant) = rest.split_first_chunk()?;
-        let caller = Who { cluster, member: u64::from_le_bytes(*member) };
+        let caller = PeerIdentity { cluster, member: u64::from_le_bytes(*member) };
         Some(Call { versions, caller, meant: u64::from_le_bytes(*meant.first_chunk()?) })
     }
 }
@@ -254,7 +254,7 @@ impl Answer {
     pub(super) fn decode(bytes: &[u8; ANSWER_BYTES]) -> Option<Answer> {
         let (versions, cluster, rest) = read_start(ANSWERS, bytes)?;
         let (member, verdict) = rest.split_first_chunk()?;
-        let listener = Who { cluster, member: u64::from_le_bytes(*member) };
+        let listener = PeerIdentity { cluster, member: u64::from_le_bytes(*member) };
         Some(Answer { versions, listener, verdict: *verdict.first()? })
     }
 }

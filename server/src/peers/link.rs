@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 use super::dial::Dialer;
 use super::request::{QueuedRequest, Reservation};
-use super::{QUEUED_BYTES_MAX, Security, Who};
+use super::{PeerIdentity, QUEUED_BYTES_MAX, Security};
 
 /// The fixed cost of a queued frame, so that the number of empty frames is bounded too.
 const FRAME_COST: usize = 128;
@@ -20,7 +20,7 @@ const FRAME_COST: usize = 128;
 /// This member's links to the other members, each created on first use.
 #[derive(Debug)]
 pub(crate) struct TcpNetwork {
-    me: Who,
+    me: PeerIdentity,
     security: Security,
     links: Mutex<BTreeMap<u64, TcpLink>>,
 }
@@ -36,7 +36,7 @@ pub(crate) struct TcpLink {
 impl TcpNetwork {
     /// Creates a network without links. A link runs on the tokio runtime in which it is first
     /// requested.
-    pub(crate) fn new(me: Who, security: Security) -> TcpNetwork {
+    pub(crate) fn new(me: PeerIdentity, security: Security) -> TcpNetwork {
         TcpNetwork { me, security, links: Mutex::default() }
     }
 }
@@ -60,7 +60,7 @@ impl Network for TcpNetwork {
 }
 
 impl TcpLink {
-    fn start(me: Who, security: &Security, member: u64, address: &str) -> TcpLink {
+    fn start(me: PeerIdentity, security: &Security, member: u64, address: &str) -> TcpLink {
         let (requests, requests_rx) = unbounded_channel();
         let dialer = Dialer::new(me, security.clone(), member, address.to_owned(), requests_rx);
         drop(tokio::spawn(dialer.run()));

@@ -21,7 +21,7 @@ use super::hello::{self, Called, Refusal};
 use super::log_dedup::LogDedup;
 use super::socket;
 use super::stream::Stream;
-use super::{HELLO_WITHIN, INBOUND_MAX, Security, UNANSWERED_MAX, Who};
+use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity, Security, UNANSWERED_MAX};
 
 /// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -63,7 +63,7 @@ impl<W: World> Takes for Connection<W> {
 
 /// The state that all inbound connections share.
 struct Listening<A> {
-    me: Who,
+    me: PeerIdentity,
     security: Security,
     answers: A,
     dedup: LogDedup,
@@ -75,7 +75,12 @@ struct Listening<A> {
 
 /// Accepts connections from other members until the future is dropped. Must run on the replica's
 /// runtime.
-pub(crate) async fn accept<A: Answers>(listener: TcpListener, me: Who, security: Security, answers: A) {
+pub(crate) async fn accept<A: Answers>(
+    listener: TcpListener,
+    me: PeerIdentity,
+    security: Security,
+    answers: A,
+) {
     let listening = Arc::new(Listening {
         me,
         security,

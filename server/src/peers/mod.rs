@@ -70,14 +70,14 @@ const _: () = assert!(
 
 /// The identity of one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Who {
+pub(crate) struct PeerIdentity {
     /// The cluster's id.
     pub(crate) cluster: u128,
     /// The member's id in the cluster.
     pub(crate) member: u64,
 }
 
-impl fmt::Display for Who {
+impl fmt::Display for PeerIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "member {} of cluster {:032x}", self.member, self.cluster)
     }

@@ -16,13 +16,13 @@ pub fn hello(bytes: &[u8]) -> bool {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::Who;
+    use super::super::PeerIdentity;
     use super::super::frame::{self, Broken};
     use super::super::hello::Versions;
     use super::*;
     use crate::parsers::edits::{edited, edits, within_bounds};
 
-    const ME: Who = Who { cluster: 0xabc, member: 1 };
+    const ME: PeerIdentity = PeerIdentity { cluster: 0xabc, member: 1 };
     const VERSIONS: Versions = Versions { oldest: 1, newest: 3 };
 
     proptest! {

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::Who;
+use super::PeerIdentity;
 use super::stream::{LenientEof, Stream};
 use crate::tls::{Kept, PeerSides, member_of};
 
@@ -33,11 +33,11 @@ pub(crate) enum Security {
 }
 
 /// The identity in the peer's certificate, or `None` without TLS.
-pub(super) type Proven = Option<Who>;
+pub(super) type VerifiedIdentity = Option<PeerIdentity>;
 
 impl Security {
     /// Secures a connection that we opened.
-    pub(super) async fn call(&self, tcp: TcpStream) -> io::Result<(Stream, Proven)> {
+    pub(super) async fn call(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
         let Security::Mutual(kept) = self else { return Ok((Box::new(tcp), None)) };
         let stream = TlsConnector::from(kept.get().calls).connect(no_host(), tcp).await;
         let stream = stream.map_err(cut_short)?;
@@ -46,7 +46,7 @@ impl Security {
     }
 
     /// Secures a connection that we accepted.
-    pub(super) async fn called(&self, tcp: TcpStream) -> io::Result<(Stream, Proven)> {
+    pub(super) async fn called(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
         let Security::Mutual(kept) = self else { return Ok((Box::new(tcp), None)) };
         match TlsAcceptor::from(kept.get().called).accept(tcp).into_fallible().await {
             Ok(stream) => {
@@ -77,9 +77,9 @@ impl fmt::Debug for Security {
     }
 }
 
-fn proven(presented: Option<&[CertificateDer<'_>]>) -> io::Result<Who> {
+fn proven(presented: Option<&[CertificateDer<'_>]>) -> io::Result<PeerIdentity> {
     let (cluster, member) = member_of(presented).map_err(io::Error::other)?;
-    Ok(Who { cluster, member })
+    Ok(PeerIdentity { cluster, member })
 }
 
 /// Adds a hint to the error that results from connecting to a listener without TLS.

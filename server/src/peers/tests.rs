@@ -15,8 +15,8 @@ use super::listen::{Answers, Takes};
 use super::*;
 
 const CLUSTER: u128 = 0xabc;
-const ME: Who = Who { cluster: CLUSTER, member: 1 };
-const OTHER: Who = Who { cluster: CLUSTER, member: 2 };
+const ME: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 1 };
+const OTHER: PeerIdentity = PeerIdentity { cluster: CLUSTER, member: 2 };
 const V1: Versions = Versions { oldest: 1, newest: 1 };
 /// The timeout for anything that a test expects to happen.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -76,11 +76,11 @@ impl Member {
         Member::start_of(OTHER, address, Security::Plain)
     }
 
-    pub(super) fn start_as(me: Who, security: Security) -> Member {
+    pub(super) fn start_as(me: PeerIdentity, security: Security) -> Member {
         Member::start_of(me, "127.0.0.1:0".parse().unwrap(), security)
     }
 
-    fn start_of(me: Who, address: SocketAddr, security: Security) -> Member {
+    fn start_of(me: PeerIdentity, address: SocketAddr, security: Security) -> Member {
         let listener = TcpListener::from_std(bind(address).unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let (open, gate) = watch::channel(false);
@@ -104,7 +104,7 @@ impl Drop for Member {
     }
 }
 
-fn link(me: Who, member: u64, address: SocketAddr) -> TcpLink {
+fn link(me: PeerIdentity, member: u64, address: SocketAddr) -> TcpLink {
     TcpNetwork::new(me, Security::Plain).link(member, &address.to_string())
 }
 
@@ -180,7 +180,8 @@ async fn links_to_one_member_share_a_connection() {
 #[tokio::test]
 async fn another_cluster_is_refused_with_both_ids() {
     let member = Member::start();
-    let why = ask(&link(Who { cluster: 0xdef, member: 1 }, 2, member.address), b"a").await.unwrap_err();
+    let why =
+        ask(&link(PeerIdentity { cluster: 0xdef, member: 1 }, 2, member.address), b"a").await.unwrap_err();
     assert!(why.starts_with(&format!("member 2 at {}: wrong cluster: ", member.address)), "{why}");
     let both = format!("belongs to {:032x}, and this member to {:032x}", CLUSTER, 0xdef);
     assert!(why.contains(&both) && why.contains("correct the address"), "{why}");
@@ -239,7 +240,7 @@ async fn malformed_input_does_not_affect_other_connections() {
     let member = Member::start();
     let link = member.link();
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
-    let hello = Call { versions: V1, caller: Who { member: 3, ..ME }, meant: 2 }.encode();
+    let hello = Call { versions: V1, caller: PeerIdentity { member: 3, ..ME }, meant: 2 }.encode();
     let too_long = [(PEER_FRAME_BYTES_MAX as u32 + 1).to_le_bytes().as_slice(), &[0; 8], b"abc"].concat();
     for bytes in
         [&b"GET / HTTP/1.1\r\nhost: localhost:7401\r\nuser-agent: a browser\r\n\r\n"[..], b"", &[0; 100]]

@@ -33,8 +33,8 @@ impl Cluster {
         Cluster { parent, id }
     }
 
-    fn who(&self, member: u64) -> Who {
-        Who { cluster: self.id, member }
+    fn who(&self, member: u64) -> PeerIdentity {
+        PeerIdentity { cluster: self.id, member }
     }
 
     fn files(&self, member: u64, pair: &str, ca: &str) -> TlsFiles {
@@ -60,12 +60,12 @@ impl Cluster {
 }
 
 /// A link that expects member 2 at the address of `to`.
-fn link(me: Who, security: Security, to: &Member) -> TcpLink {
+fn link(me: PeerIdentity, security: Security, to: &Member) -> TcpLink {
     TcpNetwork::new(me, security).link(2, &to.address.to_string())
 }
 
 /// Sends a request that must fail, and returns the error.
-async fn why(me: Who, security: Security, to: &Member) -> String {
+async fn why(me: PeerIdentity, security: Security, to: &Member) -> String {
     ask(&link(me, security, to), b"a").await.unwrap_err()
 }
 
