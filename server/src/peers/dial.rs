@@ -18,7 +18,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{interval, sleep, timeout};
 
 use super::frame::{self, Broken};
-use super::hello::{self, Refusal};
+use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
 use super::request::{QueuedRequest, ResponseSender};
 use super::socket;
@@ -86,15 +86,15 @@ impl Dialer {
         }
     }
 
-    async fn connect(&self) -> Result<Stream, Refusal> {
+    async fn connect(&self) -> Result<Stream, HelloError> {
         let connected = socket::connect(&self.address, &self.security).await;
-        let (mut stream, proven) = connected.map_err(Refusal::Unconnected)?;
-        let meant = PeerIdentity { member: self.member, ..self.me };
-        if let Some(found) = proven.filter(|found| *found != meant) {
-            return Err(Refusal::Certificate { found, wanted: meant });
+        let (mut stream, proven) = connected.map_err(HelloError::Unconnected)?;
+        let target = PeerIdentity { member: self.member, ..self.me };
+        if let Some(found) = proven.filter(|found| *found != target) {
+            return Err(HelloError::Certificate { found, wanted: target });
         }
         let hello = timeout(HELLO_WITHIN, hello::call(&mut stream, self.me, self.member)).await;
-        hello.unwrap_or(Err(Refusal::Silent))?;
+        hello.unwrap_or(Err(HelloError::Timeout))?;
         Ok(stream)
     }
 

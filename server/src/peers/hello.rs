@@ -47,15 +47,15 @@ impl fmt::Display for Versions {
 
 /// The caller's hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Call {
+pub(super) struct CallerHello {
     pub(super) versions: Versions,
     pub(super) caller: PeerIdentity,
-    pub(super) meant: u64,
+    pub(super) target: u64,
 }
 
 /// The listener's hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct ListenerHello {
     pub(super) versions: Versions,
     pub(super) listener: PeerIdentity,
     pub(super) verdict: u8,
@@ -63,123 +63,128 @@ pub(super) struct Answer {
 
 /// Why a connection was not established. Both sides use this type; `ours` is the local value.
 #[derive(Debug)]
-pub(super) enum Refusal {
+pub(super) enum HelloError {
     /// The members have no protocol version in common.
     Version { theirs: Versions, ours: Versions },
     /// The members belong to different clusters.
     Cluster { theirs: u128, ours: u128 },
     /// The listener is not the member that the caller expected.
-    Member { listens: u64, meant: u64 },
+    Member { listens: u64, target: u64 },
     /// A member called itself, or two have the same id.
-    Itself(u64),
+    SelfConnection(u64),
     /// The peer's certificate does not match its claimed or expected identity.
     Certificate { found: PeerIdentity, wanted: PeerIdentity },
     /// The listener reports that this member's certificate does not match its hello.
-    Disbelieved,
+    CertificateRejected,
     /// The listener has reached its connection limit.
     Full,
     /// The peer is not a Tenure member, or sent a verdict that this version does not know.
-    Strange(&'static str),
+    Unrecognized(&'static str),
     /// No connection could be made.
     Unconnected(io::Error),
     /// The peer sent no hello before the timeout.
-    Silent,
+    Timeout,
     /// The connection failed during the exchange.
     Io(io::Error),
 }
 
-impl Refusal {
+impl HelloError {
     fn verdict(&self) -> u8 {
         match self {
-            Refusal::Version { .. } => 1,
-            Refusal::Cluster { .. } => 2,
-            Refusal::Member { .. } => 3,
-            Refusal::Itself(_) => 4,
-            Refusal::Full => 5,
-            Refusal::Certificate { .. } | Refusal::Disbelieved => 6,
-            Refusal::Strange(_) | Refusal::Unconnected(_) | Refusal::Silent | Refusal::Io(_) => 0,
+            HelloError::Version { .. } => 1,
+            HelloError::Cluster { .. } => 2,
+            HelloError::Member { .. } => 3,
+            HelloError::SelfConnection(_) => 4,
+            HelloError::Full => 5,
+            HelloError::Certificate { .. } | HelloError::CertificateRejected => 6,
+            HelloError::Unrecognized(_)
+            | HelloError::Unconnected(_)
+            | HelloError::Timeout
+            | HelloError::Io(_) => 0,
         }
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for HelloError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Refusal::Version { theirs, ours } => write!(
+            HelloError::Version { theirs, ours } => write!(
                 f,
                 "it speaks version {theirs} of the peer protocol, but this member speaks {ours}: \
                  upgrade the older one"
             ),
-            Refusal::Cluster { theirs, ours } => write!(
+            HelloError::Cluster { theirs, ours } => write!(
                 f,
                 "wrong cluster: it belongs to {theirs:032x}, and this member to {ours:032x}: correct \
                  the address, or give one of them its own data folder"
             ),
-            Refusal::Member { listens, meant } => write!(
+            HelloError::Member { listens, target } => write!(
                 f,
-                "wrong member: expected member {meant}, but member {listens} listens there: correct \
+                "wrong member: expected member {target}, but member {listens} listens there: correct \
                  the address"
             ),
-            Refusal::Itself(member) => write!(
+            HelloError::SelfConnection(member) => write!(
                 f,
                 "wrong member: member {member} connected to itself, or to another member with the \
                  same id: correct the address or the id"
             ),
-            Refusal::Certificate { found, wanted } => write!(
+            HelloError::Certificate { found, wanted } => write!(
                 f,
                 "its certificate is for {found}, not {wanted}: correct the address, or give each \
                  member its own certificate"
             ),
-            Refusal::Disbelieved => f.write_str(
+            HelloError::CertificateRejected => f.write_str(
                 "it reports that this member uses another member's certificate: give this member its \
                  own; the peer's log names the certificate",
             ),
-            Refusal::Full => {
+            HelloError::Full => {
                 write!(f, "it has reached the limit of {INBOUND_MAX} peer connections: close some of them")
             }
-            Refusal::Strange(what) => write!(f, "{what}: correct the address"),
-            Refusal::Unconnected(error) => write!(f, "no connection: {}", said(error)),
-            Refusal::Silent => write!(f, "it did not identify itself within {HELLO_WITHIN:?}"),
-            Refusal::Io(error) => {
-                write!(f, "the connection ended before it identified itself: {}", said(error))
+            HelloError::Unrecognized(what) => write!(f, "{what}: correct the address"),
+            HelloError::Unconnected(error) => write!(f, "no connection: {}", describe(error)),
+            HelloError::Timeout => write!(f, "it did not identify itself within {HELLO_WITHIN:?}"),
+            HelloError::Io(error) => {
+                write!(f, "the connection ended before it identified itself: {}", describe(error))
             }
         }
     }
 }
 
 /// Describes an I/O error, with a clearer message for TLS failures.
-fn said(error: &io::Error) -> String {
+fn describe(error: &io::Error) -> String {
     tls::words(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
 }
 
-impl From<io::Error> for Refusal {
-    fn from(error: io::Error) -> Refusal {
-        Refusal::Io(error)
+impl From<io::Error> for HelloError {
+    fn from(error: io::Error) -> HelloError {
+        HelloError::Io(error)
     }
 }
 
 /// Sends the caller's hello, and checks the listener's response.
-pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, meant: u64) -> Result<(), Refusal> {
-    stream.write_all(&Call { versions: OURS, caller, meant }.encode()).await?;
+pub(super) async fn call(stream: &mut Stream, caller: PeerIdentity, target: u64) -> Result<(), HelloError> {
+    stream.write_all(&CallerHello { versions: OURS, caller, target }.encode()).await?;
     stream.flush().await?;
     let mut bytes = [0; ANSWER_BYTES];
     stream.read_exact(&mut bytes).await?;
-    let Answer { versions, listener, verdict } =
-        Answer::decode(&bytes).ok_or(Refusal::Strange("this is not the peer port of a member"))?;
-    let member = Refusal::Member { listens: listener.member, meant };
+    let ListenerHello { versions, listener, verdict } = ListenerHello::decode(&bytes)
+        .ok_or(HelloError::Unrecognized("this is not the peer port of a member"))?;
+    let member = HelloError::Member { listens: listener.member, target };
     match verdict {
         0 if listener.cluster != caller.cluster => {
-            Err(Refusal::Cluster { theirs: listener.cluster, ours: caller.cluster })
+            Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster })
         }
-        0 if listener.member != meant => Err(member),
+        0 if listener.member != target => Err(member),
         0 => Ok(()),
-        1 => Err(Refusal::Version { theirs: versions, ours: OURS }),
-        2 => Err(Refusal::Cluster { theirs: listener.cluster, ours: caller.cluster }),
+        1 => Err(HelloError::Version { theirs: versions, ours: OURS }),
+        2 => Err(HelloError::Cluster { theirs: listener.cluster, ours: caller.cluster }),
         3 => Err(member),
-        4 => Err(Refusal::Itself(listener.member)),
-        5 => Err(Refusal::Full),
-        6 => Err(Refusal::Disbelieved),
-        _ => Err(Refusal::Strange("it rejected the connection for a reason that this version does not know")),
+        4 => Err(HelloError::SelfConnection(listener.member)),
+        5 => Err(HelloError::Full),
+        6 => Err(HelloError::CertificateRejected),
+        _ => Err(HelloError::Unrecognized(
+            "it rejected the connection for a reason that this version does not know",
+        )),
     }
 }
 
@@ -190,60 +195,65 @@ pub(super) async fn answer(
     listener: PeerIdentity,
     proven: VerifiedIdentity,
     room: bool,
-) -> Result<Called, Refusal> {
+) -> Result<HelloOutcome, HelloError> {
     let mut bytes = [0; CALL_BYTES];
     stream.read_exact(&mut bytes).await?;
-    let call = Call::decode(&bytes).ok_or(Refusal::Strange("the caller is not a member"))?;
-    let judged = judge(call, listener, proven, room);
-    let verdict = judged.as_ref().map_or_else(Refusal::verdict, |()| 0);
-    stream.write_all(&Answer { versions: OURS, listener, verdict }.encode()).await?;
+    let call = CallerHello::decode(&bytes).ok_or(HelloError::Unrecognized("the caller is not a member"))?;
+    let result = check_caller(call, listener, proven, room);
+    let verdict = result.as_ref().map_or_else(HelloError::verdict, |()| 0);
+    stream.write_all(&ListenerHello { versions: OURS, listener, verdict }.encode()).await?;
     stream.flush().await?;
-    Ok(Called { caller: call.caller.member, judged })
+    Ok(HelloOutcome { caller: call.caller.member, result })
 }
 
 /// The caller's id and the verdict.
-pub(super) struct Called {
+pub(super) struct HelloOutcome {
     pub(super) caller: u64,
-    pub(super) judged: Result<(), Refusal>,
+    pub(super) result: Result<(), HelloError>,
 }
 
-fn judge(call: Call, listener: PeerIdentity, proven: VerifiedIdentity, room: bool) -> Result<(), Refusal> {
-    let Call { versions, caller, meant } = call;
+fn check_caller(
+    call: CallerHello,
+    listener: PeerIdentity,
+    proven: VerifiedIdentity,
+    room: bool,
+) -> Result<(), HelloError> {
+    let CallerHello { versions, caller, target } = call;
     if !OURS.has_common(versions) {
-        return Err(Refusal::Version { theirs: versions, ours: OURS });
+        return Err(HelloError::Version { theirs: versions, ours: OURS });
     }
     if let Some(found) = proven.filter(|found| *found != caller) {
-        return Err(Refusal::Certificate { found, wanted: caller });
+        return Err(HelloError::Certificate { found, wanted: caller });
     }
     if caller.cluster != listener.cluster {
-        return Err(Refusal::Cluster { theirs: caller.cluster, ours: listener.cluster });
+        return Err(HelloError::Cluster { theirs: caller.cluster, ours: listener.cluster });
     }
-    if meant != listener.member {
-        return Err(Refusal::Member { listens: listener.member, meant });
+    if target != listener.member {
+        return Err(HelloError::Member { listens: listener.member, target });
     }
     if caller.member == listener.member {
-        return Err(Refusal::Itself(listener.member));
+        return Err(HelloError::SelfConnection(listener.member));
     }
-    if room { Ok(()) } else { Err(Refusal::Full) }
+    if room { Ok(()) } else { Err(HelloError::Full) }
 }
 
-impl Call {
+impl CallerHello {
     pub(super) fn encode(self) -> Vec<u8> {
         let mut to = start(CALLS, self.versions, self.caller.cluster);
         to.extend(self.caller.member.to_le_bytes());
-        to.extend(self.meant.to_le_bytes());
+        to.extend(self.target.to_le_bytes());
         to
     }
 
-    pub(super) fn decode(bytes: &[u8; CALL_BYTES]) -> Option<Call> {
+    pub(super) fn decode(bytes: &[u8; CALL_BYTES]) -> Option<CallerHello> {
         let (versions, cluster, rest) = read_start(CALLS, bytes)?;
-        let (member, meant) = rest.split_first_chunk()?;
+        let (member, target) = rest.split_first_chunk()?;
         let caller = PeerIdentity { cluster, member: u64::from_le_bytes(*member) };
-        Some(Call { versions, caller, meant: u64::from_le_bytes(*meant.first_chunk()?) })
+        Some(CallerHello { versions, caller, target: u64::from_le_bytes(*target.first_chunk()?) })
     }
 }
 
-impl Answer {
+impl ListenerHello {
     pub(super) fn encode(self) -> Vec<u8> {
         let mut to = start(ANSWERS, self.versions, self.listener.cluster);
         to.extend(self.listener.member.to_le_bytes());
@@ -251,11 +261,11 @@ impl Answer {
         to
     }
 
-    pub(super) fn decode(bytes: &[u8; ANSWER_BYTES]) -> Option<Answer> {
+    pub(super) fn decode(bytes: &[u8; ANSWER_BYTES]) -> Option<ListenerHello> {
         let (versions, cluster, rest) = read_start(ANSWERS, bytes)?;
         let (member, verdict) = rest.split_first_chunk()?;
         let listener = PeerIdentity { cluster, member: u64::from_le_bytes(*member) };
-        Some(Answer { versions, listener, verdict: *verdict.first()? })
+        Some(ListenerHello { versions, listener, verdict: *verdict.first()? })
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::frame::{self, Broken};
-use super::hello::{self, Called, Refusal};
+use super::hello::{self, HelloError, HelloOutcome};
 use super::log_dedup::LogDedup;
 use super::socket;
 use super::stream::Stream;
@@ -126,16 +126,16 @@ impl<A: Answers> Listening<A> {
             let called = hello::answer(&mut stream, self.me, proven, room.is_some()).await?;
             Ok((stream, called))
         };
-        let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(Refusal::Silent));
-        let (stream, Called { caller, judged }) = match greeted {
+        let greeted = timeout(HELLO_WITHIN, hello).await.unwrap_or(Err(HelloError::Timeout));
+        let (stream, HelloOutcome { caller, result }) = match greeted {
             Ok(greeted) => greeted,
             // The caller was stopped or gave up.
-            Err(Refusal::Io(error)) if is_gone(&error) => {
+            Err(HelloError::Io(error)) if is_gone(&error) => {
                 return tracing::debug!(%from, %error, "a caller disconnected before it identified itself");
             }
             Err(why) => return self.tell(format!("a caller from {from} was rejected: {why}")),
         };
-        if let Err(why) = judged {
+        if let Err(why) = result {
             return self.tell(format!("member {caller}, calling from {from}, was refused: {why}"));
         }
         tracing::debug!(member = caller, %from, "a member has connected");

@@ -1,11 +1,12 @@
 //! Properties of the hello and frame parsers; see [`crate::parsers`].
 
-use super::hello::{Answer, Call};
+use super::hello::{CallerHello, ListenerHello};
 
 /// Parses a hello of either side, and checks that it round-trips.
 pub fn hello(bytes: &[u8]) -> bool {
-    let call = bytes.first_chunk().and_then(|bytes| Some((Call::decode(bytes)?.encode(), &bytes[..])));
-    let answer = bytes.first_chunk().and_then(|bytes| Some((Answer::decode(bytes)?.encode(), &bytes[..])));
+    let call = bytes.first_chunk().and_then(|bytes| Some((CallerHello::decode(bytes)?.encode(), &bytes[..])));
+    let answer =
+        bytes.first_chunk().and_then(|bytes| Some((ListenerHello::decode(bytes)?.encode(), &bytes[..])));
     for (again, bytes) in call.iter().chain(&answer) {
         assert!(again == bytes, "{bytes:?} is written as {again:?}");
     }
@@ -28,8 +29,8 @@ mod tests {
     proptest! {
         #[test]
         fn mutated_hello_is_parsed_or_rejected(edits in edits(), which in any::<bool>()) {
-            let call = Call { versions: VERSIONS, caller: ME, meant: 2 }.encode();
-            let answer = Answer { versions: VERSIONS, listener: ME, verdict: 6 }.encode();
+            let call = CallerHello { versions: VERSIONS, caller: ME, target: 2 }.encode();
+            let answer = ListenerHello { versions: VERSIONS, listener: ME, verdict: 6 }.encode();
             assert!(hello(&call) && hello(&answer));
             let bytes = edited(if which { &call } else { &answer }, &edits);
             within_bounds(bytes.len(), || hello(&bytes));

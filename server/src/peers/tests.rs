@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::hello::{Answer, Call, Versions};
+use super::hello::{CallerHello, ListenerHello, Versions};
 use super::link::TcpLink;
 use super::listen::{Answers, Takes};
 use super::*;
@@ -131,13 +131,13 @@ async fn false_member(answer: Vec<u8>) -> (TcpLink, TcpStream) {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut hello = [0; 41];
     stream.read_exact(&mut hello).await.unwrap();
-    assert_eq!(hello.as_slice(), Call { versions: V1, caller: ME, meant: 2 }.encode());
+    assert_eq!(hello.as_slice(), CallerHello { versions: V1, caller: ME, target: 2 }.encode());
     stream.write_all(&answer).await.unwrap();
     (link, stream)
 }
 
 fn welcome() -> Vec<u8> {
-    Answer { versions: V1, listener: OTHER, verdict: 0 }.encode()
+    ListenerHello { versions: V1, listener: OTHER, verdict: 0 }.encode()
 }
 
 fn frame(ask: u64, bytes: &[u8]) -> Vec<u8> {
@@ -202,18 +202,18 @@ async fn incompatible_versions_are_reported_on_both_sides() {
     let member = Member::start();
     let newer = Versions { oldest: 8, newest: 9 };
     let mut stream = member.raw().await;
-    stream.write_all(&Call { versions: newer, caller: ME, meant: 2 }.encode()).await.unwrap();
-    let refused = Answer { versions: V1, listener: OTHER, verdict: 1 }.encode();
+    stream.write_all(&CallerHello { versions: newer, caller: ME, target: 2 }.encode()).await.unwrap();
+    let refused = ListenerHello { versions: V1, listener: OTHER, verdict: 1 }.encode();
     assert_eq!(rest(&mut stream).await, refused);
     // A newer caller is served with the common version.
     let mut stream = member.raw().await;
-    let call = Call { versions: Versions { oldest: 1, newest: 9 }, caller: ME, meant: 2 }.encode();
+    let call = CallerHello { versions: Versions { oldest: 1, newest: 9 }, caller: ME, target: 2 }.encode();
     stream.write_all(&[call, frame(5, b"a")].concat()).await.unwrap();
     let mut answer = [0; 34 + 12 + 2];
     stream.read_exact(&mut answer).await.unwrap();
     assert_eq!(answer.as_slice(), [welcome(), frame(5, b"a\x01")].concat());
 
-    let refused = Answer { versions: newer, listener: OTHER, verdict: 1 }.encode();
+    let refused = ListenerHello { versions: newer, listener: OTHER, verdict: 1 }.encode();
     let (link, _stream) = false_member(refused).await;
     let why = ask(&link, b"a").await.unwrap_err();
     let expected = "version 8 to 9 of the peer protocol, but this member speaks 1: upgrade";
@@ -240,7 +240,7 @@ async fn malformed_input_does_not_affect_other_connections() {
     let member = Member::start();
     let link = member.link();
     assert_eq!(ask(&link, b"a").await.unwrap(), b"a\x01");
-    let hello = Call { versions: V1, caller: PeerIdentity { member: 3, ..ME }, meant: 2 }.encode();
+    let hello = CallerHello { versions: V1, caller: PeerIdentity { member: 3, ..ME }, target: 2 }.encode();
     let too_long = [(PEER_FRAME_BYTES_MAX as u32 + 1).to_le_bytes().as_slice(), &[0; 8], b"abc"].concat();
     for bytes in
         [&b"GET / HTTP/1.1\r\nhost: localhost:7401\r\nuser-agent: a browser\r\n\r\n"[..], b"", &[0; 100]]
