@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{interval, sleep, timeout};
 
-use super::frame::{self, Broken};
+use super::frame::{self, FrameError};
 use super::hello::{self, HelloError};
 use super::log_dedup::LogDedup;
 use super::request::{QueuedRequest, ResponseSender};
@@ -30,7 +30,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The maximum backoff, which bounds the delay in reconnecting to a restarted member.
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// A connection that lasted this long counts as stable, and is reopened without backoff.
-const WORKED: Duration = Duration::from_secs(1);
+const STABLE_AFTER: Duration = Duration::from_secs(1);
 /// A member that leaves requests unanswered for this long is logged as unresponsive. Its process
 /// may be suspended.
 const SILENT_AFTER: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ pub(super) struct Dialer {
     requests: UnboundedReceiver<QueuedRequest>,
     dedup: LogDedup,
     /// Whether the member has been logged as unreachable.
-    is_missed: bool,
+    logged_unreachable: bool,
 }
 
 impl Dialer {
@@ -57,7 +57,15 @@ impl Dialer {
         address: String,
         requests: UnboundedReceiver<QueuedRequest>,
     ) -> Dialer {
-        Dialer { me, security, member, address, requests, dedup: LogDedup::default(), is_missed: false }
+        Dialer {
+            me,
+            security,
+            member,
+            address,
+            requests,
+            dedup: LogDedup::default(),
+            logged_unreachable: false,
+        }
     }
 
     /// Runs until all senders of requests are dropped.
@@ -66,23 +74,23 @@ impl Dialer {
         while let Some(first) = self.requests.recv().await {
             let (why, worked) = match self.connect().await {
                 Ok(stream) => {
-                    self.tell_connected();
+                    self.log_connected();
                     let began = Instant::now();
-                    let why = self.carry(first, stream).await;
-                    (why, began.elapsed() >= WORKED)
+                    let why = self.exchange(first, stream).await;
+                    (why, began.elapsed() >= STABLE_AFTER)
                 }
                 Err(why) => {
                     let why = why.to_string();
-                    fail(first, Unreached::never_left(self.worded(&why)));
+                    fail(first, Unreached::never_left(self.describe(&why)));
                     (why, false)
                 }
             };
             if worked {
                 self.dedup.forget();
             }
-            self.tell(&why);
+            self.log_error(&why);
             pause = if worked { Duration::ZERO } else { (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX) };
-            self.rest(&why, pause).await;
+            self.back_off(&why, pause).await;
         }
     }
 
@@ -100,21 +108,21 @@ impl Dialer {
 
     /// Exchanges frames until the connection fails. Then fails its pending requests, and returns
     /// the reason.
-    async fn carry(&mut self, first: QueuedRequest, stream: Stream) -> String {
+    async fn exchange(&mut self, first: QueuedRequest, stream: Stream) -> String {
         let (read, write) = tokio::io::split(stream);
-        let (unanswered, silence) = (Unanswered::default(), self.silence());
+        let (unanswered, silence) = (PendingRequests::default(), self.silence());
         let why = tokio::select! {
             why = send(first, &mut self.requests, write, &unanswered) => why,
             why = receive(read, &unanswered, silence) => why,
         };
         let why = why.to_string();
-        unanswered.fail(&Unreached::unanswered(self.worded(&why)));
+        unanswered.fail(&Unreached::unanswered(self.describe(&why)));
         why
     }
 
     /// Waits for `pause`, and fails all queued and new requests meanwhile.
-    async fn rest(&mut self, why: &str, pause: Duration) {
-        let why = Unreached::never_left(self.worded(why));
+    async fn back_off(&mut self, why: &str, pause: Duration) {
+        let why = Unreached::never_left(self.describe(why));
         let pause = sleep(pause);
         tokio::pin!(pause);
         loop {
@@ -126,23 +134,28 @@ impl Dialer {
         }
     }
 
-    fn worded(&self, why: &str) -> String {
+    fn describe(&self, why: &str) -> String {
         format!("member {} at {}: {why}", self.member, self.address)
     }
 
-    fn silence(&self) -> Silence {
-        Silence { member: self.member, address: self.address.clone(), has_answered: true, is_told: false }
-    }
-
-    fn tell(&mut self, why: &str) {
-        if self.dedup.should_log(why, Instant::now()) {
-            tracing::warn!(member = self.member, address = self.address, why, "a member is unreachable");
-            self.is_missed = true;
+    fn silence(&self) -> SilenceMonitor {
+        SilenceMonitor {
+            member: self.member,
+            address: self.address.clone(),
+            has_answered: true,
+            is_logged: false,
         }
     }
 
-    fn tell_connected(&mut self) {
-        match std::mem::take(&mut self.is_missed) {
+    fn log_error(&mut self, why: &str) {
+        if self.dedup.should_log(why, Instant::now()) {
+            tracing::warn!(member = self.member, address = self.address, why, "a member is unreachable");
+            self.logged_unreachable = true;
+        }
+    }
+
+    fn log_connected(&mut self) {
+        match std::mem::take(&mut self.logged_unreachable) {
             true => {
                 tracing::info!(member = self.member, address = self.address, "a member is reachable again")
             }
@@ -160,8 +173,8 @@ async fn send(
     first: QueuedRequest,
     requests: &mut UnboundedReceiver<QueuedRequest>,
     to: impl AsyncWrite + Unpin,
-    unanswered: &Unanswered,
-) -> Broken {
+    unanswered: &PendingRequests,
+) -> FrameError {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     let mut next = Some(first);
     let mut number = 0;
@@ -187,14 +200,18 @@ async fn send(
         }
     };
     match sent.await {
-        Ok(()) => Broken::Closed,
-        Err(error) => Broken::Io(error),
+        Ok(()) => FrameError::Closed,
+        Err(error) => FrameError::Io(error),
     }
 }
 
-async fn receive(from: impl AsyncRead + Unpin, unanswered: &Unanswered, mut silence: Silence) -> Broken {
+async fn receive(
+    from: impl AsyncRead + Unpin,
+    unanswered: &PendingRequests,
+    mut silence: SilenceMonitor,
+) -> FrameError {
     let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
-    let mut look = interval(SILENT_AFTER);
+    let mut check = interval(SILENT_AFTER);
     loop {
         let mut answer = Vec::new();
         let number = {
@@ -203,7 +220,7 @@ async fn receive(from: impl AsyncRead + Unpin, unanswered: &Unanswered, mut sile
             loop {
                 tokio::select! {
                     number = &mut read => break number,
-                    _ = look.tick() => silence.look(unanswered),
+                    _ = check.tick() => silence.check(unanswered),
                 }
             }
         };
@@ -211,24 +228,24 @@ async fn receive(from: impl AsyncRead + Unpin, unanswered: &Unanswered, mut sile
             Ok(number) => unanswered.answer(number, answer),
             Err(broken) => return broken,
         }
-        silence.hear();
+        silence.record_response();
     }
 }
 
 /// Logs when a connected member stops or resumes responding.
-struct Silence {
+struct SilenceMonitor {
     member: u64,
     address: String,
     /// Whether a response arrived since the last check.
     has_answered: bool,
-    is_told: bool,
+    is_logged: bool,
 }
 
-impl Silence {
-    fn look(&mut self, unanswered: &Unanswered) {
+impl SilenceMonitor {
+    fn check(&mut self, unanswered: &PendingRequests) {
         let has_answered = std::mem::take(&mut self.has_answered);
-        if !has_answered && !self.is_told && unanswered.oldest() >= SILENT_AFTER {
-            self.is_told = true;
+        if !has_answered && !self.is_logged && unanswered.oldest() >= SILENT_AFTER {
+            self.is_logged = true;
             tracing::warn!(
                 member = self.member,
                 address = self.address,
@@ -237,9 +254,9 @@ impl Silence {
         }
     }
 
-    fn hear(&mut self) {
+    fn record_response(&mut self) {
         self.has_answered = true;
-        if std::mem::take(&mut self.is_told) {
+        if std::mem::take(&mut self.is_logged) {
             tracing::info!(member = self.member, address = self.address, "a member responds again");
         }
     }
@@ -247,9 +264,9 @@ impl Silence {
 
 /// The requests on a connection that await a response, by request id.
 #[derive(Default)]
-struct Unanswered(Mutex<BTreeMap<u64, (Instant, ResponseSender)>>);
+struct PendingRequests(Mutex<BTreeMap<u64, (Instant, ResponseSender)>>);
 
-impl Unanswered {
+impl PendingRequests {
     /// Registers a request. If the limit is reached, fails it and returns false.
     fn add(&self, number: u64, answer: ResponseSender) -> bool {
         let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);

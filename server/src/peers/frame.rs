@@ -12,7 +12,7 @@ const KEPT_BYTES: usize = 1024 * 1024;
 
 /// Why no frame could be read.
 #[derive(Debug)]
-pub(super) enum Broken {
+pub(super) enum FrameError {
     /// The peer closed the connection between two frames.
     Closed,
     /// The peer closed the connection in the middle of a frame.
@@ -23,55 +23,58 @@ pub(super) enum Broken {
     Io(io::Error),
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Broken::Closed => f.write_str("it closed the connection"),
-            Broken::Cut => f.write_str("the connection was cut in the middle of a frame"),
-            Broken::TooLong(bytes) => {
+            FrameError::Closed => f.write_str("it closed the connection"),
+            FrameError::Cut => f.write_str("the connection was cut in the middle of a frame"),
+            FrameError::TooLong(bytes) => {
                 write!(f, "a frame of {bytes} bytes was announced; the limit is {PEER_FRAME_BYTES_MAX}")
             }
-            Broken::Io(error) => write!(f, "the connection failed: {error}"),
+            FrameError::Io(error) => write!(f, "the connection failed: {error}"),
         }
     }
 }
 
-impl From<io::Error> for Broken {
-    fn from(error: io::Error) -> Broken {
-        Broken::Io(error)
+impl From<io::Error> for FrameError {
+    fn from(error: io::Error) -> FrameError {
+        FrameError::Io(error)
     }
 }
 
 /// Reads the next frame into `bytes`, and returns its request id. Not cancel-safe: dropping the
 /// future leaves the connection unusable.
-pub(super) async fn read(from: &mut (impl AsyncRead + Unpin), bytes: &mut Vec<u8>) -> Result<u64, Broken> {
+pub(super) async fn read(
+    from: &mut (impl AsyncRead + Unpin),
+    bytes: &mut Vec<u8>,
+) -> Result<u64, FrameError> {
     let mut head = [0; HEAD_BYTES];
     let mut have = 0;
     while have < HEAD_BYTES {
         match (from.read(&mut head[have..]).await?, have) {
-            (0, 0) => return Err(Broken::Closed),
-            (0, _) => return Err(Broken::Cut),
+            (0, 0) => return Err(FrameError::Closed),
+            (0, _) => return Err(FrameError::Cut),
             (more, _) => have += more,
         }
     }
-    let [a, b, c, d, ask @ ..] = head;
+    let [a, b, c, d, id @ ..] = head;
     let length = u32::from_le_bytes([a, b, c, d]);
     if length as usize > PEER_FRAME_BYTES_MAX {
-        return Err(Broken::TooLong(length));
+        return Err(FrameError::TooLong(length));
     }
     bytes.clear();
     bytes.shrink_to(KEPT_BYTES);
     // Grow the buffer as data arrives, so that an announced length alone allocates nothing.
     let came = from.take(u64::from(length)).read_to_end(bytes).await?;
-    if came < length as usize { Err(Broken::Cut) } else { Ok(u64::from_le_bytes(ask)) }
+    if came < length as usize { Err(FrameError::Cut) } else { Ok(u64::from_le_bytes(id)) }
 }
 
 /// Writes a frame without flushing. The frame must be within the size limit.
-pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), ask: u64, bytes: &[u8]) -> io::Result<()> {
+pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), id: u64, bytes: &[u8]) -> io::Result<()> {
     debug_assert!(bytes.len() <= PEER_FRAME_BYTES_MAX, "a frame of {} bytes", bytes.len());
     let mut head = [0; HEAD_BYTES];
     head[..4].copy_from_slice(&(bytes.len() as u32).to_le_bytes());
-    head[4..].copy_from_slice(&ask.to_le_bytes());
+    head[4..].copy_from_slice(&id.to_le_bytes());
     to.write_all(&head).await?;
     to.write_all(bytes).await
 }

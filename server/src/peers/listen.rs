@@ -16,7 +16,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::frame::{self, Broken};
+use super::frame::{self, FrameError};
 use super::hello::{self, HelloError, HelloOutcome};
 use super::log_dedup::LogDedup;
 use super::socket;
@@ -26,20 +26,20 @@ use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity, Security, UNANSWERED_MAX};
 /// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The maximum number of connections over the limit that are kept open to send them a rejection.
-const DOORSTEP_MAX: usize = 32;
+const REJECTIONS_MAX: usize = 32;
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Creates a request handler for each inbound connection.
-pub(crate) trait Answers: Send + Sync + 'static {
+pub(crate) trait HandlerFactory: Send + Sync + 'static {
     /// The handler's type.
-    type Connection: Takes;
+    type Connection: RequestHandler;
 
     /// Creates the handler for a connection from member `caller`.
     fn connection(&self, caller: u64) -> Self::Connection;
 }
 
 /// Handles the requests of one connection, in order.
-pub(crate) trait Takes: Send + 'static {
+pub(crate) trait RequestHandler: Send + 'static {
     /// Dispatches a request, and returns a future of its response.
     ///
     /// # Errors
@@ -47,7 +47,7 @@ pub(crate) trait Takes: Send + 'static {
     fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError>;
 }
 
-impl<W: World> Answers for Peers<W> {
+impl<W: World> HandlerFactory for Peers<W> {
     type Connection = Connection<W>;
 
     fn connection(&self, caller: u64) -> Connection<W> {
@@ -55,14 +55,14 @@ impl<W: World> Answers for Peers<W> {
     }
 }
 
-impl<W: World> Takes for Connection<W> {
+impl<W: World> RequestHandler for Connection<W> {
     fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
         Connection::take(self, frame)
     }
 }
 
 /// The state that all inbound connections share.
-struct Listening<A> {
+struct ListenerState<A> {
     me: PeerIdentity,
     security: Security,
     answers: A,
@@ -70,53 +70,53 @@ struct Listening<A> {
     /// For each caller, a sender that closes its current connection when dropped.
     newest: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     room: Arc<Semaphore>,
-    connection_admission: Arc<Semaphore>,
+    rejections: Arc<Semaphore>,
 }
 
 /// Accepts connections from other members until the future is dropped. Must run on the replica's
 /// runtime.
-pub(crate) async fn accept<A: Answers>(
+pub(crate) async fn accept<A: HandlerFactory>(
     listener: TcpListener,
     me: PeerIdentity,
     security: Security,
     answers: A,
 ) {
-    let listening = Arc::new(Listening {
+    let listening = Arc::new(ListenerState {
         me,
         security,
         answers,
         dedup: LogDedup::default(),
         newest: Mutex::default(),
         room: Arc::new(Semaphore::new(INBOUND_MAX)),
-        connection_admission: Arc::new(Semaphore::new(DOORSTEP_MAX)),
+        rejections: Arc::new(Semaphore::new(REJECTIONS_MAX)),
     });
     loop {
         match listener.accept().await {
             Ok((tcp, from)) => listening.admit(tcp, from),
             Err(error) => {
-                listening.tell(format!("a peer connection could not be accepted: {error}"));
+                listening.log_error(format!("a peer connection could not be accepted: {error}"));
                 sleep(ACCEPT_PAUSE).await;
             }
         }
     }
 }
 
-impl<A: Answers> Listening<A> {
+impl<A: HandlerFactory> ListenerState<A> {
     /// Spawns a task for a connection. Over the connection limit, the task only sends a rejection.
     /// If too many rejections are in progress too, the connection is closed at once.
     fn admit(self: &Arc<Self>, tcp: TcpStream, from: SocketAddr) {
         let room = Arc::clone(&self.room).try_acquire_owned().ok();
-        let connection_admission = match room {
+        let rejections = match room {
             Some(_) => None,
-            None => match Arc::clone(&self.connection_admission).try_acquire_owned() {
-                Ok(place) => Some(place),
+            None => match Arc::clone(&self.rejections).try_acquire_owned() {
+                Ok(permit) => Some(permit),
                 Err(_) => return,
             },
         };
         let listening = Arc::clone(self);
         drop(tokio::spawn(async move {
             listening.serve(tcp, from.ip(), room).await;
-            drop(connection_admission);
+            drop(rejections);
         }));
     }
 
@@ -133,19 +133,21 @@ impl<A: Answers> Listening<A> {
             Err(HelloError::Io(error)) if is_gone(&error) => {
                 return tracing::debug!(%from, %error, "a caller disconnected before it identified itself");
             }
-            Err(why) => return self.tell(format!("a caller from {from} was rejected: {why}")),
+            Err(why) => return self.log_error(format!("a caller from {from} was rejected: {why}")),
         };
         if let Err(why) = result {
-            return self.tell(format!("member {caller}, calling from {from}, was refused: {why}"));
+            return self.log_error(format!("member {caller}, calling from {from}, was refused: {why}"));
         }
         tracing::debug!(member = caller, %from, "a member has connected");
         let why = tokio::select! {
-            why = carry(stream, self.answers.connection(caller)) => why,
+            why = exchange(stream, self.answers.connection(caller)) => why,
             () = self.newer(caller) => Some("it opened a newer connection".to_owned()),
         };
         tracing::debug!(member = caller, %from, why, "a member's connection has ended");
         if let Some(why) = why {
-            self.tell(format!("the connection of member {caller}, calling from {from}, has ended: {why}"));
+            self.log_error(format!(
+                "the connection of member {caller}, calling from {from}, has ended: {why}"
+            ));
         }
     }
 
@@ -160,7 +162,7 @@ impl<A: Answers> Listening<A> {
         async move { drop(replaced.await) }
     }
 
-    fn tell(&self, line: String) {
+    fn log_error(&self, line: String) {
         if self.dedup.should_log(&line, Instant::now()) {
             tracing::warn!("{line}");
         }
@@ -169,7 +171,7 @@ impl<A: Answers> Listening<A> {
 
 /// Serves requests until the connection ends. Returns the reason, or `None` if the caller closed it
 /// cleanly.
-async fn carry(stream: Stream, connection: impl Takes) -> Option<String> {
+async fn exchange(stream: Stream, connection: impl RequestHandler) -> Option<String> {
     let (read, write) = tokio::io::split(stream);
     let (taken, answering) = unbounded_channel();
     let room = Arc::new(Semaphore::new(UNANSWERED_MAX));
@@ -180,41 +182,44 @@ async fn carry(stream: Stream, connection: impl Takes) -> Option<String> {
 }
 
 /// A dispatched request: its id, its future response, and its in-flight permit.
-type Taken = (u64, Answering, OwnedSemaphorePermit);
+type PendingResponse = (u64, Answering, OwnedSemaphorePermit);
 
 async fn take(
     from: impl AsyncRead + Unpin,
-    mut connection: impl Takes,
-    taken: &UnboundedSender<Taken>,
+    mut connection: impl RequestHandler,
+    taken: &UnboundedSender<PendingResponse>,
     room: &Arc<Semaphore>,
 ) -> Option<String> {
     let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
     let mut bytes = Vec::new();
     loop {
         // Backpressure: stop reading while too many requests are in flight.
-        let place = Arc::clone(room).acquire_owned().await.ok()?;
+        let permit = Arc::clone(room).acquire_owned().await.ok()?;
         let number = match frame::read(&mut from, &mut bytes).await {
             Ok(number) => number,
-            Err(Broken::Closed) => return None,
+            Err(FrameError::Closed) => return None,
             Err(broken) => return Some(broken.to_string()),
         };
         match connection.take(&bytes) {
-            Ok(answering) => drop(taken.send((number, answering, place))),
+            Ok(answering) => drop(taken.send((number, answering, permit))),
             Err(error) => return Some(error.to_string()),
         }
     }
 }
 
 /// Writes responses in the order in which they complete.
-async fn answer(to: impl AsyncWrite + Unpin, mut taken: UnboundedReceiver<Taken>) -> std::io::Error {
+async fn answer(
+    to: impl AsyncWrite + Unpin,
+    mut taken: UnboundedReceiver<PendingResponse>,
+) -> std::io::Error {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     let mut answering = FuturesUnordered::new();
     let mut is_flushed = true;
     loop {
         let answered = tokio::select! {
             biased;
-            Some((number, answer, place)) = taken.recv() => {
-                answering.push(async move { (number, answer.await, place) });
+            Some((number, answer, permit)) = taken.recv() => {
+                answering.push(async move { (number, answer.await, permit) });
                 continue;
             }
             Some(answered) = answering.next() => answered,

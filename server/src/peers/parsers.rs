@@ -18,7 +18,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::super::PeerIdentity;
-    use super::super::frame::{self, Broken};
+    use super::super::frame::{self, FrameError};
     use super::super::hello::Versions;
     use super::*;
     use crate::parsers::edits::{edited, edits, within_bounds};
@@ -50,7 +50,7 @@ mod tests {
     }
 
     /// Reads frames until the first error, and returns it.
-    fn read_all(bytes: &[u8]) -> Broken {
+    fn read_all(bytes: &[u8]) -> FrameError {
         use futures_util::FutureExt as _;
         let (mut from, mut frame) = (bytes, Vec::new());
         loop {

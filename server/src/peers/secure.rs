@@ -21,7 +21,7 @@ use super::stream::{LenientEof, Stream};
 use crate::tls::{Kept, PeerSides, member_of};
 
 /// How long a rejected caller has to read the TLS alert.
-const FAREWELL: Duration = Duration::from_millis(500);
+const LINGER: Duration = Duration::from_millis(500);
 
 /// How connections between members are secured.
 #[derive(Clone)]
@@ -61,7 +61,7 @@ impl Security {
                     tokio::io::copy(&mut tcp.take(64 * 1024), &mut tokio::io::sink()).await
                 };
                 // The connection is closed in any case.
-                let _ = timeout(FAREWELL, goodbye).await;
+                let _ = timeout(LINGER, goodbye).await;
                 Err(error)
             }
         }

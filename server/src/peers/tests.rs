@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 
 use super::hello::{CallerHello, ListenerHello, Versions};
 use super::link::TcpLink;
-use super::listen::{Answers, Takes};
+use super::listen::{HandlerFactory, RequestHandler};
 use super::*;
 
 const CLUSTER: u128 = 0xabc;
@@ -28,21 +28,21 @@ struct Echo {
     gate: watch::Receiver<bool>,
 }
 
-struct Echoing {
+struct EchoHandler {
     number: u8,
     gate: watch::Receiver<bool>,
 }
 
-impl Answers for Echo {
-    type Connection = Echoing;
+impl HandlerFactory for Echo {
+    type Connection = EchoHandler;
 
-    fn connection(&self, _: u64) -> Echoing {
+    fn connection(&self, _: u64) -> EchoHandler {
         self.connections.send_modify(|count| *count += 1);
-        Echoing { number: *self.connections.borrow(), gate: self.gate.clone() }
+        EchoHandler { number: *self.connections.borrow(), gate: self.gate.clone() }
     }
 }
 
-impl Takes for Echoing {
+impl RequestHandler for EchoHandler {
     fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
         let (frame, number, mut gate) = (frame.to_vec(), self.number, self.gate.clone());
         if frame == b"garbage" {
