@@ -20,12 +20,12 @@
 mod error;
 mod files;
 mod fingerprint;
-mod kept;
 mod leaf;
 mod name;
 mod peers;
 mod port;
 mod refused;
+mod reloading_cert;
 mod stream;
 mod telling;
 #[cfg(test)]
@@ -39,12 +39,12 @@ use rustls::crypto::CryptoProvider;
 pub use error::TlsError;
 pub(crate) use error::instant_now;
 pub(crate) use fingerprint::{Fingerprint, fingerprints};
-pub(crate) use kept::{Kept, Rereads};
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerSides, member_of, peer_port};
 pub(crate) use port::client_port;
 pub(crate) use refused::{PEER_CA, words};
+pub(crate) use reloading_cert::{Kept, Rereads};
 pub(crate) use stream::Stream;
 
 /// The TLS files of one port.

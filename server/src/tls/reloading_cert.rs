@@ -15,31 +15,31 @@ const WARN_DAYS: i64 = 30;
 pub(crate) struct Kept<T> {
     port: &'static str,
     files: TlsFiles,
-    make: Make<T>,
+    build: Builder<T>,
     state: Mutex<State<T>>,
 }
 
 /// Builds the configuration from the files' contents.
-type Make<T> = Box<dyn Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync>;
+type Builder<T> = Box<dyn Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync>;
 
 struct State<T> {
     texts: Texts,
-    made: T,
+    config: T,
     /// The error of the last reload, so that it is logged once and not every minute.
-    complaint: Option<TlsError>,
+    last_error: Option<TlsError>,
 }
 
 /// The outcome of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Reread {
+pub(crate) enum ReloadOutcome {
     /// The files have not changed.
-    Same,
+    Unchanged,
     /// The files have changed, and the new configuration is in use.
-    New,
+    Reloaded,
     /// The files are invalid, and the old configuration stays in use.
-    Wrong(TlsError),
+    Invalid(TlsError),
     /// The files have the same error as at the last reload.
-    StillWrong(TlsError),
+    StillInvalid(TlsError),
 }
 
 impl<T: Clone> Kept<T> {
@@ -50,45 +50,45 @@ impl<T: Clone> Kept<T> {
     pub(super) fn read(
         port: &'static str,
         files: TlsFiles,
-        make: impl Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync + 'static,
+        build: impl Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Kept<T>, TlsError> {
         let texts = Texts::read(&files)?;
-        let made = make(&files, &texts)?;
+        let config = build(&files, &texts)?;
         Ok(Kept {
             port,
             files,
-            make: Box::new(make),
-            state: Mutex::new(State { texts, made, complaint: None }),
+            build: Box::new(build),
+            state: Mutex::new(State { texts, config, last_error: None }),
         })
     }
 
     /// The current configuration.
     pub(crate) fn get(&self) -> T {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).made.clone()
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).config.clone()
     }
 
     /// Reads the files again.
-    pub(crate) fn reread(&self) -> Reread {
+    pub(crate) fn reload(&self) -> ReloadOutcome {
         let read = Texts::read(&self.files);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let made = match read {
+        let config = match read {
             Ok(texts) if texts == state.texts => {
-                state.complaint = None;
-                return Reread::Same;
+                state.last_error = None;
+                return ReloadOutcome::Unchanged;
             }
-            Ok(texts) => (self.make)(&self.files, &texts).map(|made| (texts, made)),
+            Ok(texts) => (self.build)(&self.files, &texts).map(|config| (texts, config)),
             Err(error) => Err(error),
         };
-        match made {
-            Ok((texts, made)) => {
-                *state = State { texts, made, complaint: None };
-                Reread::New
+        match config {
+            Ok((texts, config)) => {
+                *state = State { texts, config, last_error: None };
+                ReloadOutcome::Reloaded
             }
             Err(error) => {
-                let complaint = Some(error.clone().timeless());
-                match std::mem::replace(&mut state.complaint, complaint.clone()) == complaint {
-                    true => Reread::StillWrong(error),
-                    false => Reread::Wrong(error),
+                let last_error = Some(error.clone().timeless());
+                match std::mem::replace(&mut state.last_error, last_error.clone()) == last_error {
+                    true => ReloadOutcome::StillInvalid(error),
+                    false => ReloadOutcome::Invalid(error),
                 }
             }
         }
@@ -109,21 +109,21 @@ pub(crate) trait Rereads: Send + Sync {
 impl<T: Clone + Send> Rereads for Kept<T> {
     fn reread_aloud(&self, asked: bool) {
         let port = self.port;
-        match self.reread() {
-            Reread::New => {
+        match self.reload() {
+            ReloadOutcome::Reloaded => {
                 tracing::info!(
                     port,
                     "loaded new certificates for new connections; open connections are unaffected"
                 )
             }
-            Reread::Same if asked => tracing::info!(port, "the certificates are unchanged"),
-            Reread::Wrong(error) => {
+            ReloadOutcome::Unchanged if asked => tracing::info!(port, "the certificates are unchanged"),
+            ReloadOutcome::Invalid(error) => {
                 tracing::error!(port, %error, "the certificate files are invalid; the old ones stay in use");
             }
-            Reread::StillWrong(error) if asked => {
+            ReloadOutcome::StillInvalid(error) if asked => {
                 tracing::error!(port, %error, "the certificate files are still invalid; the old ones stay in use");
             }
-            Reread::Same | Reread::StillWrong(_) => {}
+            ReloadOutcome::Unchanged | ReloadOutcome::StillInvalid(_) => {}
         }
     }
 
