@@ -21,13 +21,13 @@ mod error;
 mod files;
 mod fingerprint;
 mod leaf;
+mod logging_verifier;
 mod name;
 mod peers;
 mod port;
 mod refused;
 mod reloading_cert;
 mod stream;
-mod telling;
 #[cfg(test)]
 mod tests;
 

@@ -19,8 +19,8 @@ use rustls::{
 };
 
 use super::files::Texts;
+use super::logging_verifier::ClientAuth;
 use super::port::{listening, mismatch, unusable};
-use super::telling::Asks;
 use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, refused};
 
 /// A member's TLS configurations for both directions.
@@ -62,7 +62,7 @@ pub(crate) fn peer_port(
     Kept::read("peer", files, move |files, texts| {
         let whose = ours(files, texts, cluster, member)?;
         Ok(PeerSides {
-            called: Arc::new(listening(files, texts, (PEER_CA, Asks::Demands))?),
+            called: Arc::new(listening(files, texts, (PEER_CA, ClientAuth::Required))?),
             calls: Arc::new(calling(files, texts)?),
             whose,
         })

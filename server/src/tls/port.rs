@@ -7,7 +7,7 @@ use rustls::server::NoServerSessionStorage;
 use rustls::{Error, ServerConfig, version};
 
 use super::files::Texts;
-use super::telling::{Asks, Telling};
+use super::logging_verifier::{ClientAuth, LoggingVerifier};
 use super::{Kept, TlsError, TlsFiles, provider};
 
 /// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
@@ -19,7 +19,7 @@ const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// The files are unreadable or invalid.
 pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, TlsError> {
     Kept::read("client", files, |files, texts| {
-        let mut config = listening(files, texts, ("tls.client_ca", Asks::Offers))?;
+        let mut config = listening(files, texts, ("tls.client_ca", ClientAuth::Optional))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         Ok(Arc::new(config))
     })
@@ -29,7 +29,7 @@ pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, Tl
 pub(super) fn listening(
     files: &TlsFiles,
     texts: &Texts,
-    (ca, asks): (&'static str, Asks),
+    (ca, auth): (&'static str, ClientAuth),
 ) -> Result<ServerConfig, TlsError> {
     let pair = texts.pair(files)?;
     let builder = ServerConfig::builder_with_provider(provider())
@@ -37,7 +37,7 @@ pub(super) fn listening(
         .map_err(|error| unusable(&files.cert, error))?;
     let builder = match (texts.roots(files)?, &files.ca) {
         (Some(roots), Some(path)) => {
-            let verifier = Telling::new(roots, ca, asks).map_err(|cause| unusable(path, cause))?;
+            let verifier = LoggingVerifier::new(roots, ca, auth).map_err(|cause| unusable(path, cause))?;
             builder.with_client_cert_verifier(verifier)
         }
         _ => builder.with_no_client_auth(),

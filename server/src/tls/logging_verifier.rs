@@ -14,43 +14,47 @@ use super::{Leaf, provider, refused};
 
 /// Whether callers must present a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Asks {
+pub(super) enum ClientAuth {
     /// A certificate is required.
-    Demands,
+    Required,
     /// A certificate is optional. If presented, it must come from one of the CAs. It may have
     /// expired, because the client can still authenticate with a token.
-    Offers,
+    Optional,
 }
 
 /// Wraps the standard verifier of rustls.
 #[derive(Debug)]
-pub(super) struct Telling {
+pub(super) struct LoggingVerifier {
     inner: Arc<dyn ClientCertVerifier>,
     /// The setting that names the CAs.
     ca: &'static str,
-    asks: Asks,
+    auth: ClientAuth,
 }
 
-impl Telling {
+impl LoggingVerifier {
     /// Creates a verifier that trusts `roots`. `ca` is the name of their setting, for log lines.
     ///
     /// # Errors
     /// A message, if rustls rejects the roots.
-    pub(super) fn new(roots: RootCertStore, ca: &'static str, asks: Asks) -> Result<Arc<Telling>, String> {
+    pub(super) fn new(
+        roots: RootCertStore,
+        ca: &'static str,
+        auth: ClientAuth,
+    ) -> Result<Arc<LoggingVerifier>, String> {
         let inner = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider());
-        let inner = match asks {
-            Asks::Demands => inner.build(),
-            Asks::Offers => inner.allow_unauthenticated().build(),
+        let inner = match auth {
+            ClientAuth::Required => inner.build(),
+            ClientAuth::Optional => inner.allow_unauthenticated().build(),
         };
-        inner.map(|inner| Arc::new(Telling { inner, ca, asks })).map_err(|error| error.to_string())
+        inner.map(|inner| Arc::new(LoggingVerifier { inner, ca, auth })).map_err(|error| error.to_string())
     }
 }
 
-impl Telling {
+impl LoggingVerifier {
     /// Whether the certificate has expired, but was valid until then. Only the end-entity
     /// certificate may be the cause, because the protocols check only its expiry again before they
     /// accept it as an identity.
-    fn was_good(
+    fn is_only_expired(
         &self,
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
@@ -63,7 +67,7 @@ impl Telling {
     }
 }
 
-impl ClientCertVerifier for Telling {
+impl ClientCertVerifier for LoggingVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         self.inner.root_hint_subjects()
     }
@@ -80,7 +84,7 @@ impl ClientCertVerifier for Telling {
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.inner.verify_client_cert(end_entity, intermediates, now);
         let Err(Error::InvalidCertificate(cause)) = &verified else { return verified };
-        if self.asks == Asks::Offers && self.was_good(end_entity, intermediates, now) {
+        if self.auth == ClientAuth::Optional && self.is_only_expired(end_entity, intermediates, now) {
             return Ok(ClientCertVerified::assertion());
         }
         refused::tell(self.ca, end_entity, cause);
