@@ -152,7 +152,7 @@ impl fmt::Display for HelloError {
 
 /// Describes an I/O error, with a clearer message for TLS failures.
 fn describe(error: &io::Error) -> String {
-    tls::words(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
+    tls::describe_handshake_error(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
 }
 
 impl From<io::Error> for HelloError {

@@ -10,7 +10,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 
-use super::{Leaf, provider, refused};
+use super::{Leaf, provider, rejection};
 
 /// Whether callers must present a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl ClientCertVerifier for LoggingVerifier {
         if self.auth == ClientAuth::Optional && self.is_only_expired(end_entity, intermediates, now) {
             return Ok(ClientCertVerified::assertion());
         }
-        refused::tell(self.ca, end_entity, cause);
+        rejection::log(self.ca, end_entity, cause);
         verified
     }
 

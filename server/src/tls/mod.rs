@@ -25,7 +25,7 @@ mod logging_verifier;
 mod name;
 mod peers;
 mod port;
-mod refused;
+mod rejection;
 mod reloading_cert;
 mod stream;
 #[cfg(test)]
@@ -43,7 +43,7 @@ pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
 pub(crate) use peers::{PeerSides, member_of, peer_port};
 pub(crate) use port::client_port;
-pub(crate) use refused::{PEER_CA, words};
+pub(crate) use rejection::{PEER_CA, describe_handshake_error};
 pub(crate) use reloading_cert::{Kept, Rereads};
 pub(crate) use stream::Stream;
 

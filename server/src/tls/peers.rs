@@ -21,7 +21,7 @@ use rustls::{
 use super::files::Texts;
 use super::logging_verifier::ClientAuth;
 use super::port::{listening, mismatch, unusable};
-use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, refused};
+use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, rejection};
 
 /// A member's TLS configurations for both directions.
 #[derive(Clone)]
@@ -141,7 +141,7 @@ impl ServerCertVerifier for OfMembers {
             verify_server_cert_signed_by_trust_anchor(&parsed, &self.0, intermediates, now, algorithms)
         });
         if let Err(Error::InvalidCertificate(cause)) = &verified {
-            refused::tell(PEER_CA, end_entity, cause);
+            rejection::log(PEER_CA, end_entity, cause);
         }
         verified.map(|()| ServerCertVerified::assertion())
     }

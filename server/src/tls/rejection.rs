@@ -19,7 +19,7 @@ static MEMBER_REFUSED: Limited = Limited::new(Duration::from_secs(60));
 
 /// Logs a rejected certificate with its names, its issuer and the reason. `ca` names the CA
 /// setting.
-pub(super) fn tell(ca: &'static str, der: &CertificateDer<'_>, cause: &CertificateError) {
+pub(super) fn log(ca: &'static str, der: &CertificateDer<'_>, cause: &CertificateError) {
     let limited = if ca == PEER_CA { &MEMBER_REFUSED } else { &REFUSED };
     let Some(held_back) = limited.pass(Instant::now()) else { return };
     let whose = Leaf::read(der).map_or_else(|cause| cause, |leaf| leaf.to_string());
@@ -28,7 +28,7 @@ pub(super) fn tell(ca: &'static str, der: &CertificateDer<'_>, cause: &Certifica
 
 /// Describes a failed handshake between members, or returns `None` if `error` is not a TLS error.
 /// `ca` names this side's CA setting.
-pub(crate) fn words(ca: &'static str, error: &std::io::Error) -> Option<String> {
+pub(crate) fn describe_handshake_error(ca: &'static str, error: &std::io::Error) -> Option<String> {
     let inner = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     Some(match inner {
         rustls::Error::InvalidCertificate(cause) => format!("its certificate is refused: {}", why(ca, cause)),
