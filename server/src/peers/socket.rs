@@ -59,7 +59,7 @@ fn late(what: &str) -> io::Error {
 /// Prepares an outbound connection for the hello exchange.
 async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, VerifiedIdentity)> {
     tune(&tcp)?;
-    security.call(tcp).await
+    security.outbound(tcp).await
 }
 
 /// Prepares an inbound connection for the hello exchange. With TLS, also returns the caller's
@@ -69,7 +69,7 @@ async fn outbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, Ve
 /// An I/O error, or the reason why the caller's certificate was rejected.
 pub(super) async fn inbound(tcp: TcpStream, security: &Security) -> io::Result<(Stream, VerifiedIdentity)> {
     tune(&tcp)?;
-    security.called(tcp).await
+    security.inbound(tcp).await
 }
 
 fn tune(tcp: &TcpStream) -> io::Result<()> {

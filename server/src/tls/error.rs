@@ -17,7 +17,7 @@ pub enum TlsError {
         cause: String,
     },
     /// Other users have access to a key.
-    Loose {
+    InsecureMode {
         /// The key.
         path: PathBuf,
         /// The file's mode.
@@ -39,7 +39,7 @@ pub enum TlsError {
         path: PathBuf,
     },
     /// A file is malformed.
-    Garbled {
+    Malformed {
         /// The file.
         path: PathBuf,
         /// The reason.
@@ -62,7 +62,7 @@ pub enum TlsError {
         now: i64,
     },
     /// A certificate is not yet valid.
-    NotYet {
+    NotYetValid {
         /// The file.
         path: PathBuf,
         /// The start of its validity, in Unix seconds.
@@ -71,7 +71,7 @@ pub enum TlsError {
         now: i64,
     },
     /// A certificate is not for this member.
-    NotOurs {
+    WrongIdentity {
         /// The file.
         path: PathBuf,
         /// A description of the certificate.
@@ -86,21 +86,21 @@ impl TlsError {
     pub(crate) fn path(&self) -> &Path {
         match self {
             TlsError::Unreadable { path, .. }
-            | TlsError::Loose { path, .. }
+            | TlsError::InsecureMode { path, .. }
             | TlsError::NoCertificate { path }
             | TlsError::NoKey { path }
             | TlsError::Encrypted { path }
-            | TlsError::Garbled { path, .. }
+            | TlsError::Malformed { path, .. }
             | TlsError::Mismatch { key: path, .. }
             | TlsError::Expired { path, .. }
-            | TlsError::NotYet { path, .. }
-            | TlsError::NotOurs { path, .. } => path,
+            | TlsError::NotYetValid { path, .. }
+            | TlsError::WrongIdentity { path, .. } => path,
         }
     }
 
     /// Clears the current time, so that repeated errors compare equal and are logged once.
     pub(super) fn timeless(mut self) -> TlsError {
-        if let TlsError::Expired { now, .. } | TlsError::NotYet { now, .. } = &mut self {
+        if let TlsError::Expired { now, .. } | TlsError::NotYetValid { now, .. } = &mut self {
             *now = 0;
         }
         self
@@ -113,7 +113,7 @@ impl fmt::Display for TlsError {
             TlsError::Unreadable { path, cause } => {
                 write!(f, "{} cannot be read: {cause}; `tenure init` creates these files", path.display())
             }
-            TlsError::Loose { path, mode } => write!(
+            TlsError::InsecureMode { path, mode } => write!(
                 f,
                 "the key {} has mode {mode:04o}, so other users can read or change it; it should have \
                  mode 0600: chmod 600 {}",
@@ -136,7 +136,7 @@ impl fmt::Display for TlsError {
                  it without a password, with mode 0600",
                 path.display()
             ),
-            TlsError::Garbled { path, cause } => {
+            TlsError::Malformed { path, cause } => {
                 write!(f, "{} is malformed: {cause}; replace it with the correct file", path.display())
             }
             TlsError::Mismatch { cert, key } => write!(
@@ -153,7 +153,7 @@ impl fmt::Display for TlsError {
                 Date(*until),
                 Date(*now)
             ),
-            TlsError::NotYet { path, from, now } => write!(
+            TlsError::NotYetValid { path, from, now } => write!(
                 f,
                 "the certificate {} is not valid before {}, and it is {} by this machine's clock: \
                  correct the clock, or create a new certificate",
@@ -161,7 +161,7 @@ impl fmt::Display for TlsError {
                 Date(*from),
                 Date(*now)
             ),
-            TlsError::NotOurs { path, found, wanted } => write!(
+            TlsError::WrongIdentity { path, found, wanted } => write!(
                 f,
                 "{} is {found}, but this member is {wanted}: use this member's certificate, or \
                  correct the settings cluster and member",

@@ -11,26 +11,26 @@ use super::{Leaf, TlsError, TlsFiles, wall_seconds};
 
 /// The unparsed contents of a port's TLS files.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Texts {
+pub(crate) struct PemFiles {
     cert: Vec<u8>,
     key: Vec<u8>,
     ca: Option<Vec<u8>>,
 }
 
 /// A certificate with its chain, and its key.
-pub(crate) struct Pair {
+pub(crate) struct CertifiedKey {
     pub(crate) chain: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
 }
 
-impl Texts {
+impl PemFiles {
     /// Reads all files.
     ///
     /// # Errors
     /// A file is unreadable, or other users have access to the key.
-    pub(super) fn read(files: &TlsFiles) -> Result<Texts, TlsError> {
+    pub(super) fn read(files: &TlsFiles) -> Result<PemFiles, TlsError> {
         check_private(&files.key)?;
-        Ok(Texts {
+        Ok(PemFiles {
             cert: read(&files.cert)?,
             key: read(&files.key)?,
             ca: files.ca.as_deref().map(read).transpose()?,
@@ -42,12 +42,12 @@ impl Texts {
     /// # Errors
     /// Either is malformed, or the certificate is not currently valid. A mismatched key is detected
     /// later, by rustls.
-    pub(super) fn pair(&self, files: &TlsFiles) -> Result<Pair, TlsError> {
+    pub(super) fn pair(&self, files: &TlsFiles) -> Result<CertifiedKey, TlsError> {
         let chain = certificates(&files.cert, &self.cert)?;
         let leaf =
-            Leaf::read(&chain[0]).map_err(|cause| TlsError::Garbled { path: files.cert.clone(), cause })?;
+            Leaf::read(&chain[0]).map_err(|cause| TlsError::Malformed { path: files.cert.clone(), cause })?;
         leaf.check_dates(&files.cert, wall_seconds())?;
-        Ok(Pair { chain, key: key(&files.key, &self.key)? })
+        Ok(CertifiedKey { chain, key: key(&files.key, &self.key)? })
     }
 
     /// The certificate's expiry, in Unix seconds.
@@ -71,7 +71,7 @@ impl Texts {
         let mut roots = RootCertStore::empty();
         for certificate in certificates(path, text)? {
             let garbled =
-                |error: rustls::Error| TlsError::Garbled { path: path.clone(), cause: error.to_string() };
+                |error: rustls::Error| TlsError::Malformed { path: path.clone(), cause: error.to_string() };
             roots.add(certificate).map_err(garbled)?;
         }
         Ok(Some(roots))
@@ -85,7 +85,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 
 fn check_private(path: &Path) -> Result<(), TlsError> {
     match input::file::loose_mode(path) {
-        Some(mode) => Err(TlsError::Loose { path: path.to_owned(), mode }),
+        Some(mode) => Err(TlsError::InsecureMode { path: path.to_owned(), mode }),
         None => Ok(()),
     }
 }
@@ -104,6 +104,6 @@ fn of_pem(path: &Path, fault: InvalidPem) -> TlsError {
         InvalidPem::NoCertificate => TlsError::NoCertificate { path },
         InvalidPem::NoKey => TlsError::NoKey { path },
         InvalidPem::Locked => TlsError::Encrypted { path },
-        fault => TlsError::Garbled { path, cause: fault.to_string() },
+        fault => TlsError::Malformed { path, cause: fault.to_string() },
     }
 }

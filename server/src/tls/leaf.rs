@@ -61,7 +61,7 @@ impl Leaf {
         let path = || path.to_owned();
         match now {
             now if now > self.until => Err(TlsError::Expired { path: path(), until: self.until, now }),
-            now if now < self.from => Err(TlsError::NotYet { path: path(), from: self.from, now }),
+            now if now < self.from => Err(TlsError::NotYetValid { path: path(), from: self.from, now }),
             _ => Ok(()),
         }
     }

@@ -41,7 +41,7 @@ pub(crate) use error::instant_now;
 pub(crate) use fingerprint::{Fingerprint, fingerprints};
 pub(crate) use leaf::Leaf;
 pub(crate) use name::{Name, Role, operator};
-pub(crate) use peers::{PeerSides, member_of, peer_port};
+pub(crate) use peers::{PeerConfigs, member_of, peer_port};
 pub(crate) use port::client_port;
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
 pub(crate) use reloading_cert::{Kept, Rereads};

@@ -18,34 +18,34 @@ use rustls::{
     ClientConfig, DigitallySignedStruct, Error, RootCertStore, ServerConfig, SignatureScheme, version,
 };
 
-use super::files::Texts;
+use super::files::PemFiles;
 use super::logging_verifier::ClientAuth;
-use super::port::{listening, mismatch, unusable};
+use super::port::{mismatch, server_config, unusable};
 use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, rejection};
 
 /// A member's TLS configurations for both directions.
 #[derive(Clone)]
-pub(crate) struct PeerSides {
+pub(crate) struct PeerConfigs {
     /// For inbound connections.
-    pub(crate) called: Arc<ServerConfig>,
+    pub(crate) inbound: Arc<ServerConfig>,
     /// For outbound connections.
-    pub(crate) calls: Arc<ClientConfig>,
+    pub(crate) outbound: Arc<ClientConfig>,
     /// The cluster and member in the certificate.
-    pub(crate) whose: (u128, u64),
+    pub(crate) identity: (u128, u64),
 }
 
-impl PeerSides {
+impl PeerConfigs {
     /// Checks the certificate against the member's identity, once that is known.
     ///
     /// # Errors
     /// The certificate is for another member.
     pub(crate) fn check(&self, files: &TlsFiles, cluster: u128, member: u64) -> Result<(), TlsError> {
-        if self.whose == (cluster, member) {
+        if self.identity == (cluster, member) {
             return Ok(());
         }
         let name = |(cluster, member)| Name { cluster, role: Role::Member(member) }.to_string();
-        let found = format!("the certificate of {}", name(self.whose));
-        Err(TlsError::NotOurs { path: files.cert.clone(), found, wanted: name((cluster, member)) })
+        let found = format!("the certificate of {}", name(self.identity));
+        Err(TlsError::WrongIdentity { path: files.cert.clone(), found, wanted: name((cluster, member)) })
     }
 }
 
@@ -58,13 +58,13 @@ pub(crate) fn peer_port(
     files: TlsFiles,
     cluster: Option<u128>,
     member: Option<u64>,
-) -> Result<Kept<PeerSides>, TlsError> {
+) -> Result<Kept<PeerConfigs>, TlsError> {
     Kept::read("peer", files, move |files, texts| {
-        let whose = ours(files, texts, cluster, member)?;
-        Ok(PeerSides {
-            called: Arc::new(listening(files, texts, (PEER_CA, ClientAuth::Required))?),
-            calls: Arc::new(calling(files, texts)?),
-            whose,
+        let identity = own_identity(files, texts, cluster, member)?;
+        Ok(PeerConfigs {
+            inbound: Arc::new(server_config(files, texts, (PEER_CA, ClientAuth::Required))?),
+            outbound: Arc::new(client_config(files, texts)?),
+            identity,
         })
     })
 }
@@ -86,19 +86,19 @@ pub(crate) fn member_of(presented: Option<&[CertificateDer<'_>]>) -> Result<(u12
 
 /// Returns the cluster and member in this member's certificate, after checking them against the
 /// configured ones.
-fn ours(
+fn own_identity(
     files: &TlsFiles,
-    texts: &Texts,
+    texts: &PemFiles,
     cluster: Option<u128>,
     member: Option<u64>,
 ) -> Result<(u128, u64), TlsError> {
     let pair = texts.pair(files)?;
     let leaf = Leaf::read(&pair.chain[0]).map_err(|cause| unusable(&files.cert, cause))?;
-    if let Some(Name { cluster: of, role: Role::Member(whose) }) = leaf.name()
+    if let Some(Name { cluster: of, role: Role::Member(identity) }) = leaf.name()
         && cluster.is_none_or(|cluster| cluster == of)
-        && member.is_none_or(|member| member == whose)
+        && member.is_none_or(|member| member == identity)
     {
-        return Ok((of, whose));
+        return Ok((of, identity));
     }
     let wanted = match (cluster, member) {
         (Some(cluster), Some(member)) => Name { cluster, role: Role::Member(member) }.to_string(),
@@ -106,16 +106,16 @@ fn ours(
         (None, Some(member)) => format!("tenure://CLUSTER/member/{member}"),
         (None, None) => "tenure://CLUSTER/member/N".to_owned(),
     };
-    Err(TlsError::NotOurs { path: files.cert.clone(), found: leaf.to_string(), wanted })
+    Err(TlsError::WrongIdentity { path: files.cert.clone(), found: leaf.to_string(), wanted })
 }
 
-fn calling(files: &TlsFiles, texts: &Texts) -> Result<ClientConfig, TlsError> {
+fn client_config(files: &TlsFiles, texts: &PemFiles) -> Result<ClientConfig, TlsError> {
     let pair = texts.pair(files)?;
     let roots = texts.roots(files)?.unwrap_or_else(RootCertStore::empty);
     let builder = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&version::TLS13])
         .map_err(|error| unusable(&files.cert, error))?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(OfMembers(roots)));
+    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(PeerVerifier(roots)));
     let paired = builder.with_client_auth_cert(pair.chain, pair.key);
     let mut config = paired.map_err(|error| mismatch(files, &error))?;
     config.resumption = Resumption::disabled();
@@ -125,9 +125,9 @@ fn calling(files: &TlsFiles, texts: &Texts) -> Result<ClientConfig, TlsError> {
 /// Verifies that a peer CA issued the listener's certificate. Its name is checked after the
 /// handshake.
 #[derive(Debug)]
-struct OfMembers(RootCertStore);
+struct PeerVerifier(RootCertStore);
 
-impl ServerCertVerifier for OfMembers {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustls::server::NoServerSessionStorage;
 use rustls::{Error, ServerConfig, version};
 
-use super::files::Texts;
+use super::files::PemFiles;
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
 use super::{Kept, TlsError, TlsFiles, provider};
 
@@ -19,16 +19,16 @@ const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// The files are unreadable or invalid.
 pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, TlsError> {
     Kept::read("client", files, |files, texts| {
-        let mut config = listening(files, texts, ("tls.client_ca", ClientAuth::Optional))?;
+        let mut config = server_config(files, texts, ("tls.client_ca", ClientAuth::Optional))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         Ok(Arc::new(config))
     })
 }
 
 /// Builds a listener's configuration. `ca` is the name of the CA setting, for log lines.
-pub(super) fn listening(
+pub(super) fn server_config(
     files: &TlsFiles,
-    texts: &Texts,
+    texts: &PemFiles,
     (ca, auth): (&'static str, ClientAuth),
 ) -> Result<ServerConfig, TlsError> {
     let pair = texts.pair(files)?;
@@ -59,5 +59,5 @@ pub(super) fn mismatch(files: &TlsFiles, error: &Error) -> TlsError {
 }
 
 pub(super) fn unusable(path: &Path, cause: impl ToString) -> TlsError {
-    TlsError::Garbled { path: path.to_owned(), cause: cause.to_string() }
+    TlsError::Malformed { path: path.to_owned(), cause: cause.to_string() }
 }

@@ -4,7 +4,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use super::error::Date;
-use super::files::Texts;
+use super::files::PemFiles;
 use super::{TlsError, TlsFiles, wall_seconds};
 
 const DAY: i64 = 24 * 60 * 60;
@@ -20,10 +20,10 @@ pub(crate) struct Kept<T> {
 }
 
 /// Builds the configuration from the files' contents.
-type Builder<T> = Box<dyn Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync>;
+type Builder<T> = Box<dyn Fn(&TlsFiles, &PemFiles) -> Result<T, TlsError> + Send + Sync>;
 
 struct State<T> {
-    texts: Texts,
+    texts: PemFiles,
     config: T,
     /// The error of the last reload, so that it is logged once and not every minute.
     last_error: Option<TlsError>,
@@ -50,9 +50,9 @@ impl<T: Clone> Kept<T> {
     pub(super) fn read(
         port: &'static str,
         files: TlsFiles,
-        build: impl Fn(&TlsFiles, &Texts) -> Result<T, TlsError> + Send + Sync + 'static,
+        build: impl Fn(&TlsFiles, &PemFiles) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Kept<T>, TlsError> {
-        let texts = Texts::read(&files)?;
+        let texts = PemFiles::read(&files)?;
         let config = build(&files, &texts)?;
         Ok(Kept {
             port,
@@ -69,7 +69,7 @@ impl<T: Clone> Kept<T> {
 
     /// Reads the files again.
     pub(crate) fn reload(&self) -> ReloadOutcome {
-        let read = Texts::read(&self.files);
+        let read = PemFiles::read(&self.files);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let config = match read {
             Ok(texts) if texts == state.texts => {
