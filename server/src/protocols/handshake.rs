@@ -150,7 +150,7 @@ impl Handshakes {
         *stage = Stage::Slot;
         let slot = self.slots.acquire().await.ok()?;
         // Skip the key exchange if the client disconnected while waiting for a slot.
-        if let Some(Ok(0) | Err(_)) = secured.under().peek(&mut first).now_or_never() {
+        if let Some(Ok(0) | Err(_)) = secured.inner().peek(&mut first).now_or_never() {
             return None;
         }
         *stage = Stage::Crypto;
@@ -168,7 +168,7 @@ impl Handshakes {
             Ok(()) => Some(secured),
             Err(error) => {
                 log_failure(peer, &error);
-                send_and_close(secured.into_under(), b"").await;
+                send_and_close(secured.into_inner(), b"").await;
                 None
             }
         }

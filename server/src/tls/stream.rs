@@ -49,47 +49,47 @@ thread_local! {
 /// The server side of TLS over `S`. A read may also write, so one task must do both: split halves
 /// would lose wake-ups.
 pub(crate) struct Stream<S> {
-    under: S,
+    inner: S,
     tls: UnbufferedServerConnection,
     /// An incomplete record, or the records of an incomplete message.
     partial: Vec<u8>,
     /// Decrypted bytes that the reader has not taken yet.
-    plain: Rest,
+    plaintext: Buffer,
     /// Encrypted bytes that the socket has not accepted yet.
-    sealed: Rest,
+    ciphertext: Buffer,
     /// TLS has failed, so rustls must not be called again.
     has_failed: bool,
     /// The peer has sent `close_notify`.
-    is_read: bool,
+    read_closed: bool,
     /// This side has shut down its writing half.
-    is_written: bool,
+    write_closed: bool,
 }
 
 /// A buffer that frees its allocation once it is drained.
 #[derive(Default)]
-struct Rest {
+struct Buffer {
     bytes: Vec<u8>,
-    gone: usize,
+    consumed: usize,
 }
 
-impl Rest {
-    fn rest(&self) -> &[u8] {
-        &self.bytes[self.gone..]
+impl Buffer {
+    fn remaining(&self) -> &[u8] {
+        &self.bytes[self.consumed..]
     }
 
-    fn go(&mut self, count: usize) {
-        self.gone += count;
-        if self.gone == self.bytes.len() {
-            *self = Rest::default();
+    fn consume(&mut self, count: usize) {
+        self.consumed += count;
+        if self.consumed == self.bytes.len() {
+            *self = Buffer::default();
         }
     }
 }
 
 /// The connection's phase after rustls has processed all available input.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stands {
-    Handshakes,
-    Talks,
+enum Phase {
+    Handshaking,
+    Established,
     Closed,
 }
 
@@ -98,22 +98,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     ///
     /// # Errors
     /// rustls rejects the configuration.
-    pub(crate) fn new(under: S, config: Arc<ServerConfig>) -> Result<Stream<S>, rustls::Error> {
+    pub(crate) fn new(inner: S, config: Arc<ServerConfig>) -> Result<Stream<S>, rustls::Error> {
         Ok(Stream {
-            under,
+            inner,
             tls: UnbufferedServerConnection::new(config)?,
             partial: Vec::new(),
-            plain: Rest::default(),
-            sealed: Rest::default(),
+            plaintext: Buffer::default(),
+            ciphertext: Buffer::default(),
             has_failed: false,
-            is_read: false,
-            is_written: false,
+            read_closed: false,
+            write_closed: false,
         })
     }
 
     /// The underlying transport.
-    pub(crate) fn under(&self) -> &S {
-        &self.under
+    pub(crate) fn inner(&self) -> &S {
+        &self.inner
     }
 
     /// The peer's own certificate, if it presented one.
@@ -122,8 +122,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     }
 
     /// Returns the underlying transport, so that the caller can close it gracefully.
-    pub(crate) fn into_under(self) -> S {
-        self.under
+    pub(crate) fn into_inner(self) -> S {
+        self.inner
     }
 
     /// Reads until the first record is complete. Does no cryptography.
@@ -140,9 +140,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
                 SCRATCH.with_borrow_mut(|scratch| {
                     scratch.resize(READ_BYTES, 0);
                     let mut buf = ReadBuf::new(scratch);
-                    ready!(Pin::new(&mut self.under).poll_read(cx, &mut buf))?;
+                    ready!(Pin::new(&mut self.inner).poll_read(cx, &mut buf))?;
                     self.partial.extend_from_slice(buf.filled());
-                    Poll::Ready(if buf.filled().is_empty() { Err(cut_off()) } else { Ok(()) })
+                    Poll::Ready(if buf.filled().is_empty() { Err(unexpected_eof()) } else { Ok(()) })
                 })
             })
             .await?;
@@ -155,33 +155,33 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     /// # Errors
     /// A TLS or I/O error. An alert is sent first, if possible.
     pub(crate) async fn handshake(&mut self) -> io::Result<()> {
-        let mut stands = self.take_in_partial(&mut ReadBuf::new(&mut []));
+        let mut phase = self.process_partial(&mut ReadBuf::new(&mut []));
         loop {
-            match stands {
-                Ok(Stands::Handshakes) => poll_fn(|cx| self.poll_send(cx)).await?,
+            match phase {
+                Ok(Phase::Handshaking) => poll_fn(|cx| self.poll_send(cx)).await?,
                 // The next read or write sends any remaining output, and reports its errors.
-                Ok(Stands::Talks) => return Ok(()),
-                Ok(Stands::Closed) => return Err(cut_off()),
+                Ok(Phase::Established) => return Ok(()),
+                Ok(Phase::Closed) => return Err(unexpected_eof()),
                 Err(error) => {
                     // Try to send the alert. The handshake has failed in any case.
                     let _ = poll_fn(|cx| self.poll_send(cx)).await;
                     return Err(error);
                 }
             }
-            stands = poll_fn(|cx| self.poll_take_in(cx, &mut ReadBuf::new(&mut []))).await;
+            phase = poll_fn(|cx| self.poll_process(cx, &mut ReadBuf::new(&mut []))).await;
         }
     }
 
     /// Reads from the transport and processes the input. Plaintext goes to `to`, and any excess to
-    /// `plain`.
-    fn poll_take_in(&mut self, cx: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<Stands>> {
+    /// `plaintext`.
+    fn poll_process(&mut self, cx: &mut Context<'_>, to: &mut ReadBuf<'_>) -> Poll<io::Result<Phase>> {
         SCRATCH.with_borrow_mut(|scratch| {
             scratch.resize(READ_BYTES, 0);
             let mut buf = ReadBuf::new(scratch);
-            ready!(Pin::new(&mut self.under).poll_read(cx, &mut buf))?;
+            ready!(Pin::new(&mut self.inner).poll_read(cx, &mut buf))?;
             let read = buf.filled_mut();
             if read.is_empty() {
-                return Poll::Ready(Err(cut_off()));
+                return Poll::Ready(Err(unexpected_eof()));
             }
             if self.partial.len() + read.len() > PARTIAL_BYTES_MAX {
                 self.has_failed = true;
@@ -189,28 +189,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
             }
             if !self.partial.is_empty() {
                 self.partial.extend_from_slice(read);
-                return Poll::Ready(self.take_in_partial(to));
+                return Poll::Ready(self.process_partial(to));
             }
-            let (done, stands) = self.take_in(read, to)?;
+            let (done, phase) = self.process(read, to)?;
             self.partial = read[done..].to_vec();
-            Poll::Ready(Ok(stands))
+            Poll::Ready(Ok(phase))
         })
     }
 
     /// Processes the input in `partial`.
-    fn take_in_partial(&mut self, to: &mut ReadBuf<'_>) -> io::Result<Stands> {
+    fn process_partial(&mut self, to: &mut ReadBuf<'_>) -> io::Result<Phase> {
         let mut read = std::mem::take(&mut self.partial);
-        let (done, stands) = self.take_in(&mut read, to)?;
+        let (done, phase) = self.process(&mut read, to)?;
         if done < read.len() {
             read.drain(..done);
             self.partial = read;
         }
-        Ok(stands)
+        Ok(phase)
     }
 
     /// Processes the complete records in `read`, and returns the number of bytes consumed. Appends
-    /// any TLS responses to `sealed`.
-    fn take_in(&mut self, read: &mut [u8], to: &mut ReadBuf<'_>) -> io::Result<(usize, Stands)> {
+    /// any TLS responses to `ciphertext`.
+    fn process(&mut self, read: &mut [u8], to: &mut ReadBuf<'_>) -> io::Result<(usize, Phase)> {
         if self.has_failed {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
@@ -218,33 +218,33 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         loop {
             let UnbufferedStatus { discard, state } = self.tls.process_tls_records(&mut read[done..]);
             done += discard;
-            let stands = match state {
+            let phase = match state {
                 Ok(ConnectionState::ReadTraffic(mut traffic)) => {
                     while let Some(record) = traffic.next_record() {
                         let record = record.map_err(invalid)?;
                         done += record.discard;
                         let (now, later) = record.payload.split_at(record.payload.len().min(to.remaining()));
                         to.put_slice(now);
-                        self.plain.bytes.extend_from_slice(later);
+                        self.plaintext.bytes.extend_from_slice(later);
                     }
                     None
                 }
                 Ok(ConnectionState::EncodeTlsData(data)) => {
-                    encode(data, &mut self.sealed.bytes)?;
+                    encode(data, &mut self.ciphertext.bytes)?;
                     None
                 }
-                // The data is already queued in `sealed`, ahead of later output.
+                // The data is already queued in `ciphertext`, ahead of later output.
                 Ok(ConnectionState::TransmitTlsData(data)) => {
                     data.done();
                     None
                 }
                 Ok(ConnectionState::PeerClosed) => {
-                    self.is_read = true;
+                    self.read_closed = true;
                     None
                 }
-                Ok(ConnectionState::BlockedHandshake) => Some(Stands::Handshakes),
-                Ok(ConnectionState::WriteTraffic(_)) => Some(Stands::Talks),
-                Ok(ConnectionState::Closed) => Some(Stands::Closed),
+                Ok(ConnectionState::BlockedHandshake) => Some(Phase::Handshaking),
+                Ok(ConnectionState::WriteTraffic(_)) => Some(Phase::Established),
+                Ok(ConnectionState::Closed) => Some(Phase::Closed),
                 Ok(other) => return Err(io::Error::other(format!("unexpected TLS state: {other:?}"))),
                 Err(error) => {
                     self.has_failed = true;
@@ -252,8 +252,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
                     return Err(invalid(error));
                 }
             };
-            if let Some(stands) = stands {
-                return Ok((done, stands));
+            if let Some(phase) = phase {
+                return Ok((done, phase));
             }
         }
     }
@@ -262,37 +262,37 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     fn take_alert(&mut self, read: &mut [u8]) {
         if let Ok(ConnectionState::EncodeTlsData(data)) = self.tls.process_tls_records(read).state {
             // If this fails too, no alert is sent.
-            let _ = encode(data, &mut self.sealed.bytes);
+            let _ = encode(data, &mut self.ciphertext.bytes);
         }
     }
 
     /// Sends the queued ciphertext. Ready once all of it is sent.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.sealed.rest().is_empty() {
-            let sent = ready!(Pin::new(&mut self.under).poll_write(cx, self.sealed.rest()))?;
+        while !self.ciphertext.remaining().is_empty() {
+            let sent = ready!(Pin::new(&mut self.inner).poll_write(cx, self.ciphertext.remaining()))?;
             if sent == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
-            self.sealed.go(sent);
+            self.ciphertext.consume(sent);
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Encrypts `plain`, or a `close_notify` if it is `None`.
-    fn encrypt(&mut self, plain: Option<&[u8]>) -> io::Result<()> {
+    /// Encrypts `plaintext`, or a `close_notify` if it is `None`.
+    fn encrypt(&mut self, plaintext: Option<&[u8]>) -> io::Result<()> {
         // Handle pending key updates first, because they block writing.
-        if self.take_in_partial(&mut ReadBuf::new(&mut []))? != Stands::Talks {
+        if self.process_partial(&mut ReadBuf::new(&mut []))? != Phase::Established {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
         match self.tls.process_tls_records(&mut self.partial).state {
             Ok(ConnectionState::WriteTraffic(mut traffic)) => {
-                let room = plain.map_or(0, <[u8]>::len) + SEAL_BYTES;
-                seal(&mut self.sealed.bytes, room, |to| {
-                    let sealed = match plain {
-                        Some(plain) => traffic.encrypt(plain, to),
+                let room = plaintext.map_or(0, <[u8]>::len) + SEAL_BYTES;
+                seal(&mut self.ciphertext.bytes, room, |to| {
+                    let ciphertext = match plaintext {
+                        Some(plaintext) => traffic.encrypt(plaintext, to),
                         None => traffic.queue_close_notify(to),
                     };
-                    sealed.map_err(|error| match error {
+                    ciphertext.map_err(|error| match error {
                         EncryptError::InsufficientSize(size) => Ok(size.required_size),
                         error => Err(io::Error::other(error)),
                     })
@@ -341,7 +341,7 @@ fn invalid(error: rustls::Error) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-fn cut_off() -> io::Error {
+fn unexpected_eof() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the connection without a TLS close_notify")
 }
 
@@ -353,18 +353,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         let before = buf.filled().len();
-        let left = this.plain.rest();
+        let left = this.plaintext.remaining();
         if !left.is_empty() {
             let now = left.len().min(buf.remaining());
             buf.put_slice(&left[..now]);
-            this.plain.go(now);
+            this.plaintext.consume(now);
             return Poll::Ready(Ok(()));
         }
-        while buf.filled().len() == before && buf.remaining() > 0 && !this.is_read {
+        while buf.filled().len() == before && buf.remaining() > 0 && !this.read_closed {
             // Also send pending handshake or key update records. Reading can continue even if that
             // fails.
             let _ = this.poll_send(cx);
-            if let Err(error) = ready!(this.poll_take_in(cx, buf)) {
+            if let Err(error) = ready!(this.poll_process(cx, buf)) {
                 let _ = this.poll_send(cx);
                 return Poll::Ready(Err(error));
             }
@@ -391,15 +391,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.poll_send(cx))?;
-        Pin::new(&mut self.under).poll_flush(cx)
+        Pin::new(&mut self.inner).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if !self.is_written && !self.has_failed {
+        if !self.write_closed && !self.has_failed {
             self.encrypt(None)?;
         }
-        self.is_written = true;
+        self.write_closed = true;
         ready!(self.poll_send(cx))?;
-        Pin::new(&mut self.under).poll_shutdown(cx)
+        Pin::new(&mut self.inner).poll_shutdown(cx)
     }
 }

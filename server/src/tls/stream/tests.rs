@@ -36,13 +36,13 @@ impl Sides {
         Sides { server: Arc::new(server), client: Arc::new(client) }
     }
 
-    fn stream(&self, under: DuplexStream) -> Stream<DuplexStream> {
-        Stream::new(under, Arc::clone(&self.server)).unwrap()
+    fn stream(&self, inner: DuplexStream) -> Stream<DuplexStream> {
+        Stream::new(inner, Arc::clone(&self.server)).unwrap()
     }
 
-    async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, under: S) -> io::Result<TlsStream<S>> {
+    async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, inner: S) -> io::Result<TlsStream<S>> {
         let name = ServerName::try_from("localhost").unwrap();
-        TlsConnector::from(Arc::clone(&self.client)).connect(name, under).await
+        TlsConnector::from(Arc::clone(&self.client)).connect(name, inner).await
     }
 
     /// A connected client and server, over a transport that buffers `room` bytes each way.
@@ -105,8 +105,8 @@ async fn idle_stream_holds_no_buffers() {
     server.write_all(&buf).await.unwrap();
     server.flush().await.unwrap();
     client.read_exact(&mut buf).await.unwrap();
-    let Stream { partial, plain, sealed, .. } = &server;
-    assert_eq!([partial.capacity(), plain.bytes.capacity(), sealed.bytes.capacity()], [0; 3]);
+    let Stream { partial, plaintext, ciphertext, .. } = &server;
+    assert_eq!([partial.capacity(), plaintext.bytes.capacity(), ciphertext.bytes.capacity()], [0; 3]);
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn invalid_client_hello_gets_an_alert() {
     client.write_all(&[22, 3, 1, 0, 4, 99, 0, 0, 0]).await.unwrap();
     server.first_record().await.unwrap();
     assert_eq!(server.handshake().await.unwrap_err().kind(), io::ErrorKind::InvalidData);
-    drop(server.into_under());
+    drop(server.into_inner());
     let mut told = Vec::new();
     client.read_to_end(&mut told).await.unwrap();
     assert_eq!((told[0], told.len()), (21, 7), "an alert: {told:?}");
@@ -168,39 +168,39 @@ async fn fragmented_message_is_bounded() {
 }
 
 /// A transport that corrupts one byte of the client's output.
-struct Flips {
-    under: DuplexStream,
+struct Corruptor {
+    inner: DuplexStream,
     /// The number of bytes before the corrupted one.
     left: usize,
 }
 
-impl AsyncRead for Flips {
+impl AsyncRead for Corruptor {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.under).poll_read(cx, buf)
+        Pin::new(&mut self.inner).poll_read(cx, buf)
     }
 }
 
-impl AsyncWrite for Flips {
+impl AsyncWrite for Corruptor {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let mut sent = buf.to_vec();
         if let Some(byte) = sent.get_mut(self.left) {
             *byte ^= 0x55;
         }
-        let wrote = ready!(Pin::new(&mut self.under).poll_write(cx, &sent))?;
+        let wrote = ready!(Pin::new(&mut self.inner).poll_write(cx, &sent))?;
         self.left = self.left.checked_sub(wrote).unwrap_or(usize::MAX);
         Poll::Ready(Ok(wrote))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.under).poll_flush(cx)
+        Pin::new(&mut self.inner).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.under).poll_shutdown(cx)
+        Pin::new(&mut self.inner).poll_shutdown(cx)
     }
 }
 
@@ -212,7 +212,7 @@ async fn corrupted_byte_never_yields_wrong_data() {
         let (near, far) = duplex(64 * 1024);
         let mut server = sides.stream(far);
         let client = async {
-            let mut client = sides.connect(Flips { under: near, left }).await?;
+            let mut client = sides.connect(Corruptor { inner: near, left }).await?;
             client.write_all(b"hello").await?;
             client.shutdown().await
         };
@@ -232,7 +232,7 @@ async fn corrupted_byte_never_yields_wrong_data() {
                 drop(client);
                 served.await
             }
-            () = tokio::time::sleep(std::time::Duration::from_secs(1)) => Err(cut_off()),
+            () = tokio::time::sleep(std::time::Duration::from_secs(1)) => Err(unexpected_eof()),
         };
         match got {
             Ok((got, _)) => {
