@@ -22,14 +22,14 @@
 //! * The two CAs are independent: a certificate for one port is not accepted on the other.
 
 mod authority;
-mod change;
 mod error;
 mod folder;
 mod host;
 mod renew;
+mod rotation;
+mod templates;
 #[cfg(test)]
 mod tests;
-mod texts;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,19 +37,19 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-pub use change::{add_authorities, retire_authorities, switch_authorities};
 pub use error::InitError;
 pub(crate) use folder::Folder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;
-pub use texts::shell_quoted;
+pub use rotation::{add_authorities, retire_authorities, switch_authorities};
+pub use templates::shell_quoted;
 
 use crate::config::{PEER_LISTEN_DEFAULT, parse_voters};
 use crate::data::founder;
 use crate::identity::Secret;
 use crate::tls::{Name, Role, operator};
 use authority::{Authority, Issued, Side};
-use texts::{First, Toml};
+use templates::{First, Toml};
 
 /// The default folder.
 pub const FOLDER_DEFAULT: &str = "tenure";
@@ -200,7 +200,7 @@ pub fn init_operator(operator: &str, target: &Path, from: &Path) -> Result<(), I
     let operator = operator_name(operator)?;
     let clients = open_clients(from)?;
     let env = fs::read_to_string(from.join("operator.env")).unwrap_or_default();
-    let endpoints = texts::endpoints_in(&env).unwrap_or("https://localhost:7400");
+    let endpoints = templates::endpoints_in(&env).unwrap_or("https://localhost:7400");
     let folder = Folder::begin(target)?;
     folder.write("ca/client.crt", clients.trusted())?;
     write_operator(&folder, target, &clients, (&operator, None), endpoints)?;
@@ -219,7 +219,7 @@ fn write_operator(
     if let Some(secret) = secret {
         folder.write(&format!("operator/{operator}.token"), &format!("{}\n", secret.reveal()))?;
     }
-    folder.write("operator.env", &texts::operator_env(target, operator, endpoints, secret.is_some()))
+    folder.write("operator.env", &templates::operator_env(target, operator, endpoints, secret.is_some()))
 }
 
 fn operator_name(name: &str) -> Result<String, InitError> {
@@ -255,7 +255,7 @@ fn open_clients(from: &Path) -> Result<Authority, InitError> {
 fn check_voter(member: u64, voters: &BTreeMap<u64, String>) -> Result<(), InitError> {
     match voters.is_empty() || voters.contains_key(&member) {
         true => Ok(()),
-        false => Err(InitError::NoVoter { member, voters: texts::listed(voters) }),
+        false => Err(InitError::NoVoter { member, voters: templates::listed(voters) }),
     }
 }
 
