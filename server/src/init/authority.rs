@@ -29,7 +29,7 @@ const BEFORE: Duration = Duration::hours(1);
 pub(super) const JUJU_HOST: &str = "juju-apiserver";
 
 /// A certificate and its key, as PEM.
-pub(crate) struct Issued {
+pub(crate) struct PemPair {
     pub(super) cert: String,
     pub(super) key: String,
 }
@@ -97,8 +97,8 @@ impl Authority {
     }
 
     /// Its own certificate and key.
-    pub(super) fn issued(&self) -> Issued {
-        Issued { cert: self.cert.clone(), key: self.issuer.key().serialize_pem() }
+    pub(super) fn issued(&self) -> PemPair {
+        PemPair { cert: self.cert.clone(), key: self.issuer.key().serialize_pem() }
     }
 
     /// The certificates that members and clients should trust.
@@ -107,7 +107,7 @@ impl Authority {
     }
 
     /// Issues a certificate with a new key.
-    pub(super) fn issue(&self, name: &Name, hosts: &[Host], side: Side) -> Result<Issued, InitError> {
+    pub(super) fn issue(&self, name: &Name, hosts: &[Host], side: Side) -> Result<PemPair, InitError> {
         let mut params = params(name, hosts, ISSUED_DAYS)?;
         if side == Side::Server {
             params.subject_alt_names.push(SanType::DnsName(ia5(JUJU_HOST)?));
@@ -123,12 +123,12 @@ impl Authority {
         };
         let key = KeyPair::generate()?;
         let cert = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(Issued { cert, key: key.serialize_pem() })
+        Ok(PemPair { cert, key: key.serialize_pem() })
     }
 }
 
 /// The Tenure name in a certificate file, if any.
-pub(super) fn whose(path: &Path) -> Option<Name> {
+pub(super) fn owner(path: &Path) -> Option<Name> {
     name_in(&input::file::read(path).ok()?)
 }
 

@@ -53,14 +53,14 @@ pub enum InitError {
         folder: PathBuf,
     },
     /// The requested member id is that of the CA folder's own member.
-    TheirOwn {
+    DuplicateMember {
         /// The CA folder.
         folder: PathBuf,
         /// The member.
         member: u64,
     },
     /// The CA folder belongs to a single-member cluster.
-    Alone {
+    SingleMember {
         /// The CA folder.
         folder: PathBuf,
         /// The requested member.
@@ -90,12 +90,12 @@ pub enum InitError {
         cause: String,
     },
     /// A CA rotation is already in progress.
-    Changing {
+    RotationInProgress {
         /// The CA folder.
         folder: PathBuf,
     },
     /// No CA rotation is in progress.
-    NotChanging {
+    NoRotation {
         /// The CA folder.
         folder: PathBuf,
     },
@@ -123,8 +123,8 @@ impl InitError {
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             InitError::NotEmpty { .. }
-            | InitError::Changing { .. }
-            | InitError::NotChanging { .. }
+            | InitError::RotationInProgress { .. }
+            | InitError::NoRotation { .. }
             | InitError::NotSwitched { .. }
             | InitError::StillOld { .. } => ExitKind::Refused,
             InitError::Io { .. } | InitError::Certificate { .. } => ExitKind::Unavailable,
@@ -177,13 +177,13 @@ impl fmt::Display for InitError {
                  with its original files",
                 folder.display()
             ),
-            InitError::TheirOwn { folder, member } => write!(
+            InitError::DuplicateMember { folder, member } => write!(
                 f,
                 "{} is itself the folder of member {member}, and member ids must be unique: choose \
                  another --node, or add --renew to renew this member's certificates",
                 folder.display()
             ),
-            InitError::Alone { folder, member } => write!(
+            InitError::SingleMember { folder, member } => write!(
                 f,
                 "{} was created for a single-member cluster, which has no member {member}: create the \
                  cluster again with --voters, as in --voters 1=a:7401,2=b:7401,3=c:7401, or add --join \
@@ -208,13 +208,13 @@ impl fmt::Display for InitError {
                  again",
                 path.display()
             ),
-            InitError::Changing { folder } => write!(
+            InitError::RotationInProgress { folder } => write!(
                 f,
                 "a CA rotation is already in progress in {0}; nothing was done: renew every \
                  certificate, then run `tenure ca retire {0}`",
                 folder.display()
             ),
-            InitError::NotChanging { folder } => write!(
+            InitError::NoRotation { folder } => write!(
                 f,
                 "no CA rotation is in progress in {0}; nothing was done: start one with `tenure ca \
                  add {0}`",

@@ -11,48 +11,48 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
 
-use super::{InitError, Issued};
+use super::{InitError, PemPair};
 use crate::files;
 
 /// A folder under construction. It is removed if dropped before it is complete.
-pub(crate) struct Folder {
+pub(crate) struct StagedFolder {
     target: PathBuf,
-    aside: PathBuf,
+    staging: PathBuf,
     /// The staging folder and its subfolders, which are synced before the rename.
     folders: RefCell<BTreeSet<PathBuf>>,
-    is_done: bool,
+    is_committed: bool,
     /// Held during construction. An unlocked staging folder was left by a killed process.
     _lock: Flock<File>,
 }
 
-impl Folder {
+impl StagedFolder {
     /// Creates the staging folder. `target` must be missing or empty.
-    pub(crate) fn begin(target: &Path) -> Result<Folder, InitError> {
+    pub(crate) fn begin(target: &Path) -> Result<StagedFolder, InitError> {
         check_free(target)?;
         let name = target.file_name().ok_or_else(|| InitError::NoFolder { path: target.to_owned() })?;
-        let aside = target.with_file_name(format!(".{}.unfinished", name.to_string_lossy()));
+        let staging = target.with_file_name(format!(".{}.unfinished", name.to_string_lossy()));
         let take = || {
             files::make_above(target)?;
-            if aside.exists() {
-                let _ended = lock(&aside)?;
-                files::remove(&aside)?;
+            if staging.exists() {
+                let _ended = lock(&staging)?;
+                files::remove(&staging)?;
             }
-            files::make_folder(&aside)?;
-            lock(&aside)
+            files::make_folder(&staging)?;
+            lock(&staging)
         };
-        let _lock = take().map_err(|error| io_error(&aside, error))?;
-        let folders = RefCell::new(BTreeSet::from([aside.clone()]));
-        Ok(Folder { target: target.to_owned(), aside, folders, is_done: false, _lock })
+        let _lock = take().map_err(|error| io_error(&staging, error))?;
+        let folders = RefCell::new(BTreeSet::from([staging.clone()]));
+        Ok(StagedFolder { target: target.to_owned(), staging, folders, is_committed: false, _lock })
     }
 
     /// The path of the staging folder.
-    pub(crate) fn aside(&self) -> &Path {
-        &self.aside
+    pub(crate) fn staging(&self) -> &Path {
+        &self.staging
     }
 
     /// Writes a file with mode 0600. `name` may include one subfolder.
     pub(crate) fn write(&self, name: &str, text: &str) -> Result<(), InitError> {
-        let path = self.aside.join(name);
+        let path = self.staging.join(name);
         let put = || {
             let above = files::above(&path);
             if self.folders.borrow_mut().insert(above.to_owned()) {
@@ -64,21 +64,21 @@ impl Folder {
     }
 
     /// Writes a certificate and its key to `NAME.crt` and `NAME.key`.
-    pub(crate) fn write_pair(&self, name: &str, issued: &Issued) -> Result<(), InitError> {
+    pub(crate) fn write_pair(&self, name: &str, issued: &PemPair) -> Result<(), InitError> {
         self.write(&format!("{name}.crt"), &issued.cert)?;
         self.write(&format!("{name}.key"), &issued.key)
     }
 
     /// Renames the staging folder to the target, replacing an empty folder there.
-    pub(crate) fn done(mut self) -> Result<(), InitError> {
+    pub(crate) fn commit(mut self) -> Result<(), InitError> {
         let put = || {
             self.folders.borrow().iter().try_for_each(|folder| files::sync_folder(folder))?;
-            files::rename(&self.aside, &self.target)?;
+            files::rename(&self.staging, &self.target)?;
             files::sync_folder(files::above(&self.target))
         };
         match put() {
             Ok(()) => {
-                self.is_done = true;
+                self.is_committed = true;
                 Ok(())
             }
             // Another process filled the target first.
@@ -90,11 +90,11 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for StagedFolder {
     fn drop(&mut self) {
-        if !self.is_done {
+        if !self.is_committed {
             // The original error is the one to report.
-            let _ = files::remove(&self.aside);
+            let _ = files::remove(&self.staging);
         }
     }
 }

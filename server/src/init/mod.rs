@@ -38,7 +38,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 pub use error::InitError;
-pub(crate) use folder::Folder;
+pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
 pub use renew::Renew;
 pub use rotation::{add_authorities, retire_authorities, switch_authorities};
@@ -48,8 +48,8 @@ use crate::config::{PEER_LISTEN_DEFAULT, parse_voters};
 use crate::data::founder;
 use crate::identity::Secret;
 use crate::tls::{Name, Role, operator};
-use authority::{Authority, Issued, Side};
-use templates::{First, Toml};
+use authority::{Authority, PemPair, Side};
+use templates::{ConfigTemplate, StartMode};
 
 /// The default folder.
 pub const FOLDER_DEFAULT: &str = "tenure";
@@ -105,17 +105,17 @@ impl Init {
         let cluster: u128 = rand::random();
         let (clients, peers) =
             (Authority::new(cluster, Role::ClientCa)?, Authority::new(cluster, Role::PeerCa)?);
-        let folder = Folder::begin(&self.folder)?;
+        let folder = StagedFolder::begin(&self.folder)?;
         for (authority, name) in [(&clients, "ca/client"), (&peers, "ca/peer")] {
             folder.write_pair(name, &authority.issued())?;
         }
         let secret = Secret::draw();
         let first = format!("{}-{}-{operator}", secret.id(), secret.hash_hex());
-        let begins = (First::With(voters), Some(first.as_str()));
+        let begins = (StartMode::With(voters), Some(first.as_str()));
         let made = self.node(&folder, (cluster, 1), (&clients, &peers), begins, "")?;
         let endpoint = shell_quoted(&made.endpoint);
         write_operator(&folder, &self.folder, &clients, (&operator, Some(&secret)), &endpoint)?;
-        folder.done()?;
+        folder.commit()?;
         Ok(made)
     }
 
@@ -129,46 +129,47 @@ impl Init {
         let cluster = peers.cluster();
         let former = former_clusters_in(from);
         let voters = if further == Further::Joins { BTreeMap::new() } else { voters_in(from)? };
-        let theirs = authority::whose(&from.join("node/peer.crt"));
+        let theirs = authority::owner(&from.join("node/peer.crt"));
         if theirs.is_some_and(|name| name.role == Role::Member(member)) {
-            return Err(InitError::TheirOwn { folder: from.to_owned(), member });
+            return Err(InitError::DuplicateMember { folder: from.to_owned(), member });
         }
         if further == Further::New && voters.is_empty() {
-            return Err(InitError::Alone { folder: from.to_owned(), member });
+            return Err(InitError::SingleMember { folder: from.to_owned(), member });
         }
         check_voter(member, &voters)?;
-        let folder = Folder::begin(&self.folder)?;
+        let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
-        let first = if further == Further::Joins { First::Joins } else { First::With(voters) };
+        let first = if further == Further::Joins { StartMode::Joins } else { StartMode::With(voters) };
         let token = if further == Further::New { first_token_in(from)? } else { None };
         let made =
             self.node(&folder, (cluster, member), (&clients, &peers), (first, token.as_deref()), &former)?;
-        folder.done()?;
+        folder.commit()?;
         Ok(made)
     }
 
     /// Writes a member's certificates and configuration.
     fn node(
         &self,
-        folder: &Folder,
+        folder: &StagedFolder,
         (cluster, member): (u128, u64),
         (clients, peers): (&Authority, &Authority),
-        (begins, first_token): (First, Option<&str>),
+        (begins, first_token): (StartMode, Option<&str>),
         former: &str,
     ) -> Result<Made, InitError> {
         let first = self.hosts.first().ok_or(InitError::NoHost)?;
-        let whose = Name { cluster, role: Role::Member(member) };
-        folder.write_pair("node/server", &clients.issue(&whose, &self.hosts, Side::Server)?)?;
-        folder.write_pair("node/peer", &peers.issue(&whose, &[], Side::Both)?)?;
+        let owner = Name { cluster, role: Role::Member(member) };
+        folder.write_pair("node/server", &clients.issue(&owner, &self.hosts, Side::Server)?)?;
+        folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
         let listen = self.listen.unwrap_or_else(|| self.listen_default());
         let peers_at = SocketAddr::new(listen.ip(), PEER_LISTEN_DEFAULT.port());
         folder.write(
             "tenure.toml",
-            &Toml { cluster, member, listen, peers_at, begins: &begins, first_token, former }.text(),
+            &ConfigTemplate { cluster, member, listen, peers_at, begins: &begins, first_token, former }
+                .text(),
         )?;
         let voters = match begins {
-            First::With(voters) => {
+            StartMode::With(voters) => {
                 let text = founder(cluster, member).map_err(|error| InitError::Io {
                     path: self.folder.join(FOUNDER),
                     error: io::Error::other(error),
@@ -176,7 +177,7 @@ impl Init {
                 folder.write(FOUNDER, &text)?;
                 voters
             }
-            First::Joins => BTreeMap::new(),
+            StartMode::Joins => BTreeMap::new(),
         };
         let endpoint = format!("https://{}:{}", first.in_url(), listen.port());
         Ok(Made { folder: self.folder.clone(), cluster, member, endpoint, voters })
@@ -201,21 +202,21 @@ pub fn init_operator(operator: &str, target: &Path, from: &Path) -> Result<(), I
     let clients = open_clients(from)?;
     let env = fs::read_to_string(from.join("operator.env")).unwrap_or_default();
     let endpoints = templates::endpoints_in(&env).unwrap_or("https://localhost:7400");
-    let folder = Folder::begin(target)?;
+    let folder = StagedFolder::begin(target)?;
     folder.write("ca/client.crt", clients.trusted())?;
     write_operator(&folder, target, &clients, (&operator, None), endpoints)?;
-    folder.done()
+    folder.commit()
 }
 
 fn write_operator(
-    folder: &Folder,
+    folder: &StagedFolder,
     target: &Path,
     clients: &Authority,
     (operator, secret): (&str, Option<&Secret>),
     endpoints: &str,
 ) -> Result<(), InitError> {
-    let whose = Name { cluster: clients.cluster(), role: Role::Operator(operator.to_owned()) };
-    folder.write_pair(&format!("operator/{operator}"), &clients.issue(&whose, &[], Side::Client)?)?;
+    let owner = Name { cluster: clients.cluster(), role: Role::Operator(operator.to_owned()) };
+    folder.write_pair(&format!("operator/{operator}"), &clients.issue(&owner, &[], Side::Client)?)?;
     if let Some(secret) = secret {
         folder.write(&format!("operator/{operator}.token"), &format!("{}\n", secret.reveal()))?;
     }
@@ -231,7 +232,7 @@ fn operator_name(name: &str) -> Result<String, InitError> {
 ///
 /// # Errors
 /// [`InitError::Certificate`].
-pub(crate) fn peer_authority(cluster: u128, member: u64) -> Result<(Issued, Issued), InitError> {
+pub(crate) fn peer_authority(cluster: u128, member: u64) -> Result<(PemPair, PemPair), InitError> {
     let authority = Authority::new(cluster, Role::PeerCa)?;
     let own = authority.issue(&Name { cluster, role: Role::Member(member) }, &[], Side::Both)?;
     Ok((authority.issued(), own))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use input::pem;
 
 use super::authority::JUJU_HOST;
-use super::{Folder, Host, InitError, Side, authorities};
+use super::{Host, InitError, Side, StagedFolder, authorities};
 use crate::tls::{Leaf, Name, Role};
 
 /// Options for renewing certificates.
@@ -28,30 +28,30 @@ impl Renew {
     /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn make(&self, from: &Path) -> Result<Vec<Host>, InitError> {
         let (clients, peers) = authorities(from)?;
-        let whose = Name { cluster: peers.cluster(), role: Role::Member(self.member) };
+        let owner = Name { cluster: peers.cluster(), role: Role::Member(self.member) };
         let hosts = match self.hosts.is_empty() {
-            true => self.old_hosts(from, &whose, clients.cluster())?,
+            true => self.old_hosts(from, &owner, clients.cluster())?,
             false => self.hosts.clone(),
         };
-        let folder = Folder::begin(&self.folder)?;
+        let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
-        folder.write_pair("node/server", &clients.issue(&whose, &hosts, Side::Server)?)?;
-        folder.write_pair("node/peer", &peers.issue(&whose, &[], Side::Both)?)?;
-        folder.done()?;
+        folder.write_pair("node/server", &clients.issue(&owner, &hosts, Side::Server)?)?;
+        folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
+        folder.commit()?;
         Ok(hosts)
     }
 
     /// The hosts of the old certificate. After a recovery, it may still name the former cluster, as
     /// the client CA does.
-    fn old_hosts(&self, from: &Path, whose: &Name, before: u128) -> Result<Vec<Host>, InitError> {
+    fn old_hosts(&self, from: &Path, owner: &Name, before: u128) -> Result<Vec<Host>, InitError> {
         let path = self.old.clone().unwrap_or_else(|| from.join("node/server.crt"));
         let unknown = |cause: String| InitError::OldHosts { member: self.member, path: path.clone(), cause };
         let text = input::file::read(&path).map_err(|error| unknown(error.to_string()))?;
         let chain = pem::certificates(&text).map_err(|fault| unknown(fault.to_string()))?;
         let leaf = Leaf::read(&chain[0]).map_err(unknown)?;
         let is_theirs =
-            |name: Name| name.role == whose.role && [whose.cluster, before].contains(&name.cluster);
+            |name: Name| name.role == owner.role && [owner.cluster, before].contains(&name.cluster);
         if !leaf.name().is_some_and(is_theirs) {
             return Err(unknown(format!("it is {leaf}")));
         }

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use input::pem;
 
 use super::authority::{Authority, is_issued_by, name_in};
-use super::{Folder, InitError};
+use super::{InitError, StagedFolder};
 use crate::tls::Role;
 
 /// The file stem and role of each CA.
@@ -45,16 +45,16 @@ pub fn add_authorities(folder: &Path) -> Result<(), InitError> {
         // keep the former cluster's CA after a recovery.
         let known = known.ok_or_else(|| wrong(&path, "it is not the certificate of the expected CA"))?;
         if trusted.len() > 1 && !next.exists() {
-            return Err(InitError::Changing { folder: folder.to_owned() });
+            return Err(InitError::RotationInProgress { folder: folder.to_owned() });
         }
         new.push((*name, known));
     }
     if !next.exists() {
-        let made = Folder::begin(&next)?;
+        let made = StagedFolder::begin(&next)?;
         for (name, known) in new {
             made.write_pair(name, &Authority::new(known.cluster, known.role)?.issued())?;
         }
-        made.done()?;
+        made.commit()?;
     }
     AUTHORITIES.iter().try_for_each(|(name, _)| trust_next(folder, name))
 }
@@ -67,9 +67,9 @@ pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
     let next = folder.join(NEXT);
     if !next.exists() {
         // An earlier run may have completed the switch.
-        return match is_changing(folder)? {
+        return match is_rotating(folder)? {
             true => Ok(()),
-            false => Err(InitError::NotChanging { folder: folder.to_owned() }),
+            false => Err(InitError::NoRotation { folder: folder.to_owned() }),
         };
     }
     for (name, _) in &AUTHORITIES {
@@ -89,8 +89,8 @@ pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
     if folder.join(NEXT).exists() {
         return Err(InitError::NotSwitched { folder: folder.to_owned() });
     }
-    if !is_changing(folder)? {
-        return Err(InitError::NotChanging { folder: folder.to_owned() });
+    if !is_rotating(folder)? {
+        return Err(InitError::NoRotation { folder: folder.to_owned() });
     }
     let open = |(name, role): &(&str, Role)| Authority::open(folder, &format!("ca/{name}"), role);
     let authorities = AUTHORITIES.iter().map(open).collect::<Result<Vec<_>, _>>()?;
@@ -105,7 +105,7 @@ pub fn retire_authorities(folder: &Path) -> Result<(), InitError> {
 }
 
 /// Whether a rotation is in progress: a CA file has more than one certificate.
-fn is_changing(folder: &Path) -> Result<bool, InitError> {
+fn is_rotating(folder: &Path) -> Result<bool, InitError> {
     for (name, _) in &AUTHORITIES {
         if trusted(&folder.join(format!("ca/{name}.crt")))?.len() > 1 {
             return Ok(true);
@@ -145,12 +145,13 @@ fn wrong(path: &Path, cause: impl ToString) -> InitError {
 
 /// Replaces a file atomically, with mode 0600.
 fn replace(path: &Path, text: &str) -> Result<(), InitError> {
-    let aside = path.with_extension("tmp");
+    let staging = path.with_extension("tmp");
     let put = || -> io::Result<()> {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&aside)?;
+        let mut file =
+            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&staging)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        fs::rename(&aside, path)?;
+        fs::rename(&staging, path)?;
         path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
     };
     put().map_err(|error| InitError::Io { path: path.to_owned(), error })

@@ -8,13 +8,13 @@ use std::path::Path;
 const ENDPOINTS: &str = "export TENURE_ENDPOINTS=";
 
 /// A member's configuration.
-pub(super) struct Toml<'a> {
+pub(super) struct ConfigTemplate<'a> {
     pub(super) cluster: u128,
     pub(super) member: u64,
     pub(super) listen: SocketAddr,
     /// The peer listener's address for a joining member.
     pub(super) peers_at: SocketAddr,
-    pub(super) begins: &'a First,
+    pub(super) begins: &'a StartMode,
     /// The hashed token of the first operator.
     pub(super) first_token: Option<&'a str>,
     /// The value of `tls.former_clusters`, or empty.
@@ -22,16 +22,16 @@ pub(super) struct Toml<'a> {
 }
 
 /// How a member enters its cluster.
-pub(super) enum First {
+pub(super) enum StartMode {
     /// By bootstrapping it with these voters, or alone if there are none.
     With(BTreeMap<u64, String>),
     /// By joining a cluster.
     Joins,
 }
 
-impl Toml<'_> {
+impl ConfigTemplate<'_> {
     pub(super) fn text(&self) -> String {
-        let Toml { cluster, member, listen, peers_at, begins, first_token, former } = self;
+        let ConfigTemplate { cluster, member, listen, peers_at, begins, first_token, former } = self;
         let auth =
             first_token.map_or(String::new(), |token| format!("\n[auth]\nfirst_token = \"{token}\"\n"));
         let former = match former.is_empty() {
@@ -39,8 +39,8 @@ impl Toml<'_> {
             false => format!("former_clusters = \"{former}\"\n"),
         };
         let peer = match begins {
-            First::Joins => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
-            First::With(voters) => match voters.get(member) {
+            StartMode::Joins => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
+            StartMode::With(voters) => match voters.get(member) {
                 Some(own) => {
                     format!("\n[peer]\nlisten = \"{}\"\nvoters = \"{}\"\n", peer_listen(own), listed(voters))
                 }

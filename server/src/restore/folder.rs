@@ -21,7 +21,7 @@ use toml::{Table, Value};
 
 use super::RestoreError;
 use crate::config::{Config, Flags, PEER_LISTEN_DEFAULT};
-use crate::init::{Folder, peer_authority};
+use crate::init::{StagedFolder, peer_authority};
 
 /// The member to replace, and the folder of its replacement.
 #[derive(Clone, Debug)]
@@ -34,7 +34,7 @@ pub struct Replacement {
 
 /// The replacement's folder, under construction.
 pub(super) struct NewFolder {
-    folder: Folder,
+    folder: StagedFolder,
     target: PathBuf,
     /// The old configuration's folder, the base of its relative paths.
     old: PathBuf,
@@ -51,7 +51,7 @@ impl Replacement {
         let text = fs::read_to_string(&self.old).map_err(|error| unreadable(error.to_string()))?;
         let settings = toml::from_str(&text).map_err(|error| unreadable(error.message().to_owned()))?;
         Ok(NewFolder {
-            folder: Folder::begin(&self.folder)?,
+            folder: StagedFolder::begin(&self.folder)?,
             target: self.folder.clone(),
             old: crate::files::above(&self.old).to_owned(),
             settings,
@@ -63,7 +63,7 @@ impl Replacement {
 impl NewFolder {
     /// The data folder inside the staging folder.
     pub(super) fn data(&self) -> PathBuf {
-        self.folder.aside().join("data")
+        self.folder.staging().join("data")
     }
 
     /// Removes `auth.first_token` if that token was revoked. A cluster without tokens would
@@ -108,7 +108,7 @@ impl NewFolder {
         let head = "# Created by `tenure recover` or `tenure restore` from the old member's settings. Paths are \
              relative to this file's folder.\n\n";
         self.folder.write("tenure.toml", &format!("{head}{text}"))?;
-        self.folder.done()?;
+        self.folder.commit()?;
         Ok(has_ca)
     }
 

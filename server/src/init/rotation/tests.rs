@@ -70,13 +70,13 @@ fn out_of_order_step_changes_nothing() {
     let folder = made(parent.path());
     let before = cas(&folder, "client");
     for step in [switch_authorities, retire_authorities] {
-        assert!(matches!(step(&folder), Err(InitError::NotChanging { .. })));
+        assert!(matches!(step(&folder), Err(InitError::NoRotation { .. })));
     }
     assert_eq!(cas(&folder, "client"), before);
     add_authorities(&folder).unwrap();
     assert!(matches!(retire_authorities(&folder), Err(InitError::NotSwitched { .. })));
     switch_authorities(&folder).unwrap();
-    assert!(matches!(add_authorities(&folder), Err(InitError::Changing { .. })));
+    assert!(matches!(add_authorities(&folder), Err(InitError::RotationInProgress { .. })));
 }
 
 #[test]
