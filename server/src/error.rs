@@ -73,14 +73,14 @@ impl DataError {
     pub(crate) fn exit_kind(&self) -> ExitKind {
         match self {
             DataError::NoFolder { .. }
-            | DataError::Strange { .. }
+            | DataError::UnrelatedFiles { .. }
             | DataError::NotEmpty { .. }
-            | DataError::Loose { .. }
+            | DataError::InsecureMode { .. }
             | DataError::Volatile { .. } => ExitKind::Usage,
             DataError::Io { error, .. } if error.kind() == io::ErrorKind::PermissionDenied => ExitKind::Usage,
             DataError::Io { .. } | DataError::Locked { .. } => ExitKind::Unavailable,
             // The same code as when a member learns from the others that it has lost its folder.
-            DataError::Begins { is_alone: false, .. } => ExitKind::Unavailable,
+            DataError::NeedsFirstStart { is_alone: false, .. } => ExitKind::Unavailable,
             _ => ExitKind::Refused,
         }
     }
@@ -127,8 +127,8 @@ impl fmt::Display for ServeError {
                     }
                     _ => "choose another address",
                 };
-                let whose = if *listener == "listen" { "client" } else { "peer" };
-                write!(f, "the {whose} listener ({listener}) cannot bind {address}: {error}; {remedy}")
+                let kind = if *listener == "listen" { "client" } else { "peer" };
+                write!(f, "the {kind} listener ({listener}) cannot bind {address}: {error}; {remedy}")
             }
             ServeError::Audit { key, path, error } => write!(
                 f,

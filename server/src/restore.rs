@@ -35,7 +35,7 @@ use folder::NewFolder;
 pub use folder::{HasCa, Replacement};
 
 use crate::config::Config;
-use crate::data::{Command, Data, Identity, NewData, peer_listen_of};
+use crate::data::{Command, Data, Identity, NewDataFolder, peer_listen_of};
 use crate::files;
 
 /// The start of 2020, in Unix seconds.
@@ -217,7 +217,7 @@ impl Beginning {
         let configured = folder.as_ref().map(|folder| &folder.config);
         let allow_volatile = self.allow_volatile_data || configured.is_some_and(|it| it.allow_volatile_data);
         let voted_at = configured.and_then(|it| it.peer_voters.get(&ids.1).cloned());
-        let data = NewData::begin(&root, command, Some(ids), allow_volatile)?;
+        let data = NewDataFolder::begin(&root, command, Some(ids), allow_volatile)?;
         let shown = self.whole.as_ref().map_or_else(|| self.data.clone(), |whole| whole.folder.join("data"));
         Ok(Place { data, folder, ids, address: self.address.clone(), voted_at, listen: None, shown })
     }
@@ -225,7 +225,7 @@ impl Beginning {
 
 /// The new member's folders, locked and still empty.
 struct Place {
-    data: NewData,
+    data: NewDataFolder,
     /// The complete member folder, if requested.
     folder: Option<NewFolder>,
     /// The cluster's id, and the member's.

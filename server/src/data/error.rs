@@ -24,7 +24,7 @@ pub enum DataError {
         path: PathBuf,
     },
     /// The folder has no identity, and contains unrelated files.
-    Strange {
+    UnrelatedFiles {
         /// The folder.
         path: PathBuf,
         /// Those files.
@@ -38,7 +38,7 @@ pub enum DataError {
         names: Vec<String>,
     },
     /// Other users have access to the folder.
-    Loose {
+    InsecureMode {
         /// The folder.
         path: PathBuf,
         /// Its mode.
@@ -59,7 +59,7 @@ pub enum DataError {
         command: String,
     },
     /// The folder has no identity, so the member would bootstrap a cluster that may already exist.
-    Begins {
+    NeedsFirstStart {
         /// The folder.
         path: PathBuf,
         /// The configured cluster.
@@ -93,7 +93,7 @@ pub enum DataError {
         cause: String,
     },
     /// The folder has a log, but no identity.
-    Nameless {
+    MissingIdentity {
         /// The file that is missing.
         path: PathBuf,
     },
@@ -124,7 +124,7 @@ impl fmt::Display for DataError {
             DataError::NoFolder { path } => {
                 write!(f, "{} is not a folder: use another path, or move the file away", path.display())
             }
-            DataError::Strange { path, names } => {
+            DataError::UnrelatedFiles { path, names } => {
                 let names = some_of(names);
                 write!(
                     f,
@@ -139,7 +139,7 @@ impl fmt::Display for DataError {
                 path.display(),
                 some_of(names)
             ),
-            DataError::Loose { path, mode } => write!(
+            DataError::InsecureMode { path, mode } => write!(
                 f,
                 "{} has mode {mode:04o}, which gives other users access; it must have mode 0700: \
                  chmod 700 {}",
@@ -166,7 +166,7 @@ impl fmt::Display for DataError {
                     path.display()
                 )
             }
-            DataError::Begins { path, cluster, .. } => write!(
+            DataError::NeedsFirstStart { path, cluster, .. } => write!(
                 f,
                 "{} has no data, but the configuration names cluster {cluster:032x}; nothing was \
                  changed. If this member has run before, its disk is missing: mount it, or put the \
@@ -196,7 +196,7 @@ impl fmt::Display for DataError {
                 "{} cannot be read: {cause}; nothing was changed: restore it from a copy",
                 path.display()
             ),
-            DataError::Nameless { path } => write!(
+            DataError::MissingIdentity { path } => write!(
                 f,
                 "{} is missing, so the log in this folder has no known owner: restore the file from a \
                  copy, or use an empty folder",

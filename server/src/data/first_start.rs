@@ -24,11 +24,11 @@ use crate::config::Config;
 
 /// Refuses to bootstrap the configured cluster unless the operator has declared it new.
 pub(super) fn check(root: &Path, config: &Config) -> Result<(), DataError> {
-    let is_told = config.first_start || config.dev || config.peer_join;
-    match config.cluster.filter(|_| !is_told) {
+    let is_allowed = config.first_start || config.dev || config.peer_join;
+    match config.cluster.filter(|_| !is_allowed) {
         Some(cluster) => {
             let is_alone = config.peer_voters.len() <= 1;
-            Err(DataError::Begins { path: root.to_owned(), cluster, is_alone })
+            Err(DataError::NeedsFirstStart { path: root.to_owned(), cluster, is_alone })
         }
         None => Ok(()),
     }

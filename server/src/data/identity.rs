@@ -14,13 +14,13 @@ use crate::files;
 /// The file's name.
 pub(super) const FILE: &str = "identity.toml";
 /// Its temporary name while it is written.
-pub(super) const ASIDE: &str = "identity.toml.tmp";
+pub(super) const TEMP_FILE: &str = "identity.toml.tmp";
 /// The newest supported format. It adds the field `joined`.
 const FORMAT: i64 = 2;
 /// The format for members that did not join, which older programs can read too.
 const FORMAT_NOT_JOINED: i64 = 1;
 /// The comment at the top of the file. It is part of the stored format.
-const STORY: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
+const HEADER: &str = "# Who this member is: made by tenure. Do not edit it, copy it to another member, or put an older one back.\n";
 
 /// A member's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub(crate) struct Identity {
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Text {
+struct IdentityFile {
     format: i64,
     cluster: String,
     member: u64,
@@ -61,7 +61,7 @@ pub(super) fn open(root: &Path, config: &Config) -> Result<Identity, DataError> 
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if has_log(root)? {
-                return Err(DataError::Nameless { path });
+                return Err(DataError::MissingIdentity { path });
             }
             first_start::check(root, config)?;
             let cluster = config.cluster.unwrap_or_else(rand::random);
@@ -96,10 +96,10 @@ pub(crate) fn has_joined(root: &Path) -> bool {
 
 /// The entries allowed in a folder without an identity: leftovers of an interrupted start or
 /// command, and the `lost+found` of a new disk.
-const OURS: [&str; 7] = ["lock", "log", "snapshots", ASIDE, mark::FILE, mark::ASIDE, "lost+found"];
+const ALLOWED: [&str; 7] = ["lock", "log", "snapshots", TEMP_FILE, mark::FILE, mark::TEMP_FILE, "lost+found"];
 
 /// Rejects a folder that has unrelated files and no identity. Its path is probably a mistake.
-pub(super) fn check_nobody_elses(root: &Path) -> Result<(), DataError> {
+pub(super) fn check_no_unrelated_files(root: &Path) -> Result<(), DataError> {
     let unreadable = |error| DataError::io("reading", root, error);
     if root.join(FILE).exists() {
         return Ok(());
@@ -107,14 +107,14 @@ pub(super) fn check_nobody_elses(root: &Path) -> Result<(), DataError> {
     let mut names = Vec::new();
     for entry in fs::read_dir(root).map_err(unreadable)? {
         let name = entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned();
-        if !OURS.contains(&name.as_str()) {
+        if !ALLOWED.contains(&name.as_str()) {
             names.push(name);
         }
     }
     names.sort();
     match names.is_empty() {
         true => Ok(()),
-        false => Err(DataError::Strange { path: root.to_owned(), names }),
+        false => Err(DataError::UnrelatedFiles { path: root.to_owned(), names }),
     }
 }
 
@@ -123,16 +123,16 @@ pub(super) fn write(root: &Path, identity: &Identity) -> Result<(), DataError> {
     let path = root.join(FILE);
     let text = text_of(identity)
         .map_err(|error| DataError::Unreadable { path: path.clone(), cause: error.to_string() })?;
-    files::replace(&path, &format!("{STORY}{text}")).map_err(|error| DataError::io("writing", &path, error))
+    files::replace(&path, &format!("{HEADER}{text}")).map_err(|error| DataError::io("writing", &path, error))
 }
 
 /// The identity file that `tenure init` writes for an initial voter. It permits the first start.
 pub(crate) fn founder(cluster: u128, member: u64) -> Result<String, toml::ser::Error> {
-    Ok(format!("{STORY}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
+    Ok(format!("{HEADER}{}", text_of(&Identity { cluster, member, begun: false, joined: false })?))
 }
 
 pub(crate) fn text_of(identity: &Identity) -> Result<String, toml::ser::Error> {
-    toml::to_string(&Text {
+    toml::to_string(&IdentityFile {
         format: if identity.joined { FORMAT } else { FORMAT_NOT_JOINED },
         cluster: format!("{:032x}", identity.cluster),
         member: identity.member,
@@ -149,7 +149,7 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
     if format > FORMAT {
         return Err(DataError::NewerFormat { path: path.to_owned(), found: format, supported: FORMAT });
     }
-    let text: Text = toml::from_str(text).map_err(|error| unreadable(error.message()))?;
+    let text: IdentityFile = toml::from_str(text).map_err(|error| unreadable(error.message()))?;
     // `from_str_radix` alone would accept a sign.
     let digits = text.cluster.bytes().filter(u8::is_ascii_hexdigit).count();
     let cluster =

@@ -14,7 +14,7 @@ use crate::files;
 /// The file's name.
 pub(super) const FILE: &str = "unfinished";
 /// Its temporary name while it is written. This file also counts as a mark.
-pub(super) const ASIDE: &str = "unfinished.tmp";
+pub(super) const TEMP_FILE: &str = "unfinished.tmp";
 /// Follows the command's name if the folder already had an unused identity from `tenure init`.
 const FOUNDER: &str = "founder";
 
@@ -50,7 +50,7 @@ impl fmt::Display for Command {
 
 /// Reads the folder's mark, if it has one.
 pub(super) fn read(root: &Path) -> Option<Mark> {
-    [FILE, ASIDE].iter().find(|name| root.join(name).exists())?;
+    [FILE, TEMP_FILE].iter().find(|name| root.join(name).exists())?;
     let text = fs::read_to_string(root.join(FILE)).unwrap_or_default();
     let mut words = text.split_whitespace();
     let command = words.next().unwrap_or_default().to_owned();
@@ -88,7 +88,7 @@ pub(super) fn make_folder(root: &Path, command: Command) -> Result<(), DataError
 /// Removes the mark. A member can now start from the folder.
 pub(super) fn remove(root: &Path) -> Result<(), DataError> {
     let path = root.join(FILE);
-    files::remove(&root.join(ASIDE))
+    files::remove(&root.join(TEMP_FILE))
         .and_then(|()| files::remove(&path))
         .and_then(|()| files::sync_folder(root))
         .map_err(|error| DataError::io("removing", &path, error))

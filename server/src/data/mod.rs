@@ -40,7 +40,7 @@ pub(crate) use identity::{Identity, founder, has_joined, identity_of};
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) use identity::{parse as parse_identity, text_of as text_of_identity};
 pub(crate) use mark::Command;
-pub(crate) use new::{JoiningAgain, NewData};
+pub(crate) use new::{NewDataFolder, ResumedJoin};
 pub(crate) use peer_listen::{peer_listen_of, remembered as remembered_peer_listen};
 
 use crate::config::Config;
@@ -69,7 +69,7 @@ impl Data {
             first_start::check(&root, config)?;
         }
         make_private(&root)?;
-        identity::check_nobody_elses(&root)?;
+        identity::check_no_unrelated_files(&root)?;
         let lock = Lock::take(&root)?;
         mark::check_none(&root)?;
         let identity = identity::open(&root, config)?;
@@ -146,7 +146,7 @@ fn make_private(folder: &Path) -> Result<(), DataError> {
         Err(error) => Err(failed("reading its metadata", error)),
         Ok(found) if !found.is_dir() => Err(DataError::NoFolder { path: folder.to_owned() }),
         Ok(found) => match found.permissions().mode() & 0o777 {
-            mode if mode & 0o077 != 0 => Err(DataError::Loose { path: folder.to_owned(), mode }),
+            mode if mode & 0o077 != 0 => Err(DataError::InsecureMode { path: folder.to_owned(), mode }),
             _ => Ok(()),
         },
     }

@@ -10,7 +10,7 @@ use super::DataError;
 pub(super) fn check(folder: &Path, allowed: bool) -> Result<(), DataError> {
     let found = statfs(nearest(folder))
         .map_err(|errno| DataError::io("determining its file system", folder, errno.into()))?;
-    let Some((kind, why)) = doubt(found.filesystem_type()) else { return Ok(()) };
+    let Some((kind, why)) = weakness(found.filesystem_type()) else { return Ok(()) };
     if !allowed {
         return Err(DataError::Volatile { path: folder.to_owned(), kind, why });
     }
@@ -24,7 +24,7 @@ fn nearest(path: &Path) -> &Path {
     there.filter(|above| !above.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn doubt(kind: FsType) -> Option<(&'static str, &'static str)> {
+fn weakness(kind: FsType) -> Option<(&'static str, &'static str)> {
     match kind {
         TMPFS_MAGIC => Some(("tmpfs", "which loses all grants on a reboot")),
         NFS_SUPER_MAGIC => Some(("NFS", "which has weaker sync and lock guarantees than a local disk")),
@@ -47,9 +47,9 @@ mod tests {
 
     #[test]
     fn volatile_file_systems_are_detected() {
-        assert_eq!(doubt(TMPFS_MAGIC).map(|(kind, _)| kind), Some("tmpfs"));
-        assert_eq!(doubt(NFS_SUPER_MAGIC).map(|(kind, _)| kind), Some("NFS"));
-        assert_eq!(doubt(nix::sys::statfs::EXT4_SUPER_MAGIC), None);
+        assert_eq!(weakness(TMPFS_MAGIC).map(|(kind, _)| kind), Some("tmpfs"));
+        assert_eq!(weakness(NFS_SUPER_MAGIC).map(|(kind, _)| kind), Some("NFS"));
+        assert_eq!(weakness(nix::sys::statfs::EXT4_SUPER_MAGIC), None);
         // `/dev/shm` is usually tmpfs. Skip the rest if it is not.
         let shm = Path::new("/dev/shm");
         if statfs(shm).is_ok_and(|found| found.filesystem_type() == TMPFS_MAGIC) {

@@ -23,7 +23,7 @@ use super::{DataError, make_private, mount, peer_listen};
 use crate::files;
 
 /// A folder that is being filled. Dropping it unfinished removes everything created in it.
-pub(crate) struct NewData {
+pub(crate) struct NewDataFolder {
     root: PathBuf,
     /// Whether the folder existed before.
     was_there: bool,
@@ -35,46 +35,46 @@ pub(crate) struct NewData {
 
 const INNER: [&str; 2] = ["log", "snapshots"];
 /// The entries that an interrupted command may leave.
-const MADE: [&str; 8] = [
+const LEFTOVERS: [&str; 8] = [
     "log",
     "snapshots",
     identity::FILE,
-    identity::ASIDE,
+    identity::TEMP_FILE,
     peer_listen::FILE,
     lock::FILE,
     mark::FILE,
-    mark::ASIDE,
+    mark::TEMP_FILE,
 ];
 
-impl NewData {
+impl NewDataFolder {
     /// Prepares a folder that is missing, empty, or left by an interrupted command. The folder may
-    /// also contain an unused identity from `tenure init`, if its cluster and member match `whose`.
+    /// also contain an unused identity from `tenure init`, if its cluster and member match `owner`.
     ///
     /// # Errors
     /// [`DataError`]. The folder is unchanged.
     pub(crate) fn begin(
         root: &Path,
         command: Command,
-        whose: Option<(u128, u64)>,
+        owner: Option<(u128, u64)>,
         allow_volatile: bool,
-    ) -> Result<NewData, DataError> {
+    ) -> Result<NewDataFolder, DataError> {
         mount::check(root, allow_volatile)?;
-        let whose = whose.map(|(cluster, member)| Identity { cluster, member, begun: false, joined: false });
+        let owner = owner.map(|(cluster, member)| Identity { cluster, member, begun: false, joined: false });
         let was_there = root.exists();
         if was_there {
-            check_free(root, whose)?;
+            check_free(root, owner)?;
             make_private(root)?;
         } else {
             mark::make_folder(root, command)?;
         }
         let mut lock = Lock::take_folder(root)?;
         // Check again under the lock: its previous holder may have used the folder.
-        let founder = check_free(root, whose)?;
+        let founder = check_free(root, owner)?;
         if mark::read(root).is_none_or(|mark| mark.command.is_empty()) {
             mark::put(root, command, founder.is_some())?;
         }
         lock.write_pid(root)?;
-        let new = NewData { root: root.to_owned(), was_there, founder, lock: Some(lock) };
+        let new = NewDataFolder { root: root.to_owned(), was_there, founder, lock: Some(lock) };
         new.clear().map_err(|error| DataError::io("clearing", root, error))?;
         for inner in INNER {
             make_private(&root.join(inner))?;
@@ -88,7 +88,7 @@ impl NewData {
     ///
     /// # Errors
     /// [`DataError`] if the folder belongs to another member or is in use.
-    pub(crate) fn join_again(root: &Path, whose: (u128, u64)) -> Result<Option<JoiningAgain>, DataError> {
+    pub(crate) fn resume_join(root: &Path, owner: (u128, u64)) -> Result<Option<ResumedJoin>, DataError> {
         if mark::read(root).is_none() {
             return Ok(None);
         }
@@ -98,8 +98,8 @@ impl NewData {
         }
         let path = root.join(identity::FILE);
         match (found.cluster, found.member) {
-            ids if ids == whose => Ok(Some(JoiningAgain { root: root.to_owned(), _lock: Lock::take(root)? })),
-            found => Err(DataError::Foreign { path, found, wanted: whose }),
+            ids if ids == owner => Ok(Some(ResumedJoin { root: root.to_owned(), _lock: Lock::take(root)? })),
+            found => Err(DataError::Foreign { path, found, wanted: owner }),
         }
     }
 
@@ -122,7 +122,7 @@ impl NewData {
     }
 
     /// Writes the identity of a joining member. Dropping `self` still removes it: call
-    /// [`NewData::settle`] or [`NewData::leave`] to keep it.
+    /// [`NewDataFolder::settle`] or [`NewDataFolder::leave`] to keep it.
     ///
     /// # Errors
     /// [`DataError::Io`].
@@ -159,7 +159,7 @@ impl NewData {
 
     /// Removes the created files and restores the original identity.
     fn clear(&self) -> std::io::Result<()> {
-        for name in INNER.into_iter().chain([identity::ASIDE, peer_listen::FILE]) {
+        for name in INNER.into_iter().chain([identity::TEMP_FILE, peer_listen::FILE]) {
             files::remove(&self.root.join(name))?;
         }
         match &self.founder {
@@ -170,7 +170,7 @@ impl NewData {
     }
 }
 
-impl Drop for NewData {
+impl Drop for NewDataFolder {
     fn drop(&mut self) {
         // Hold the lock until the cleanup is complete.
         let Some(_lock) = self.lock.take() else { return };
@@ -186,12 +186,12 @@ impl Drop for NewData {
 }
 
 /// The folder of a member that is retrying its join.
-pub(crate) struct JoiningAgain {
+pub(crate) struct ResumedJoin {
     root: PathBuf,
     _lock: Lock,
 }
 
-impl JoiningAgain {
+impl ResumedJoin {
     /// Completes the folder after the cluster has added the member.
     ///
     /// # Errors
@@ -202,14 +202,14 @@ impl JoiningAgain {
 }
 
 /// Rejects a folder with anything that must not be overwritten. Returns the identity that
-/// `tenure init` wrote for `whose`, if the folder has one.
-fn check_free(root: &Path, whose: Option<Identity>) -> Result<Option<Identity>, DataError> {
+/// `tenure init` wrote for `owner`, if the folder has one.
+fn check_free(root: &Path, owner: Option<Identity>) -> Result<Option<Identity>, DataError> {
     let mut names = names_in(root)?;
     let mark = mark::read(root);
     let found = identity::read(root).ok();
     let had_founder = mark.as_ref().is_some_and(|mark| mark.had_founder);
-    let founder = whose.filter(|whose| {
-        let is_theirs = |it: Identity| (it.cluster, it.member) == (whose.cluster, whose.member);
+    let founder = owner.filter(|owner| {
+        let is_theirs = |it: Identity| (it.cluster, it.member) == (owner.cluster, owner.member);
         found.is_some_and(|it| is_theirs(it) && !it.joined && (!it.begun || had_founder))
     });
     match (&mark, found) {
@@ -220,7 +220,9 @@ fn check_free(root: &Path, whose: Option<Identity>) -> Result<Option<Identity>, 
         // The interrupted command created everything, except an identity that was there before.
         (Some(_), found) => {
             let is_anothers = founder.is_none() && found.is_some_and(|it| !it.begun || had_founder);
-            names.retain(|name| !MADE.contains(&name.as_str()) || (is_anothers && name == identity::FILE));
+            names.retain(|name| {
+                !LEFTOVERS.contains(&name.as_str()) || (is_anothers && name == identity::FILE)
+            });
         }
         (None, _) => {
             names.retain(|name| name != lock::FILE && (founder.is_none() || name != identity::FILE));

@@ -137,12 +137,12 @@ fn configured_cluster_bootstraps_only_with_first_start() {
         let root = parent.path().join(others.to_string());
         let plain = named(&root, others);
         let refused = Data::open(&plain).unwrap_err();
-        assert!(matches!(refused, DataError::Begins { cluster: 7, .. }), "{refused}");
+        assert!(matches!(refused, DataError::NeedsFirstStart { cluster: 7, .. }), "{refused}");
         assert!(refused.to_string().contains("--first-start"), "{refused}");
         assert!(!root.exists(), "nothing may be created under an unmounted mount point");
         // An empty mount point.
         files::make_folder(&root).unwrap();
-        assert!(matches!(Data::open(&plain).unwrap_err(), DataError::Begins { .. }));
+        assert!(matches!(Data::open(&plain).unwrap_err(), DataError::NeedsFirstStart { .. }));
         drop(Data::open(&Config { first_start: true, ..plain.clone() }).unwrap());
         let again = Data::open(&plain).unwrap().identity();
         assert_eq!((again.cluster, again.begun), (7, false), "an interrupted first start resumes");
@@ -236,8 +236,8 @@ fn names(root: &Path) -> Vec<String> {
 }
 
 /// Creates the folder that an interrupted `restore` leaves.
-fn half_made(root: &Path, whose: (u128, u64)) {
-    let new = NewData::begin(root, Command::Restore, Some(whose), true).unwrap();
+fn half_made(root: &Path, owner: (u128, u64)) {
+    let new = NewDataFolder::begin(root, Command::Restore, Some(owner), true).unwrap();
     fs::write(new.log().join("segment"), "x").unwrap();
     new.leave();
 }
@@ -250,15 +250,15 @@ fn incomplete_folder_blocks_a_start_but_not_a_retry() {
     let refused = Data::open(&config(&root)).unwrap_err();
     assert!(matches!(&refused, DataError::Unfinished { command, .. } if command == "restore"), "{refused}");
     // Interrupted again, after it wrote the identity.
-    let new = NewData::begin(&root, Command::Restore, Some((8, 1)), true).unwrap();
+    let new = NewDataFolder::begin(&root, Command::Restore, Some((8, 1)), true).unwrap();
     assert_eq!(fs::read_dir(new.log()).unwrap().count(), 0, "it starts over");
     identity::write(&root, &Identity { cluster: 8, member: 1, begun: true, joined: false }).unwrap();
     new.leave();
     assert!(matches!(Data::open(&config(&root)).unwrap_err(), DataError::Unfinished { .. }));
-    NewData::begin(&root, Command::Restore, Some((9, 1)), true).unwrap().finish(9, 1).unwrap();
+    NewDataFolder::begin(&root, Command::Restore, Some((9, 1)), true).unwrap().finish(9, 1).unwrap();
     assert_eq!(Data::open(&config(&root)).unwrap().identity().cluster, 9);
     assert!(matches!(
-        NewData::begin(&root, Command::Restore, Some((9, 1)), true).err(),
+        NewDataFolder::begin(&root, Command::Restore, Some((9, 1)), true).err(),
         Some(DataError::NotEmpty { .. })
     ));
 }
@@ -272,11 +272,11 @@ fn failed_restore_keeps_the_identity_from_init() {
     fs::write(&identity, founder(7, 1).unwrap()).unwrap();
     let left = fs::read_to_string(&identity).unwrap();
 
-    let refused = NewData::begin(&root, Command::Restore, Some((7, 2)), true).map(drop).unwrap_err();
+    let refused = NewDataFolder::begin(&root, Command::Restore, Some((7, 2)), true).map(drop).unwrap_err();
     assert!(matches!(refused, DataError::NotEmpty { .. }), "it belongs to another member: {refused}");
     assert_eq!(names(&root), ["identity.toml"]);
 
-    drop(NewData::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
+    drop(NewDataFolder::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
     assert_eq!(
         (names(&root), fs::read_to_string(&identity).unwrap()),
         (vec!["identity.toml".into()], left.clone())
@@ -285,9 +285,9 @@ fn failed_restore_keeps_the_identity_from_init() {
     // The same holds after an attempt that was interrupted once it had written its own identity.
     half_made(&root, (7, 1));
     identity::write(&root, &Identity { cluster: 7, member: 1, begun: true, joined: false }).unwrap();
-    drop(NewData::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
+    drop(NewDataFolder::begin(&root, Command::Restore, Some((7, 1)), true).unwrap());
     assert_eq!((names(&root), fs::read_to_string(&identity).unwrap()), (vec!["identity.toml".into()], left));
 
-    NewData::begin(&root, Command::Restore, Some((7, 1)), true).unwrap().finish(7, 1).unwrap();
+    NewDataFolder::begin(&root, Command::Restore, Some((7, 1)), true).unwrap().finish(7, 1).unwrap();
     assert!(fs::read_to_string(&identity).unwrap().contains("begun = true"));
 }

@@ -12,15 +12,15 @@ use replica::Asks;
 
 use super::{JoinError, JoinToken};
 use crate::config::Config;
-use crate::data::{Command, Data, DataError, Identity, JoiningAgain, NewData, identity_of};
+use crate::data::{Command, Data, DataError, Identity, NewDataFolder, ResumedJoin, identity_of};
 use crate::error::ServeError;
 
 /// The folder, by the state in which it was found.
 pub(super) enum Folder {
     /// Created by this command.
-    New(NewData),
+    New(NewDataFolder),
     /// Created by an earlier `join` that did not learn its outcome.
-    Again(JoiningAgain),
+    Again(ResumedJoin),
     /// Belongs to a stopped member that is waiting to be added.
     Waiting(Data),
     /// Belongs to a running member that is waiting to be added.
@@ -31,11 +31,11 @@ impl Folder {
     /// Opens the configured folder for the member of `token`.
     pub(super) fn open(config: &Config, token: &JoinToken) -> Result<Folder, JoinError> {
         let whose = (token.cluster, token.member);
-        if let Some(again) = NewData::join_again(&config.data, whose)? {
+        if let Some(again) = NewDataFolder::resume_join(&config.data, whose)? {
             return Ok(Folder::Again(again));
         }
         if !config.data.join("identity.toml").exists() {
-            let new = NewData::begin(&config.data, Command::Join, None, config.allow_volatile_data)?;
+            let new = NewDataFolder::begin(&config.data, Command::Join, None, config.allow_volatile_data)?;
             new.join(token.cluster, token.member)?;
             return Ok(Folder::New(new));
         }
