@@ -145,13 +145,13 @@ fn read(path: &Path, file: File) -> Result<Backup, RestoreError> {
 pub fn restore(restore: &Restore) -> Result<NewCluster, RestoreError> {
     let epoch = epoch(SystemTime::now())?;
     let file = open(&restore.file)?;
-    let place = restore.new.take(Command::Restore, 1)?;
+    let target = restore.new.take(Command::Restore, 1)?;
     let mut backup = read(&restore.file, file)?;
     if restore.keep_tokens {
         backup = backup.keeping_credentials();
     }
     let how = if restore.discard_grants { Recovery::DiscardGrants } else { Recovery::Restore };
-    place.fill(backup, epoch, how)
+    target.fill(backup, epoch, how)
 }
 
 /// Creates a new cluster from a survivor's state. Its grants are kept, each with its full ttl.
@@ -167,13 +167,13 @@ pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError
     if !begun {
         return Err(RestoreError::NeverInStep { path: recover.survivor.clone() });
     }
-    let mut place = recover.new.take(Command::Recover, member)?;
-    place.listen = peer_listen_of(&recover.survivor);
+    let mut target = recover.new.take(Command::Recover, member)?;
+    target.listen = peer_listen_of(&recover.survivor);
     let home = home(cluster, member, old.log(), old.snapshots())?;
     let left = Backup::of_survivor(&home).map_err(RestoreError::Survivor)?;
     let last = (left.term(), left.index());
     let survivor = Survivor { cluster, member, voters: left.voters(), last, held: left.held() };
-    Ok((survivor, place.fill(left, epoch, Recovery::SoleSurvivor)?))
+    Ok((survivor, target.fill(left, epoch, Recovery::SoleSurvivor)?))
 }
 
 /// Rejects a folder without an identity, a log or a snapshot folder.
@@ -207,7 +207,7 @@ impl Beginning {
 
     /// Locks and marks the data folder before the source is read. No server starts from it until it
     /// is filled.
-    fn take(&self, command: Command, member: u64) -> Result<Place, RestoreError> {
+    fn take(&self, command: Command, member: u64) -> Result<PreparedTarget, RestoreError> {
         let folder = self.whole.as_ref().map(Replacement::begin).transpose()?;
         let ids = match &folder {
             Some(folder) => (rand::random(), folder.config.member.unwrap_or(member)),
@@ -216,15 +216,24 @@ impl Beginning {
         let root = folder.as_ref().map_or_else(|| self.data.clone(), NewFolder::data);
         let configured = folder.as_ref().map(|folder| &folder.config);
         let allow_volatile = self.allow_volatile_data || configured.is_some_and(|it| it.allow_volatile_data);
-        let voted_at = configured.and_then(|it| it.peer_voters.get(&ids.1).cloned());
+        let voter_address = configured.and_then(|it| it.peer_voters.get(&ids.1).cloned());
         let data = NewDataFolder::begin(&root, command, Some(ids), allow_volatile)?;
-        let shown = self.whole.as_ref().map_or_else(|| self.data.clone(), |whole| whole.folder.join("data"));
-        Ok(Place { data, folder, ids, address: self.address.clone(), voted_at, listen: None, shown })
+        let final_path =
+            self.whole.as_ref().map_or_else(|| self.data.clone(), |whole| whole.folder.join("data"));
+        Ok(PreparedTarget {
+            data,
+            folder,
+            ids,
+            address: self.address.clone(),
+            voter_address,
+            listen: None,
+            final_path,
+        })
     }
 }
 
 /// The new member's folders, locked and still empty.
-struct Place {
+struct PreparedTarget {
     data: NewDataFolder,
     /// The complete member folder, if requested.
     folder: Option<NewFolder>,
@@ -233,16 +242,16 @@ struct Place {
     /// The requested peer address.
     address: Option<String>,
     /// The old member's address in `peer.voters`.
-    voted_at: Option<String>,
+    voter_address: Option<String>,
     /// The address of the peer listener, from the survivor's data folder.
     listen: Option<SocketAddr>,
     /// The final path of the data folder.
-    shown: PathBuf,
+    final_path: PathBuf,
 }
 
-impl Place {
+impl PreparedTarget {
     fn fill(self, backup: Backup, epoch: u32, how: Recovery) -> Result<NewCluster, RestoreError> {
-        let Place { data, mut folder, ids, address, voted_at, listen, shown } = self;
+        let PreparedTarget { data, mut folder, ids, address, voter_address, listen, final_path } = self;
         let (cluster, member) = ids;
         let old = backup.cluster();
         if cluster == old {
@@ -252,7 +261,7 @@ impl Place {
         // machines are gone.
         let is_survivor = how == Recovery::SoleSurvivor && backup.member() == member;
         let known = || backup.address_of(member).filter(|_| is_survivor);
-        let address = address.or_else(known).or(voted_at);
+        let address = address.or_else(known).or(voter_address);
         if let Some(folder) = &mut folder {
             folder.forget_first_token_if(|id| backup.is_revoked(id));
         }
@@ -263,7 +272,7 @@ impl Place {
         }
         data.finish(cluster, member)?;
         let has_ca = folder.map_or(Ok(HasCa::NotNeeded), |folder| folder.finish(old, ids, listen))?;
-        Ok(NewCluster { cluster, member, data: shown, address, has_ca, restored })
+        Ok(NewCluster { cluster, member, data: final_path, address, has_ca, restored })
     }
 }
 

@@ -9,42 +9,42 @@ use super::JoinError;
 
 /// How an advertised address leads to the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reached {
+pub(super) enum Route {
     /// The member appears to listen at the address.
-    Here,
+    Direct,
     /// The address works only if something forwards connections.
-    PassedOn,
+    Forwarded,
 }
 
 /// Compares the advertised `address` with the configured `listen`. If `listen` is `None`, the
 /// operator sets it at startup.
-pub(super) fn check(address: &str, listen: Option<SocketAddr>) -> Result<Reached, JoinError> {
+pub(super) fn check(address: &str, listen: Option<SocketAddr>) -> Result<Route, JoinError> {
     let (Some(listen), Some((host, port))) = (listen, address.rsplit_once(':')) else {
-        return Ok(Reached::Here);
+        return Ok(Route::Direct);
     };
     let is_port = port.parse() == Ok(listen.port());
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     let (is_ours, is_heard) = match bare.parse::<IpAddr>() {
-        Ok(ip) => (is_this_machines(ip), hears(listen.ip(), ip)),
+        Ok(ip) => (is_local(ip), accepts(listen.ip(), ip)),
         Err(_) if bare == "localhost" => (true, listen.ip().is_loopback() || listen.ip().is_unspecified()),
         Err(_) => (false, !listen.ip().is_loopback()),
     };
     match is_port && is_heard {
-        true => Ok(Reached::Here),
+        true => Ok(Route::Direct),
         false if is_ours && listen.port() != 0 => {
             Err(JoinError::NotListening { address: address.to_owned(), listen })
         }
-        false => Ok(Reached::PassedOn),
+        false => Ok(Route::Forwarded),
     }
 }
 
 /// Whether a listener at `listen` accepts connections to `ip`.
-fn hears(listen: IpAddr, ip: IpAddr) -> bool {
+fn accepts(listen: IpAddr, ip: IpAddr) -> bool {
     listen == ip || (listen.is_unspecified() && (listen.is_ipv6() || ip.is_ipv4()))
 }
 
 /// Whether `ip` is local. Only local addresses can be bound; nothing is sent.
-fn is_this_machines(ip: IpAddr) -> bool {
+fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
@@ -55,14 +55,14 @@ mod tests {
     #[test]
     fn local_address_without_a_listener_is_rejected() {
         let cases = [
-            ("127.0.0.1:7401", "127.0.0.1:7401", Some(Reached::Here)),
-            ("127.0.0.1:7401", "0.0.0.0:7401", Some(Reached::Here)),
-            ("localhost:7401", "127.0.0.1:7401", Some(Reached::Here)),
-            ("d.example:7401", "0.0.0.0:7401", Some(Reached::Here)),
-            ("d.example:17401", "0.0.0.0:7401", Some(Reached::PassedOn)),
-            ("d.example:7401", "127.0.0.1:7401", Some(Reached::PassedOn)),
+            ("127.0.0.1:7401", "127.0.0.1:7401", Some(Route::Direct)),
+            ("127.0.0.1:7401", "0.0.0.0:7401", Some(Route::Direct)),
+            ("localhost:7401", "127.0.0.1:7401", Some(Route::Direct)),
+            ("d.example:7401", "0.0.0.0:7401", Some(Route::Direct)),
+            ("d.example:17401", "0.0.0.0:7401", Some(Route::Forwarded)),
+            ("d.example:7401", "127.0.0.1:7401", Some(Route::Forwarded)),
             // Reserved for documentation (RFC 5737), so never local.
-            ("192.0.2.7:7401", "127.0.0.1:7401", Some(Reached::PassedOn)),
+            ("192.0.2.7:7401", "127.0.0.1:7401", Some(Route::Forwarded)),
             ("127.0.0.1:7402", "127.0.0.1:7401", None),
             ("127.0.0.2:7401", "127.0.0.1:7401", None),
             ("localhost:7402", "0.0.0.0:7401", None),
@@ -71,6 +71,6 @@ mod tests {
             let found = check(address, Some(listen.parse().unwrap()));
             assert_eq!(found.ok(), expected, "{address} with peer.listen {listen}");
         }
-        assert!(matches!(check("127.0.0.1:1", None), Ok(Reached::Here)));
+        assert!(matches!(check("127.0.0.1:1", None), Ok(Route::Direct)));
     }
 }

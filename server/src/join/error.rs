@@ -34,21 +34,21 @@ pub enum JoinError {
         listen: SocketAddr,
     },
     /// The configuration and the token name different members or clusters.
-    Another {
+    IdentityMismatch {
         /// The configured cluster and member, if set.
         configured: (Option<u128>, Option<u64>),
         /// The token's cluster and member.
         token: (u128, u64),
     },
     /// The configuration is for an initial voter, which bootstraps a cluster.
-    Begins,
+    InitialVoter,
     /// The cluster uses TLS between members, but this member has no certificate.
     NoCertificate {
         /// The new member.
         member: u64,
     },
     /// This member has a certificate, but the cluster uses no TLS between members.
-    PlainThere,
+    ClusterWithoutTls,
     /// A configured CA does not belong to the cluster.
     Authority {
         /// The CA file.
@@ -82,10 +82,10 @@ impl JoinError {
     pub fn exit_kind(&self) -> Option<ExitKind> {
         Some(match self {
             JoinError::Serve(error) => error.exit_kind(),
-            JoinError::Address { .. } | JoinError::Begins | JoinError::NoCertificate { .. } => {
+            JoinError::Address { .. } | JoinError::InitialVoter | JoinError::NoCertificate { .. } => {
                 ExitKind::Usage
             }
-            JoinError::PlainThere | JoinError::NotListening { .. } => ExitKind::Usage,
+            JoinError::ClusterWithoutTls | JoinError::NotListening { .. } => ExitKind::Usage,
             JoinError::Unreached { .. } => ExitKind::Unavailable,
             JoinError::Unknown { .. } => return None,
             _ => ExitKind::Refused,
@@ -119,7 +119,7 @@ impl fmt::Display for JoinError {
                 "the other members would connect to {address}, but this member listens at {listen}; \
                  nothing was changed: give that as --address, or set peer.listen"
             ),
-            JoinError::Another { configured: (cluster, member), token } => {
+            JoinError::IdentityMismatch { configured: (cluster, member), token } => {
                 let cluster = cluster.map_or("any cluster".to_owned(), |id| format!("cluster {id:032x}"));
                 let member = member.map_or("any member".to_owned(), |id| format!("member {id}"));
                 write!(
@@ -129,7 +129,7 @@ impl fmt::Display for JoinError {
                     token.1, token.0
                 )
             }
-            JoinError::Begins => f.write_str(
+            JoinError::InitialVoter => f.write_str(
                 "peer.voters is set, but it is only for bootstrapping a new cluster: remove it to join",
             ),
             JoinError::NoCertificate { member } => write!(
@@ -138,7 +138,7 @@ impl fmt::Display for JoinError {
                  the machine with the CA keys, with `tenure init --node {member} --join --from \
                  tenure`, and join with --config"
             ),
-            JoinError::PlainThere => f.write_str(
+            JoinError::ClusterWithoutTls => f.write_str(
                 "peer.tls is set, but the cluster's members communicate without TLS: remove it here, \
                  or set it on all members",
             ),

@@ -16,7 +16,7 @@ use crate::data::{Command, Data, DataError, Identity, NewDataFolder, ResumedJoin
 use crate::error::ServeError;
 
 /// The folder, by the state in which it was found.
-pub(super) enum Folder {
+pub(super) enum JoinFolder {
     /// Created by this command.
     New(NewDataFolder),
     /// Created by an earlier `join` that did not learn its outcome.
@@ -27,25 +27,25 @@ pub(super) enum Folder {
     Served,
 }
 
-impl Folder {
+impl JoinFolder {
     /// Opens the configured folder for the member of `token`.
-    pub(super) fn open(config: &Config, token: &JoinToken) -> Result<Folder, JoinError> {
-        let whose = (token.cluster, token.member);
-        if let Some(again) = NewDataFolder::resume_join(&config.data, whose)? {
-            return Ok(Folder::Again(again));
+    pub(super) fn open(config: &Config, token: &JoinToken) -> Result<JoinFolder, JoinError> {
+        let owner = (token.cluster, token.member);
+        if let Some(again) = NewDataFolder::resume_join(&config.data, owner)? {
+            return Ok(JoinFolder::Again(again));
         }
         if !config.data.join("identity.toml").exists() {
             let new = NewDataFolder::begin(&config.data, Command::Join, None, config.allow_volatile_data)?;
             new.join(token.cluster, token.member)?;
-            return Ok(Folder::New(new));
+            return Ok(JoinFolder::New(new));
         }
-        let is_theirs = |it: Identity| (it.cluster, it.member) == whose && !it.begun;
+        let is_theirs = |it: Identity| (it.cluster, it.member) == owner && !it.begun;
         let begun = || JoinError::Begun { path: config.data.clone(), member: token.member };
         match Data::open(config) {
-            Ok(data) if is_theirs(data.identity()) => Ok(Folder::Waiting(data)),
+            Ok(data) if is_theirs(data.identity()) => Ok(JoinFolder::Waiting(data)),
             Ok(_) => Err(begun()),
             Err(DataError::Locked { .. }) if identity_of(&config.data).is_some_and(is_theirs) => {
-                Ok(Folder::Served)
+                Ok(JoinFolder::Served)
             }
             Err(error) => Err(error.into()),
         }
@@ -54,30 +54,30 @@ impl Folder {
     /// Whether a join request may already have been sent for this folder.
     pub(super) fn asks(&self) -> Asks {
         match self {
-            Folder::New(_) => Asks::First,
-            Folder::Again(_) | Folder::Waiting(_) | Folder::Served => Asks::Again,
+            JoinFolder::New(_) => Asks::First,
+            JoinFolder::Again(_) | JoinFolder::Waiting(_) | JoinFolder::Served => Asks::Again,
         }
     }
 
     /// Whether the member's server is running.
     pub(super) fn is_served(&self) -> bool {
-        matches!(self, Folder::Served)
+        matches!(self, JoinFolder::Served)
     }
 
     /// Completes the folder after the cluster has added the member.
     pub(super) fn settle(self) -> Result<(), JoinError> {
         match self {
-            Folder::New(new) => new.settle()?,
-            Folder::Again(again) => again.settle()?,
-            Folder::Waiting(data) => data.note_joined()?,
-            Folder::Served => {}
+            JoinFolder::New(new) => new.settle()?,
+            JoinFolder::Again(again) => again.settle()?,
+            JoinFolder::Waiting(data) => data.note_joined()?,
+            JoinFolder::Served => {}
         }
         Ok(())
     }
 
     /// Keeps the folder after an unknown outcome, so that the join can be retried.
     pub(super) fn leave(self) {
-        if let Folder::New(new) = self {
+        if let JoinFolder::New(new) = self {
             new.leave();
         }
     }

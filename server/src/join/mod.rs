@@ -26,8 +26,8 @@ mod token;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use address::Reached;
-use folder::Folder;
+use address::Route;
+use folder::JoinFolder;
 use lease::Ttl;
 use replica::{Asks, Network as _, Unchanged, ask_to_join, is_address};
 
@@ -85,10 +85,10 @@ pub fn wall_seconds() -> u64 {
 pub fn join(join: Join) -> Result<Joined, JoinError> {
     let Join { token, address, mut config, patience } = join;
     check(&token, &address, &config)?;
-    let reached = address::check(&address, config.peer_listen)?;
+    let route = address::check(&address, config.peer_listen)?;
     (config.cluster, config.member) = (Some(token.cluster), Some(token.member));
     let security = security(&token, &config)?;
-    let folder = Folder::open(&config, &token)?;
+    let folder = JoinFolder::open(&config, &token)?;
     let me = PeerIdentity { cluster: token.cluster, member: token.member };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -110,7 +110,7 @@ pub fn join(join: Join) -> Result<Joined, JoinError> {
         member: token.member,
         data: config.data,
         is_served,
-        is_passed_on: reached == Reached::PassedOn,
+        is_passed_on: route == Route::Forwarded,
     })
 }
 
@@ -125,11 +125,11 @@ fn check(token: &JoinToken, address: &str, config: &Config) -> Result<(), JoinEr
     let other = config.cluster.is_some_and(|cluster| cluster != token.cluster)
         || config.member.is_some_and(|member| member != token.member);
     match other {
-        true => Err(JoinError::Another {
+        true => Err(JoinError::IdentityMismatch {
             configured: (config.cluster, config.member),
             token: (token.cluster, token.member),
         }),
-        false if !config.peer_voters.is_empty() => Err(JoinError::Begins),
+        false if !config.peer_voters.is_empty() => Err(JoinError::InitialVoter),
         false => Ok(()),
     }
 }
@@ -143,7 +143,7 @@ fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
         };
     };
     if token.authorities.is_empty() {
-        return Err(JoinError::PlainThere);
+        return Err(JoinError::ClusterWithoutTls);
     }
     if let Some(path) = &files.ca {
         let found = tls::fingerprints(path).map_err(ServeError::Tls)?;
