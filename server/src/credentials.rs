@@ -16,7 +16,7 @@ use crate::protocols::{Going, RouterState};
 use crate::service::{Done, Service, Wanted};
 
 /// The refresh interval of the credential cache. A revoked token may stay valid for this long.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const REFRESH_EVERY: Duration = Duration::from_millis(250);
 /// The initial delay between attempts to install the first token.
 const TRY_EVERY: Duration = Duration::from_millis(20);
 /// The longest delay after a rejected attempt. An attempt queries every member, and an older member
@@ -27,28 +27,28 @@ const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
         protocols.service.set_first_token_waits(true);
-        runtime.spawn(set_up(Arc::clone(&protocols.service), first));
+        runtime.spawn(install_first_token(Arc::clone(&protocols.service), first));
     }
-    runtime.spawn(look_on(protocols.clone()));
+    runtime.spawn(refresh(protocols.clone()));
 }
 
 /// Refreshes the credential cache periodically, and closes sessions with a token or certificate
 /// that is no longer valid. The refresh itself wakes HTTP waiters.
-async fn look_on(protocols: RouterState) {
-    let (mut seen, keeper) = (None, Arc::clone(&protocols.service.access_control));
+async fn refresh(protocols: RouterState) {
+    let (mut seen, access) = (None, Arc::clone(&protocols.service.access_control));
     while !protocols.service.is_stopping() {
         protocols.service.look_at_credentials();
-        let generation = Some(keeper.directory.generation());
+        let generation = Some(access.directory.generation());
         if seen != generation {
             seen = generation;
-            protocols.sessions.end_where(&Going::NoMore, |caller| !keeper.knows(caller));
+            protocols.sessions.end_where(&Going::NoMore, |caller| !access.knows(caller));
         }
-        keeper.tell_left_out();
-        tokio::time::sleep(LOOK_EVERY).await;
+        access.tell_left_out();
+        tokio::time::sleep(REFRESH_EVERY).await;
     }
 }
 
-async fn set_up(service: Arc<Service>, first: FirstToken) {
+async fn install_first_token(service: Arc<Service>, first: FirstToken) {
     let (cluster, _) = service.identity();
     let credential = Credential {
         hash: first.hash,
@@ -64,7 +64,7 @@ async fn set_up(service: Arc<Service>, first: FirstToken) {
     let wanted = Wanted::First(first.id, Box::new(credential));
     let mut pause = TRY_EVERY;
     loop {
-        match asked(&service, wanted.clone()).await {
+        match propose(&service, wanted.clone()).await {
             Some(Done::Tokens(_)) => {
                 service.look_at_credentials();
                 service.set_first_token_waits(false);
@@ -89,7 +89,7 @@ async fn set_up(service: Arc<Service>, first: FirstToken) {
     }
 }
 
-async fn asked(service: &Service, wanted: Wanted) -> Option<Done> {
+async fn propose(service: &Service, wanted: Wanted) -> Option<Done> {
     // Without a leader, the request would only wait.
     if !service.status().serving {
         return None;

@@ -10,7 +10,7 @@
 //! * `TENURE_TEST_STEPS=FILE`: each step's name and paths are appended to FILE, separated by tabs.
 
 #[cfg(feature = "failpoints")]
-pub(crate) use on::{Watched, step};
+pub(crate) use on::{FailpointDisk, step};
 
 /// Announces the step `name` on `paths`. Does nothing in a release build.
 #[cfg(not(feature = "failpoints"))]
@@ -70,27 +70,27 @@ mod on {
     }
 
     /// A replica folder that announces each change as a step.
-    pub(crate) struct Watched {
+    pub(crate) struct FailpointDisk {
         folder: Folder,
         path: PathBuf,
     }
 
-    struct WatchedFile {
+    struct FailpointFile {
         file: Box<dyn LogFile>,
         path: PathBuf,
     }
 
-    impl Watched {
-        pub(crate) fn open(path: &Path) -> io::Result<Watched> {
-            Ok(Watched { folder: Folder::open(path)?, path: path.to_owned() })
+    impl FailpointDisk {
+        pub(crate) fn open(path: &Path) -> io::Result<FailpointDisk> {
+            Ok(FailpointDisk { folder: Folder::open(path)?, path: path.to_owned() })
         }
 
         fn watched(&self, name: &str, file: Box<dyn LogFile>) -> Box<dyn LogFile> {
-            Box::new(WatchedFile { file, path: self.path.join(name) })
+            Box::new(FailpointFile { file, path: self.path.join(name) })
         }
     }
 
-    impl Disk for Watched {
+    impl Disk for FailpointDisk {
         fn list(&self) -> io::Result<Vec<String>> {
             self.folder.list()
         }
@@ -128,7 +128,7 @@ mod on {
         }
     }
 
-    impl LogFile for WatchedFile {
+    impl LogFile for FailpointFile {
         fn len(&self) -> io::Result<u64> {
             self.file.len()
         }

@@ -125,5 +125,5 @@ pub(crate) fn disk(path: &Path) -> io::Result<Arc<dyn Disk>> {
 /// A folder for the replica's log or snapshots, with a failpoint before each change.
 #[cfg(feature = "failpoints")]
 pub(crate) fn disk(path: &Path) -> io::Result<Arc<dyn Disk>> {
-    Ok(Arc::new(crate::failpoints::Watched::open(path)?))
+    Ok(Arc::new(crate::failpoints::FailpointDisk::open(path)?))
 }

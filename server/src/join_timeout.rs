@@ -5,13 +5,13 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// The polling interval.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_EVERY: Duration = Duration::from_millis(1);
 
 /// Waits up to `within` for the thread to finish, and returns whether it did.
 pub(crate) fn ends_within(thread: &JoinHandle<()>, within: Duration) -> bool {
     let began = Instant::now();
     while !thread.is_finished() && began.elapsed() < within {
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_EVERY);
     }
     thread.is_finished()
 }

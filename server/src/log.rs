@@ -54,9 +54,9 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
     let (filter, handle) = reload::Layer::new(filter(level));
     let lines: Box<dyn Layer<_> + Send + Sync> = match format {
         LogFormat::Text => {
-            fmt::layer().with_writer(|| Discreet).with_ansi(io::stderr().is_terminal()).boxed()
+            fmt::layer().with_writer(|| RedactedStderr).with_ansi(io::stderr().is_terminal()).boxed()
         }
-        LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(|| Discreet).boxed(),
+        LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(|| RedactedStderr).boxed(),
     };
     // Fails if another subscriber is installed, which then receives the logs.
     drop(Registry::default().with(filter).with(lines).try_init());
@@ -69,9 +69,9 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) -> SetLevel {
 
 /// Writes to stderr with secrets removed, such as a token given in place of a file name. Each write
 /// is a whole line.
-struct Discreet;
+struct RedactedStderr;
 
-impl Write for Discreet {
+impl Write for RedactedStderr {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         match str::from_utf8(line) {
             Ok(text) => io::stderr().write_all(input::secret::hidden(text).as_bytes())?,

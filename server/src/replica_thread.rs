@@ -42,7 +42,7 @@ pub(crate) struct ReplicaThread {
     stop_within: Duration,
 }
 
-type Started = Result<Handle, ServeError>;
+type StartResult = Result<Handle, ServeError>;
 
 /// The bound listener for other members.
 pub(crate) type PeerListener = std::net::TcpListener;
@@ -124,7 +124,7 @@ async fn run(
     options: Options,
     parts: Parts<Process>,
     (listener, security): (Option<PeerListener>, Security),
-    started: SyncSender<Started>,
+    started: SyncSender<StartResult>,
     stop: oneshot::Receiver<()>,
 ) {
     let me = PeerIdentity { cluster: options.cluster, member: options.member };

@@ -41,7 +41,7 @@ pub(crate) struct Lines {
     /// Whether `file` was renamed and `path` has not been reopened yet.
     renamed: bool,
     /// Whether the current failure has been logged.
-    complained: bool,
+    error_logged: bool,
 }
 
 impl Lines {
@@ -51,17 +51,17 @@ impl Lines {
     /// The system's error.
     pub(crate) fn open(path: &Path, bounds: Bounds) -> io::Result<Lines> {
         let (file, bytes) = open(path)?;
-        Ok(Lines { path: path.to_owned(), file, bytes, bounds, renamed: false, complained: false })
+        Ok(Lines { path: path.to_owned(), file, bytes, bounds, renamed: false, error_logged: false })
     }
 
     /// Appends one or more lines and a final newline. Returns false if they were lost.
     #[must_use]
     pub(crate) fn write(&mut self, lines: String) -> bool {
-        let opened = if self.renamed { self.begin_anew() } else { Ok(()) };
+        let opened = if self.renamed { self.open_path() } else { Ok(()) };
         let done = self.append(lines);
         let is_written = done.is_ok();
-        let done = opened.and(done).and_then(|()| self.put_aside_if_full());
-        self.note(done);
+        let done = opened.and(done).and_then(|()| self.rotate_if_full());
+        self.log_result(done);
         is_written
     }
 
@@ -70,11 +70,11 @@ impl Lines {
         // If reopening fails, the next write must retry, or all further lines would go to the
         // renamed file.
         self.renamed = true;
-        let done = self.begin_anew();
-        self.note(done);
+        let done = self.open_path();
+        self.log_result(done);
     }
 
-    fn begin_anew(&mut self) -> io::Result<()> {
+    fn open_path(&mut self) -> io::Result<()> {
         (self.file, self.bytes) = open(&self.path)?;
         self.renamed = false;
         Ok(())
@@ -97,29 +97,29 @@ impl Lines {
 
     /// Rotates the file if it has reached the size limit. If that fails, the file keeps growing,
     /// which is better than losing lines.
-    fn put_aside_if_full(&mut self) -> io::Result<()> {
+    fn rotate_if_full(&mut self) -> io::Result<()> {
         if self.bytes < self.bounds.bytes_max {
             return Ok(());
         }
         // Shift files only up to the first gap, so that a retry moves none of them twice.
-        let free = (1..self.bounds.kept).find(|age| !aside(&self.path, *age).exists());
+        let free = (1..self.bounds.kept).find(|age| !rotated_path(&self.path, *age).exists());
         for age in (1..free.unwrap_or(self.bounds.kept)).rev() {
-            rename(&aside(&self.path, age), &aside(&self.path, age + 1))?;
+            rename(&rotated_path(&self.path, age), &rotated_path(&self.path, age + 1))?;
         }
-        rename(&self.path, &aside(&self.path, 1))?;
+        rename(&self.path, &rotated_path(&self.path, 1))?;
         self.renamed = true;
-        self.begin_anew()
+        self.open_path()
     }
 
-    fn note(&mut self, done: io::Result<()>) {
+    fn log_result(&mut self, done: io::Result<()>) {
         let failed = done.is_err();
         if let Err(error) = done
-            && !self.complained
+            && !self.error_logged
         {
             let path = self.path.display();
             tracing::error!(%path, %error, "the audit or lease log cannot be written or rotated: lines may be lost until this is fixed");
         }
-        self.complained = failed;
+        self.error_logged = failed;
     }
 }
 
@@ -140,7 +140,7 @@ fn rename(from: &Path, to: &Path) -> io::Result<()> {
 
 /// The file's path after `age` rotations. Avoids suffixes such as `.1`, so that this module and
 /// tools like logrotate do not overwrite each other's files.
-fn aside(path: &Path, age: usize) -> PathBuf {
+fn rotated_path(path: &Path, age: usize) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(".older");
     if age > 1 {
@@ -191,7 +191,7 @@ mod tests {
         std::fs::create_dir_all(folder.path().join("l.older/in-the-way")).unwrap();
         let mut lines = Lines::open(&path, Bounds { bytes_max: 3, kept: 1 }).unwrap();
         assert!(lines.write("l1".to_owned()) && lines.write("l2".to_owned()));
-        assert!(lines.complained);
+        assert!(lines.error_logged);
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "l1\nl2\n");
     }
 }

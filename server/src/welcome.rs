@@ -10,8 +10,8 @@ use crate::init::shell_quoted;
 use crate::service::Service;
 
 /// How often `--dev` polls for readiness, and after how many polls it reports that it is not ready.
-const READY_LOOK: Duration = Duration::from_millis(50);
-const LOOKS_UNTIL_NOT_READY: u32 = 40;
+const POLL_EVERY: Duration = Duration::from_millis(50);
+const POLLS_UNTIL_NOTICE: u32 = 40;
 
 /// Prints the listen address to stdout. Programs parse this line, so its text must never change.
 pub(crate) fn announce(config: &Config, address: SocketAddr) {
@@ -48,17 +48,17 @@ impl Curl {
 /// Prints example commands once the member is ready. If it first has to wait for others or catch
 /// up, prints a notice.
 pub(crate) async fn introduce(Curl { command, url }: Curl, service: Arc<Service>) {
-    for look in 0_u32.. {
+    for poll in 0_u32.. {
         let status = service.status();
         if status.serving || service.is_stopping() {
             break;
         }
-        if look == LOOKS_UNTIL_NOT_READY {
+        if poll == POLLS_UNTIL_NOTICE {
             eprintln!(
                 "tenure is not ready yet; {url}/readyz shows why. A message will appear here when it is"
             );
         }
-        tokio::time::sleep(READY_LOOK).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
     if !service.is_stopping() {
         eprintln!("tenure is ready. Try:");
