@@ -12,15 +12,14 @@
 //!
 //! Each file is replaced atomically. Repeating an interrupted command resumes it.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use input::pem;
 
 use super::authority::{Authority, is_issued_by, name_in};
 use super::{InitError, StagedFolder};
+use crate::files;
 use crate::tls::Role;
 
 /// The file stem and role of each CA.
@@ -145,16 +144,7 @@ fn wrong(path: &Path, cause: impl ToString) -> InitError {
 
 /// Replaces a file atomically, with mode 0600.
 fn replace(path: &Path, text: &str) -> Result<(), InitError> {
-    let staging = path.with_extension("tmp");
-    let put = || -> io::Result<()> {
-        let mut file =
-            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&staging)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&staging, path)?;
-        path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
-    };
-    put().map_err(|error| InitError::Io { path: path.to_owned(), error })
+    files::replace(path, text).map_err(|error| InitError::Io { path: path.to_owned(), error })
 }
 
 #[cfg(test)]
