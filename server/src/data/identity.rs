@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::{DataError, first_start, mark};
+use super::{DataError, first_start, mark, names_in};
 use crate::config::Config;
 use crate::files;
 
@@ -95,23 +95,16 @@ pub(crate) fn has_joined(root: &Path) -> bool {
 }
 
 /// The entries allowed in a folder without an identity: leftovers of an interrupted start or
-/// command, and the `lost+found` of a new disk.
-const ALLOWED: [&str; 7] = ["lock", "log", "snapshots", TEMP_FILE, mark::FILE, mark::TEMP_FILE, "lost+found"];
+/// command.
+const ALLOWED: [&str; 6] = ["lock", "log", "snapshots", TEMP_FILE, mark::FILE, mark::TEMP_FILE];
 
 /// Rejects a folder that has unrelated files and no identity. Its path is probably a mistake.
 pub(super) fn check_no_unrelated_files(root: &Path) -> Result<(), DataError> {
-    let unreadable = |error| DataError::io("reading", root, error);
     if root.join(FILE).exists() {
         return Ok(());
     }
-    let mut names = Vec::new();
-    for entry in fs::read_dir(root).map_err(unreadable)? {
-        let name = entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned();
-        if !ALLOWED.contains(&name.as_str()) {
-            names.push(name);
-        }
-    }
-    names.sort();
+    let mut names = names_in(root)?;
+    names.retain(|name| !ALLOWED.contains(&name.as_str()));
     match names.is_empty() {
         true => Ok(()),
         false => Err(DataError::UnrelatedFiles { path: root.to_owned(), names }),

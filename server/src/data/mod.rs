@@ -151,3 +151,18 @@ fn make_private(folder: &Path) -> Result<(), DataError> {
         },
     }
 }
+
+/// The sorted entries of a folder, without `lost+found`.
+fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
+    let unreadable = |error| DataError::io("reading", root, error);
+    if !root.is_dir() {
+        return Err(DataError::NoFolder { path: root.to_owned() });
+    }
+    let mut names = Vec::new();
+    for entry in fs::read_dir(root).map_err(unreadable)? {
+        names.push(entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned());
+    }
+    names.retain(|name| name != "lost+found");
+    names.sort();
+    Ok(names)
+}

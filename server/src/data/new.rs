@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use super::identity::{self, Identity};
 use super::lock::{self, Lock};
 use super::mark::{self, Command};
-use super::{DataError, make_private, mount, peer_listen};
+use super::{DataError, make_private, mount, names_in, peer_listen};
 use crate::files;
 
 /// A folder that is being filled. Dropping it unfinished removes everything created in it.
@@ -232,19 +232,4 @@ fn check_free(root: &Path, owner: Option<Identity>) -> Result<Option<Identity>, 
         true => Ok(founder),
         false => Err(DataError::NotEmpty { path: root.to_owned(), names }),
     }
-}
-
-/// The sorted entries of a folder, without `lost+found`.
-fn names_in(root: &Path) -> Result<Vec<String>, DataError> {
-    let unreadable = |error| DataError::io("reading", root, error);
-    if !root.is_dir() {
-        return Err(DataError::NoFolder { path: root.to_owned() });
-    }
-    let mut names = Vec::new();
-    for entry in fs::read_dir(root).map_err(unreadable)? {
-        names.push(entry.map_err(unreadable)?.file_name().to_string_lossy().into_owned());
-    }
-    names.retain(|name| name != "lost+found");
-    names.sort();
-    Ok(names)
 }
