@@ -3,10 +3,10 @@
 use std::fmt;
 use std::path::Path;
 
-use rustls::CipherSuite;
+use ring::digest::{SHA256, digest};
 
+use super::TlsError;
 use super::files::{certificates, read};
-use super::{TlsError, provider};
 
 /// The length of a fingerprint.
 pub(crate) const FINGERPRINT_BYTES: usize = 32;
@@ -27,13 +27,5 @@ impl fmt::Display for Fingerprint {
 /// The file cannot be read, or has no certificate.
 pub(crate) fn fingerprints(path: &Path) -> Result<Vec<Fingerprint>, TlsError> {
     let all = certificates(path, &read(path)?)?;
-    Ok(all.iter().filter_map(|certificate| sha256(certificate)).collect())
-}
-
-fn sha256(bytes: &[u8]) -> Option<Fingerprint> {
-    let provider = provider();
-    let suites = provider.cipher_suites.iter().filter_map(|suite| suite.tls13());
-    let suite =
-        suites.into_iter().find(|suite| suite.common.suite == CipherSuite::TLS13_AES_128_GCM_SHA256)?;
-    suite.common.hash_provider.hash(bytes).as_ref().try_into().ok().map(Fingerprint)
+    Ok(all.iter().filter_map(|der| digest(&SHA256, der).as_ref().try_into().ok()).map(Fingerprint).collect())
 }
