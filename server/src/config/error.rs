@@ -140,15 +140,31 @@ pub enum ConfigError {
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            ConfigError::Syntax { path, line, column, .. } => {
+                write!(f, "{}:{line}:{column}: ", path.display())?
+            }
+            ConfigError::UnknownKey { origin, .. } | ConfigError::WrongValue { origin, .. } => {
+                write!(f, "{origin}: ")?
+            }
+            _ => {}
+        }
+        self.write_message(f)
+    }
+}
+
+impl ConfigError {
+    /// Writes the message without its leading location.
+    pub(super) fn write_message(&self, f: &mut impl fmt::Write) -> fmt::Result {
+        match self {
             ConfigError::File { path, cause } => {
                 write!(f, "the configuration file {} cannot be used: {cause}", path.display())
             }
-            ConfigError::Syntax { path, line, column, cause } => {
-                write!(f, "{}:{line}:{column}: invalid TOML: {cause}", path.display())
+            ConfigError::Syntax { cause, .. } => {
+                write!(f, "invalid TOML: {cause}")
             }
-            ConfigError::UnknownKey { origin, key, nearest } => {
+            ConfigError::UnknownKey { key, nearest, .. } => {
                 let key = Quoted(key).to_string();
-                write!(f, "{origin}: there is no setting {}", input::secret::hidden(&key))?;
+                write!(f, "there is no setting {}", input::secret::hidden(&key))?;
                 match nearest {
                     Some(nearest) => write!(f, "; did you mean \"{nearest}\"?"),
                     None => f.write_str("; `tenure serve --print-config` lists them"),
@@ -160,8 +176,8 @@ impl fmt::Display for ConfigError {
                 Quoted(name)
             ),
             ConfigError::NotUtf8 { name } => write!(f, "{name} is not UTF-8: correct it, or unset it"),
-            ConfigError::WrongValue { key, value, wanted, origin, beats } => {
-                write!(f, "{origin}: {key} is {value}; give {wanted}")?;
+            ConfigError::WrongValue { key, value, wanted, beats, .. } => {
+                write!(f, "{key} is {value}; give {wanted}")?;
                 match beats {
                     Some(beaten) => {
                         write!(
@@ -185,7 +201,7 @@ impl fmt::Display for ConfigError {
                 "no data folder: give --data DIR, TENURE_DATA or `data` in the file, or use --dev to \
                  try Tenure out",
             ),
-            ConfigError::Tls(error) => error.fmt(f),
+            ConfigError::Tls(error) => write!(f, "{error}"),
             ConfigError::DevBeyondLoopback { key, listen } => write!(
                 f,
                 "--dev listens on loopback only, but {key} is {listen}: use 127.0.0.1 or [::1], or \

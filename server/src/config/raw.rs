@@ -245,6 +245,14 @@ impl Raws {
 }
 
 impl Mistake {
+    /// The error message without its leading location.
+    pub fn message(&self) -> String {
+        let mut message = String::new();
+        // Writing to a `String` cannot fail.
+        let _ = self.error.write_message(&mut message);
+        message
+    }
+
     fn line(&self) -> Option<usize> {
         self.at.as_ref()?.line()
     }
