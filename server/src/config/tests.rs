@@ -1,6 +1,7 @@
 //! Tests of valid and invalid configurations.
 
 mod properties;
+mod reference;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
