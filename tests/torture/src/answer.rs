@@ -1,10 +1,10 @@
-//! What the client's outcomes are in a history.
+//! Converts the client's outcomes into the responses of a history.
 
 use client::Outcome;
 
 use torture::history::Answer;
 
-/// A history's answer; `done` says what a success is.
+/// Converts an outcome. `done` converts its success value.
 pub(crate) fn of<T>(outcome: &Outcome<T>, done: impl FnOnce(&T) -> Answer) -> Answer {
     match outcome {
         Outcome::Done(value) => done(value),
@@ -15,7 +15,7 @@ pub(crate) fn of<T>(outcome: &Outcome<T>, done: impl FnOnce(&T) -> Answer) -> An
 }
 
 fn refused(problem: &api::Problem) -> Answer {
-    // Of other refusals the token is no living grant's in the way.
+    // Only in a `held` refusal does the token name a conflicting live grant.
     let token = problem.token.filter(|_| problem.code == api::Code::Held);
     Answer::Refused { code: problem.code.as_str().to_owned(), token }
 }

@@ -4,12 +4,12 @@ use nix::time::{ClockId, clock_gettime};
 
 use torture::history::Nanos;
 
-/// What it reads now; zero where the system has no such clock, which no Linux lacks.
+/// The true time, or zero if the clock is missing, which does not happen on Linux.
 pub(crate) fn now() -> Nanos {
     read(ClockId::CLOCK_MONOTONIC)
 }
 
-/// What a clock reads through libc, so that a rate that is faked is seen.
+/// Reads a clock through libc, so that libfaketime applies.
 pub(crate) fn read(id: ClockId) -> Nanos {
     let Ok(time) = clock_gettime(id) else { return 0 };
     let (secs, nanos) =

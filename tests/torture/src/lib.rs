@@ -1,4 +1,6 @@
-//! The torture rig: real members under real faults, and the checker that judges what everybody was told.
+//! The torture rig: runs real members under real faults, and checks what their clients observed. As
+//! in [Jepsen](https://jepsen.io), a *nemesis* injects one kind of fault, and a *history* records a
+//! run.
 //!
 //! ```text
 //!   seed ─▶ nemeses ──▶ members, disks, networks, clocks
@@ -7,9 +9,8 @@
 //!        └── invokes, returns, beliefs ──▶ history ──▶ check: H1 … H8 ──▶ verdict
 //! ```
 //!
-//! [`history`] is what is written down, on one clock; [`check`] is what must hold of it. The rules stand by themselves: they
-//! know what the project promises and nothing of how it keeps it, so that a misunderstanding in the code cannot repeat
-//! itself here.
+//! [`history`] defines the records, and [`check`] the rules. The rules depend only on the contract
+//! and not on the implementation, so that they cannot inherit its mistakes.
 
 pub mod check;
 pub mod history;

@@ -1,7 +1,12 @@
-//! `torture`: runs a cluster under faults, and says whether it kept its promises.
+//! `torture`: runs a cluster under faults, and checks that it keeps its contract.
 //!
-//! Exit codes: 0 every rule was kept; 1 one was broken, and what shows it is kept; 2 usage; 3 the rig itself failed, or was
-//! interrupted; 4 this machine lacks what a run needs, and nothing was done.
+//! | exit code | meaning |
+//! |---|---|
+//! | 0 | no rule was violated |
+//! | 1 | a rule was violated; the evidence is saved |
+//! | 2 | usage error |
+//! | 3 | the rig failed or was interrupted |
+//! | 4 | this machine lacks a prerequisite; nothing was run |
 
 mod answer;
 mod clock;
@@ -22,47 +27,47 @@ use rig::{Cuts, Ended, Kind, Length, Run, Scenario};
 /// The rig itself failed.
 pub(crate) const EXIT_RIG: i32 = 3;
 
-/// Real members under real faults, and a verdict.
+/// Run real members under real faults, and check the history.
 #[derive(Debug, Parser)]
 #[command(name = "torture", args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
     other: Option<Other>,
-    /// For how long to strike.
+    /// How long to inject faults.
     #[arg(long, value_name = "N", default_value_t = 60, conflicts_with_all = ["hours", "each"])]
     seconds: u64,
-    /// Runs of a minute, each with the next seed, for so long or until a rule is broken.
+    /// Repeat one-minute runs with consecutive seeds, for this long or until a rule is violated.
     #[arg(long, value_name = "H", conflicts_with = "each")]
     hours: Option<f64>,
-    /// Strike with each nemesis once, for so many seconds.
+    /// Run each nemesis once, for this many seconds.
     #[arg(long, value_name = "SECONDS")]
     each: Option<u64>,
-    /// What everything by chance is made of [default: from the clock; it is printed]
+    /// The random seed, which is printed [default: from the clock]
     #[arg(long)]
     seed: Option<u64>,
-    /// Which nemeses, with commas between, or mixed: all that the promises cover.
+    /// A comma-separated list of nemeses, or `mixed` for all that the contract covers.
     #[arg(long, default_value = "mixed")]
     nemesis: String,
-    /// Show one scenario, see `scenarios`: its nemesis, for as long as its promise says, and its own checks.
+    /// Run a scenario: one specific fault with its own checks. `torture scenarios` lists them.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["hours", "each", "nemesis", "scenarios"])]
     scenario: Vec<Scenario>,
-    /// Show all scenarios in turn.
+    /// Run all scenarios in turn.
     #[arg(long, conflicts_with_all = ["hours", "each", "nemesis"])]
     scenarios: bool,
-    /// How many members.
+    /// The number of members.
     #[arg(long, value_name = "N", default_value_t = 3)]
     members: u64,
-    /// The program under torture [default: beside this one]
+    /// The tenure binary to test [default: next to this program]
     #[arg(long, value_name = "PROGRAM")]
     tenure: Option<PathBuf>,
-    /// Where histories and logs of a run that failed are kept.
+    /// Where to save the histories and logs of a failed run.
     #[arg(long, value_name = "DIR", default_value = "target/torture")]
     keep: PathBuf,
 }
 
 #[derive(Debug, Subcommand)]
 enum Other {
-    /// Judge a history that was kept: files of JSON lines, put together by `cat`.
+    /// Check a saved history. Concatenate its files with `cat` first.
     Check {
         /// The history.
         file: PathBuf,
@@ -72,7 +77,7 @@ enum Other {
     Nemeses,
     /// List the scenarios.
     Scenarios,
-    /// A process of clients; the rig starts it.
+    /// Run a client process. The rig starts this itself.
     #[command(hide = true)]
     Workload(workload::Workload),
 }
@@ -130,7 +135,7 @@ fn kinds(text: &str) -> Result<Vec<Kind>, String> {
     }
 }
 
-/// One run, or one after the other.
+/// Performs one run, or a series with `--hours`.
 fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<Ended, rig::Trouble> {
     listen_for_signals()?;
     let length = match (cli.each, cli.hours) {
@@ -155,7 +160,7 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<Ended, rig::Trouble> {
     }
 }
 
-/// Each in a world of its own; one that is broken does not keep the others from being shown.
+/// Runs each scenario in a fresh cluster. A violation does not stop the remaining ones.
 fn scenarios(cli: &Cli, run: &Run) -> Result<Ended, rig::Trouble> {
     let wanted = match cli.scenarios {
         true => Scenario::ALL.iter().map(|(scenario, ..)| *scenario).collect(),
@@ -172,11 +177,11 @@ fn scenarios(cli: &Cli, run: &Run) -> Result<Ended, rig::Trouble> {
     Ok(all)
 }
 
-/// The program under torture.
+/// The path of the binary under test.
 fn program(named: Option<&PathBuf>) -> Result<PathBuf, rig::Trouble> {
     let found = named.cloned().or_else(beside).ok_or_else(|| {
         rig::Trouble::Rig(
-            "there is no tenure beside this program: build it, or name it with --tenure".to_owned(),
+            "there is no tenure binary next to this program: build it, or name it with --tenure".to_owned(),
         )
     })?;
     Ok(found.canonicalize()?)
@@ -187,9 +192,9 @@ fn beside() -> Option<PathBuf> {
     program.exists().then_some(program)
 }
 
-/// The first signal asks for an orderly end, with all that was made removed; the second ends at once.
+/// The first signal requests a shutdown with cleanup. The second exits at once.
 fn listen_for_signals() -> std::io::Result<()> {
-    // Handled and not held back: what is held back stays so in every process that is started.
+    // Handle the signals instead of blocking them, because child processes inherit the signal mask.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (mut interrupt, mut terminate) = {
         let _inside = runtime.enter();

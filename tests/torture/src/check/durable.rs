@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Evidence, Finding, MS};
 use crate::history::{Answer, Call, Change, What};
 
-/// **H3.** All members show the same log, each change once and in order. What was acknowledged is in it, once; what was
-/// refused, or said to be surely not done, left nothing in it; what is unknown is in it once or not at all.
+/// **H3.** All members show the same log, with each change once and in order. An acknowledged call
+/// appears in it exactly once. A refused or unavailable call has no effect. A call with an unknown
+/// outcome appears at most once.
 ///
-/// It needs the log as several members showed it, calls, and one client a holder. A grant that an acquire won while it
-/// waited, and that ended again without its caller, is the acquire's. Exceptions: after a recovery by hand, what was
-/// acknowledged before is not looked for.
+/// Needs the log from several members, the calls, and one client per holder name. An acquire also
+/// accounts for grants that it won and lost while waiting, unnoticed by its caller. Exception:
+/// calls from before a manual recovery are not checked.
 pub(crate) fn durable(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     one_log(evidence, &mut finding);
@@ -29,7 +30,7 @@ fn one_log(evidence: &Evidence<'_>, finding: &mut Finding) {
         let What::Event(shown) = &evidence.records[first].what else { continue };
         if (&shown.lease, &shown.change) != (&event.lease, &event.change) {
             let says = format!(
-                "revision {} is one change at member {} and another at member {}",
+                "revision {} differs between member {} and member {}",
                 event.revision, shown.member, event.member
             );
             finding.broken(first, place, says);
@@ -37,7 +38,7 @@ fn one_log(evidence: &Evidence<'_>, finding: &mut Finding) {
         let before = last.insert((event.member, event.watch), (event.revision, place));
         if let Some((revision, earlier)) = before.filter(|(revision, _)| *revision >= event.revision) {
             let says = format!(
-                "watch {} of member {} was shown revision {} after {revision}",
+                "watch {} of member {} delivered revision {} after {revision}",
                 event.watch, event.member, event.revision
             );
             finding.broken(earlier, place, says);
@@ -46,7 +47,7 @@ fn one_log(evidence: &Evidence<'_>, finding: &mut Finding) {
 }
 
 fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
-    // The log was watched up to here: the last grant of it, whose call left then.
+    // The observed log is known to be complete only up to its last grant.
     let Some((highest, last)) = evidence.grants.last_key_value() else { return };
     let watched = evidence
         .ops
@@ -62,8 +63,7 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
                 finding.look();
                 let life = evidence.grants.get(token);
                 if life.is_none_or(|life| life.lease != op.invoke.lease) && token <= highest {
-                    let says =
-                        format!("token {token} was acknowledged and is not in the log that was watched");
+                    let says = format!("token {token} was acknowledged, but is not in the observed log");
                     finding.broken(returned, last, says);
                 }
             }
@@ -72,13 +72,16 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
                 let Some(life) = evidence.grants.get(token) else { continue };
                 match life.ended {
                     None => {
-                        let says =
-                            format!("the release of token {token} was acknowledged, and it never ended");
+                        let says = format!(
+                            "the release of token {token} was acknowledged, but the grant never ended"
+                        );
                         finding.broken(returned, evidence.log[life.granted].place, says);
                     }
                     Some((i, why)) if !matches!(why, "released" | "transferred") => {
-                        let says =
-                            format!("the release of token {token} was acknowledged, and it ended as {why}");
+                        let says = format!(
+                            "the release of token {token} was acknowledged, but the grant ended as \
+                                 {why}"
+                        );
                         finding.broken(returned, evidence.log[i].place, says);
                     }
                     Some(_) => {}
@@ -92,7 +95,8 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
 /// Every grant has a call that won it, and no call won two.
 fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
     let answered: BTreeSet<u64> = evidence.ops.iter().filter_map(|op| op.granted()).collect();
-    // Calls that may have won a grant of which their caller was not told, by client and lease, the latest first.
+    // The calls that may have won a grant without the caller's knowledge, by client and lease,
+    // latest first.
     let mut doubtful: BTreeMap<(&str, &str), Vec<(usize, bool)>> = BTreeMap::new();
     for op in evidence.ops.iter().rev().filter(|op| op.claims()) {
         let waits = matches!(op.invoke.call, Call::Acquire { .. });
@@ -110,22 +114,23 @@ fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
         let calls = doubtful.get_mut(&(holder.as_str(), logged.event.lease.as_str()));
         let won = calls.and_then(|calls| {
             let i = calls.iter().rposition(|(invoked, _)| *invoked < logged.place)?;
-            // An acquire may win again, where what it won before has ended without its caller.
+            // An acquire may win again if its earlier grant ended unnoticed.
             Some(if calls[i].1 { calls[i] } else { calls.remove(i) })
         });
         if won.is_none() {
             let place = last_no(evidence, holder, &logged.event.lease, logged.place);
-            let says = format!("token {token} was granted to {holder}, none of whose calls can have won it");
+            let says =
+                format!("token {token} was granted to {holder}, but none of its calls can have won it");
             finding.broken(place, logged.place, says);
         }
     }
 }
 
-/// The refusal, or whatever else this client was told, that the grant contradicts.
+/// The index of this client's last response, which the grant contradicts.
 fn last_no(evidence: &Evidence<'_>, holder: &str, lease: &str, place: usize) -> usize {
     let of =
         |op: &&super::evidence::Op<'_>| op.claims() && op.invoke.client == holder && op.invoke.lease == lease;
-    // An answer may come a little after what it contradicts was seen.
+    // A response may arrive shortly after the contradicting event was observed.
     let until = evidence.at(place) + 1_000 * MS;
     let returns = evidence.ops.iter().filter(of).filter_map(|op| op.returned());
     returns.filter(|returned| evidence.at(*returned) <= until).max().unwrap_or(place)

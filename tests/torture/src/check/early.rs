@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::{Evidence, Finding, MS};
 use crate::history::Nanos;
 
-/// **H4.** No grant is seen to end before D / (1 + rho) of true time after the call left that was answered last, nor while
-/// its holder believes in it.
+/// **H4.** A grant lasts at least ttl / (1 + rho) of true time from when its last acknowledged call
+/// was sent. It never ends while its holder believes in it.
 ///
-/// It needs the log, and calls or beliefs. When a change was *seen* is when it happened at the latest, so that nothing is called early that
-/// was not. Exceptions: its holder's own release or transfer; a grant that was revoked at once or released by another than
-/// its holder; a recovery by hand; a clock whose rate errs by more than rho.
+/// Needs the log, and calls or beliefs. A change happens before it is observed, so there are no
+/// false positives. Exceptions: the holder's own release or transfer; an immediate revoke or a
+/// release by another client; a manual recovery; a clock with a rate error above rho.
 pub(crate) fn early(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let (promised, believed) = (promised(evidence), believed(evidence));
@@ -34,15 +34,14 @@ pub(crate) fn early(evidence: &Evidence<'_>) -> Finding {
         }
         let early_us = (until - seen) / 1_000;
         let lease = life.lease;
-        let says = format!(
-            "token {token} of {lease} ended as {why}, {early_us} us before its holder's time was over"
-        );
+        let says =
+            format!("token {token} of {lease} ended as {why}, {early_us} us before its holder's deadline");
         finding.broken(place, evidence.log[ended].place, says);
     }
     finding
 }
 
-/// Until when each grant stands at least, and the record that says so.
+/// The earliest allowed end of each grant, and the index of the record that implies it.
 type Stands = BTreeMap<u64, (Nanos, usize)>;
 
 fn stand(stands: &mut Stands, token: u64, until: Nanos, place: usize) {
@@ -50,7 +49,7 @@ fn stand(stands: &mut Stands, token: u64, until: Nanos, place: usize) {
     *known = (*known).max((until, place));
 }
 
-/// By the answers to calls.
+/// The earliest ends that follow from responses.
 fn promised(evidence: &Evidence<'_>) -> Stands {
     let mut stands = Stands::new();
     for op in &evidence.ops {
@@ -63,7 +62,7 @@ fn promised(evidence: &Evidence<'_>) -> Stands {
     stands
 }
 
-/// By what holders believe.
+/// The earliest ends that follow from beliefs.
 fn believed(evidence: &Evidence<'_>) -> Stands {
     let mut stands = Stands::new();
     for belief in &evidence.beliefs {

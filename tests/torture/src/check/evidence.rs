@@ -1,4 +1,5 @@
-//! A history as the rules want it: calls with their answers, beliefs as spans, the log in its order, grants with their lives.
+//! Indexes a history for the rules: calls with their responses, beliefs as intervals, the ordered
+//! log, and the lifetime of each grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,46 +8,47 @@ use super::Limits;
 use super::trouble::Trouble;
 use crate::history::{Answer, Call, Change, Event, Invoke, Nanos, Record, What};
 
-/// What the rules look at. A `place` is the place of a record in the history.
+/// The input of the rules. A `usize` is an index into `records`, unless documented otherwise.
 #[derive(Debug)]
 pub struct Evidence<'a> {
     pub(crate) records: &'a [Record],
     pub(crate) limits: Limits,
-    /// In the order in which they were made.
+    /// The calls, in order of invocation.
     pub(crate) ops: Vec<Op<'a>>,
-    /// Answers to calls that had one already.
+    /// Pairs of responses to the same call.
     pub(crate) answered_twice: Vec<(usize, usize)>,
-    /// In the order in which they began.
+    /// The beliefs, ordered by their start.
     pub(crate) beliefs: Vec<Belief<'a>>,
-    /// Every change once, as it was seen first, by revision.
+    /// The first observation of each change, ordered by revision.
     pub(crate) log: Vec<Logged<'a>>,
     /// The grants of the log, by token.
     pub(crate) grants: BTreeMap<u64, Life<'a>>,
-    /// The changes of each lease, as places in `log`.
+    /// The changes of each lease, as indexes into `log`.
     pub(crate) leases: BTreeMap<&'a str, Vec<usize>>,
-    /// Of each token that was answered, where the call left that won it, at the earliest, and where it was answered first.
+    /// For each returned token: the earliest call that can have won it, and its first response.
     pub(crate) won: BTreeMap<u64, (usize, usize)>,
     pub(crate) trouble: Trouble,
-    /// Tokens that were taken from their holders at once by another's hand.
+    /// The tokens that another client ended immediately.
     pub(crate) cut: BTreeSet<u64>,
-    /// Where each grant's holder first gave it up, or somebody asked for its end: it ends by a release or transfer no earlier.
+    /// The first record that gives up each grant or requests its end. No release or transfer can
+    /// precede it.
     pub(crate) given_up: BTreeMap<u64, usize>,
-    /// When each client that is gone went.
+    /// The record of each client's crash.
     pub(crate) gone: BTreeMap<&'a str, usize>,
-    /// When the cluster was recovered by hand.
+    /// The times of manual recoveries.
     pub(crate) recovered: Vec<Nanos>,
 }
 
-/// A call and its answer.
+/// A call and its response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Op<'a> {
     pub(crate) invoke: &'a Invoke,
     pub(crate) invoked: usize,
-    /// The answer and its place, where one came.
+    /// The response and its index, if one arrived.
     pub(crate) answer: Option<(&'a Answer, usize)>,
 }
 
-/// A span in which a client took itself for the holder.
+/// An interval in which a client believed that it held a lease.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Belief<'a> {
     pub(crate) client: &'a str,
@@ -54,21 +56,21 @@ pub(crate) struct Belief<'a> {
     pub(crate) token: u64,
     pub(crate) from: Nanos,
     pub(crate) to: Nanos,
-    /// The records that say so: where it begins, and where it was last renewed.
+    /// The records of its start and of its last renewal.
     pub(crate) began: usize,
     pub(crate) renewed: usize,
-    /// Where it ended before its time.
+    /// The record that ended it early, if any.
     pub(crate) doubted: Option<usize>,
 }
 
-/// A change in the log, as it was seen first.
+/// The first observation of a change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Logged<'a> {
     pub(crate) event: &'a Event,
     pub(crate) place: usize,
 }
 
-/// A grant's life, as places in the log.
+/// A grant's start and end, as indexes into the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Life<'a> {
     pub(crate) lease: &'a str,
@@ -79,10 +81,10 @@ pub(crate) struct Life<'a> {
 }
 
 impl<'a> Evidence<'a> {
-    /// Reads a history that is ordered by time.
+    /// Indexes a history that is ordered by time.
     ///
     /// # Errors
-    /// It is no history.
+    /// The history is malformed.
     pub fn new(records: &'a [Record], limits: Limits) -> Result<Evidence<'a>, Malformed> {
         let mut evidence = Evidence {
             records,
@@ -132,7 +134,7 @@ impl<'a> Evidence<'a> {
         (next.checked_sub(1).map(|i| changes[i]), changes.get(next).copied())
     }
 
-    /// The token that holds a lease behind this change of it, as far as the change says.
+    /// The token that holds the lease after this change, if the change names one.
     pub(crate) fn held_after(&self, in_log: usize) -> Option<u64> {
         match self.log[in_log].event.change {
             Change::Granted { token, .. } | Change::Confirmed { token } => Some(token),
@@ -146,7 +148,7 @@ impl<'a> Evidence<'a> {
             match &record.what {
                 What::Invoke(invoke) => {
                     if by_number.insert(invoke.op, self.ops.len()).is_some() {
-                        return Err(Malformed { place, why: "its call has the number of another" });
+                        return Err(Malformed { place, why: "its call number is a duplicate" });
                     }
                     if let Call::Release { token } | Call::Transfer { token } | Call::Revoke { token, .. } =
                         invoke.call
@@ -192,7 +194,7 @@ impl<'a> Evidence<'a> {
                         doubted: None,
                     };
                     match open.get_mut(&key) {
-                        // News that came before belief had ended.
+                        // The belief was renewed before it lapsed.
                         Some(belief) if record.at <= belief.to => {
                             belief.to = belief.to.max(news.until);
                             belief.renewed = place;
@@ -247,8 +249,9 @@ impl<'a> Evidence<'a> {
     }
 
     fn read_wins(&mut self) {
-        // Calls since the client was last granted the lease that may have won it without its hearing: a later claim finds it. One
-        // that gave up its place in line may have been granted it at that very moment.
+        // The first call since the client's last grant that may have won the lease unnoticed. A
+        // later claim then returns that grant. This includes an acquire that was granted just as it
+        // timed out.
         let mut doubtful: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for op in self.ops.iter().filter(|op| op.claims()) {
             let key = (op.invoke.client.as_str(), op.invoke.lease.as_str());
@@ -289,12 +292,12 @@ impl Op<'_> {
         }
     }
 
-    /// Whether it waits in line.
+    /// Whether the call waits in the queue.
     pub(crate) fn waits(&self) -> bool {
         matches!(self.invoke.call, Call::Acquire { .. })
     }
 
-    /// For how long it asks.
+    /// The requested ttl.
     pub(crate) fn ttl_ms(&self) -> Option<u64> {
         match self.invoke.call {
             Call::Claim { ttl_ms } | Call::Acquire { ttl_ms } | Call::Extend { ttl_ms, .. } => Some(ttl_ms),
@@ -302,7 +305,7 @@ impl Op<'_> {
         }
     }
 
-    /// Where its answer is.
+    /// The index of its response.
     pub(crate) fn returned(&self) -> Option<usize> {
         self.answer.map(|(_, place)| place)
     }
@@ -313,10 +316,10 @@ impl Op<'_> {
     }
 }
 
-/// Why these records are no history.
+/// Why a list of records is not a valid history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed {
-    /// The place of the record that is wrong.
+    /// The index of the invalid record.
     pub place: usize,
     /// What is wrong with it.
     pub why: &'static str,
@@ -324,7 +327,7 @@ pub struct Malformed {
 
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "record {} cannot stand in a history: {}", self.place, self.why)
+        write!(f, "record {} of the history is invalid: {}", self.place, self.why)
     }
 }
 

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::evidence::Belief;
 use super::{Evidence, Finding};
 
-/// **H1.** At no instant do two clients believe that they hold one lease. Clients are compared, not tokens: one client that
-/// believes by two grants at once harms nobody.
+/// **H1.** Two clients never believe at the same instant that they hold the same lease. The rule
+/// compares clients and not tokens, because one client with two overlapping beliefs is harmless.
 ///
-/// It needs beliefs. Exceptions: a grant that was revoked at once, or released by another than its holder; a recovery by
-/// hand, for beliefs that are older; a clock whose rate errs by more than rho. Such overlaps are counted as excused.
+/// Needs beliefs. Exceptions, which count as excused: an immediate revoke or a release by another
+/// client; beliefs from before a manual recovery; a clock with a rate error above rho.
 pub(crate) fn exclusive(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
-    // Of each lease the belief that lasts longest, and the one that lasts longest of all other clients'.
+    // For each lease: the belief that ends last, and the last-ending belief of any other client.
     let mut last: BTreeMap<&str, (Belief<'_>, Option<Belief<'_>>)> = BTreeMap::new();
     for belief in &evidence.beliefs {
         finding.look();

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use super::{Evidence, Finding};
 use crate::history::{Change, What};
 
-/// **H2.** Tokens rise with every grant, over the whole cluster and over restarts and restores; one that was won after
-/// another was answered is higher; one never names two grants; and a resource that fences never takes a token after a
-/// higher one of the same lease.
+/// **H2.** Tokens are valid fencing tokens:
+/// 1. They increase with every grant, across the cluster and across restarts and restores.
+/// 2. A token won after another was returned is higher.
+/// 3. A token never names two grants.
+/// 4. A fenced resource never accepts a token after a higher one of the same lease.
 ///
-/// It needs the log for the first and third, answers and writes for the others. Exceptions: none. A
-/// torn tail that was accepted may bring tokens again; a history that has one is to be judged up to there.
+/// Needs the log for 1 and 3, responses for 2, and writes for 4. There are no exceptions. Accepting
+/// a torn tail may repeat tokens, so check such a history only up to that point.
 pub(crate) fn fencing(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     rising_in_the_log(evidence, &mut finding);
@@ -32,9 +34,9 @@ fn rising_in_the_log(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
 }
 
-/// A new grant's token is higher than every token that was answered before its call was made.
+/// A new grant's token is higher than every token returned before its call was made.
 fn rising_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
-    // Under one token the first answer counts: what comes later is an extend.
+    // Only the first response with a token counts. Later ones are extends.
     let first = &evidence.won;
     let mut by_invoke: Vec<(usize, u64)> =
         first.iter().map(|(token, (invoked, _))| (*invoked, *token)).collect();
@@ -92,7 +94,7 @@ fn fenced(evidence: &Evidence<'_>, finding: &mut Finding) {
         let (high, first) = highest.entry(&write.lease).or_insert((write.token, place));
         if write.token < *high {
             let says =
-                format!("the resource of {} took token {} after token {high}", write.lease, write.token);
+                format!("the resource of {} accepted token {} after token {high}", write.lease, write.token);
             finding.broken(*first, place, says);
         } else {
             (*high, *first) = (write.token, place);

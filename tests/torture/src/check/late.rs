@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Evidence, Finding, MS};
 use crate::history::{Call, Nanos, What};
 
-/// The longest that a holder has to take up a grant that it won by waiting.
+/// The longest time that a waiter has to confirm its grant.
 const CONFIRM: Nanos = 2_000 * MS;
 
-/// **H5.** A grant that nobody extends any more is seen to end by D / (1 - rho) after the last answer that its holder may have
-/// had, and a tick, a commit and a watch; each change of the leader adds what it may, and time in trouble is not counted.
-/// One that lives at the history's end must not be over for so long.
+/// **H5.** A grant that is no longer extended ends within ttl / (1 - rho) of the last response that
+/// its holder may have received, plus the time for a tick, a commit and a watch. Each leader change
+/// adds a fixed allowance, and fault periods do not count. The bound also applies to grants that
+/// are still live when the history ends.
 ///
-/// It needs the log, calls and beliefs, and spans of faults. It looks only at grants that an answer names, and at those
-/// that a session keeps from the end of belief on. Exceptions: none; pins are not in these histories.
+/// Needs the log, calls, beliefs and faults. Checks only unconfirmed grants, grants named in a
+/// response, and grants that a session keeps alive, which are measured from the end of belief.
+/// There are no exceptions; these histories have no pins.
 pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let last = last_extends(evidence);
@@ -32,7 +34,7 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
         finding.look();
         let place = ended.unwrap_or(evidence.records.len() - 1);
         let seen = evidence.at(place);
-        // A call that was still on its way may have been the last.
+        // The grant ended while a call that could extend it was still in flight.
         if seen <= last.at {
             continue;
         }
@@ -46,10 +48,10 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
             let lease = life.lease;
             let says = match ended {
                 Some(_) => {
-                    format!("token {token} of {lease} ended {late_ms} ms after the latest time for it")
+                    format!("token {token} of {lease} ended {late_ms} ms too late")
                 }
                 None => format!(
-                    "token {token} of {lease} still stands, {late_ms} ms after the latest time for its end"
+                    "token {token} of {lease} is still live, {late_ms} ms after its latest allowed end"
                 ),
             };
             finding.broken(last.place, place, says);
@@ -58,7 +60,7 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
     finding
 }
 
-/// The last that may have moved a grant's deadline.
+/// The last record that may have moved a grant's deadline.
 #[derive(Clone, Copy)]
 struct Last {
     at: Nanos,
@@ -88,14 +90,14 @@ fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, Last> {
             _ => op.granted(),
         };
         let (Some(token), Some(ttl_ms)) = (token, op.ttl_ms()) else { continue };
-        // A call without an answer may be on its way until the end.
+        // A call without a response may take effect at any later time.
         let (place, at) = op.returned().map_or((op.invoked, Nanos::MAX), |place| (place, evidence.at(place)));
         note(token, place, at, ttl_ms);
     }
     let mut kept = BTreeSet::new();
     for (place, record) in evidence.records.iter().enumerate() {
         match &record.what {
-            // Its session may extend it for as long as it is believed.
+            // The session may extend the grant for as long as the belief lasts.
             What::Believe(news) if news.kept => {
                 kept.insert(news.token);
                 note(news.token, place, record.at.max(news.until), news.ttl_ms);
@@ -107,7 +109,7 @@ fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, Last> {
     last
 }
 
-/// When a later term's leader was first seen.
+/// The times at which the leader of a newer term was first observed.
 fn leader_changes(evidence: &Evidence<'_>) -> Vec<Nanos> {
     let mut changes = Vec::new();
     let mut latest = None;

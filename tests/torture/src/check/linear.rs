@@ -4,15 +4,15 @@ use super::evidence::Logged;
 use super::{Evidence, Finding};
 use crate::history::{Answer, Call, Change, Nanos};
 
-/// **H6.** There is one order of all changes that agrees with the times of all calls and answers, and in it every lease follows
-/// the model {free, held by one grant}.
+/// **H6.** A total order of all changes is consistent with the times of all calls and responses. In
+/// that order, every lease is either free or held by one grant.
 ///
-/// The cluster names that order itself: the log's revisions. So nothing has to be searched: each answer says of some change
-/// that it happened no earlier than its call left, or no later than its answer came. Times for all changes, in the order of the
-/// log, exist if and only if no change that is not earlier than a moment stands before one that is not later than an earlier moment.
-/// Calls without an answer bind nothing.
+/// The log's revisions provide the order, so no search is needed. Each completed call bounds the
+/// time of some change: from below by the invocation, or from above by the response. The history is
+/// linearizable if and only if no change has a lower bound above the upper bound of itself or a
+/// later change. Calls without a response add no bounds.
 ///
-/// It needs the log and calls. Exceptions: a recovery by hand, after which the log begins anew.
+/// Needs the log and calls. Exception: a manual recovery, which starts a new log.
 pub(crate) fn linear(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     follows_the_model(evidence, &mut finding);
@@ -40,7 +40,7 @@ fn follows_the_model(evidence: &Evidence<'_>, finding: &mut Finding) {
                 }
                 (Change::Ended { token, .. }, Some((old, _))) if old == *token => held = None,
                 (Change::Confirmed { token }, Some((old, _))) if old == *token => {}
-                // What was granted before the log was first seen is not known.
+                // Ignore grants from before the observed log.
                 (Change::Ended { token, .. } | Change::Confirmed { token }, _)
                     if evidence.grants.contains_key(token) =>
                 {
@@ -56,14 +56,14 @@ fn follows_the_model(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
 }
 
-/// A moment, and the record that names it.
+/// A time, and the index of its record.
 type Moment = (Nanos, usize);
 
-/// What is known of the times of the changes in the log.
+/// Bounds on the time of each change in the log.
 struct Bounds {
-    /// Each change happened no earlier.
+    /// The lower bounds.
     earliest: Vec<Moment>,
-    /// Each change happened no later.
+    /// The upper bounds.
     latest: Vec<Moment>,
 }
 
@@ -113,7 +113,7 @@ fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
     compare(&bounds, finding);
 }
 
-/// A new grant was made no earlier than its call left, and ended by its holder no earlier than that asked for it.
+/// A grant cannot start before its call was sent, or be given up before that was requested.
 fn winners(evidence: &Evidence<'_>, bounds: &mut Bounds) {
     for (token, life) in &evidence.grants {
         if let Some((invoked, _)) = evidence.won.get(token) {
@@ -126,7 +126,7 @@ fn winners(evidence: &Evidence<'_>, bounds: &mut Bounds) {
     }
 }
 
-/// The grant lived at some moment between.
+/// Records that the grant was live at some time between `left` and `came`.
 fn lived(evidence: &Evidence<'_>, bounds: &mut Bounds, token: u64, left: Moment, came: Moment) {
     let Some(life) = evidence.grants.get(&token) else { return };
     bounds.no_later(life.granted, came);
@@ -135,7 +135,7 @@ fn lived(evidence: &Evidence<'_>, bounds: &mut Bounds, token: u64, left: Moment,
     }
 }
 
-/// The lease was free at some moment between, in the state of this revision.
+/// Records that the lease was free at `revision`, at some time between `left` and `came`.
 fn free(
     evidence: &Evidence<'_>,
     bounds: &mut Bounds,
@@ -149,8 +149,7 @@ fn free(
     if let Some(before) = before {
         bounds.no_later(before, came);
         if let Some(held) = evidence.held_after(before) {
-            let says =
-                format!("{lease} was seen to be free at revision {revision}, and token {held} held it");
+            let says = format!("{lease} was reported free at revision {revision}, but token {held} held it");
             finding.broken(evidence.log[before].place, came.1, says);
         }
     }
@@ -167,8 +166,8 @@ fn compare(bounds: &Bounds, finding: &mut Finding) {
         if earliest.0 > until.0 {
             let gap_us = (earliest.0 - until.0) / 1_000;
             let says = format!(
-                "a change that happened before the one record stands in the log behind one that happened after the other, \
-                 {gap_us} us later"
+                "the order of the log contradicts the real-time order of these two records, by \
+                 {gap_us} us"
             );
             finding.broken(earliest.1, until.1, says);
         }

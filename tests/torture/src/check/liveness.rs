@@ -6,15 +6,16 @@ use super::evidence::Op;
 use super::{Evidence, Finding, MS, SECOND};
 use crate::history::{Answer, Call, What};
 
-/// **H8.** Soon after the last fault every member is ready and in step, and a claim and its release work through each; and a
-/// holder whose session had two seconds for its next extend, and no trouble, loses nothing.
+/// **H8.** Soon after the last fault, every member is ready, has caught up, and can serve a claim
+/// and its release. Outside fault periods, a session that has two seconds for its next extend never
+/// loses its lease.
 ///
-/// It needs spans of faults, members' states, calls that name the member they went through, and beliefs. Exceptions: what was
-/// revoked, or released by another than its holder, is not lost by a fault. A history without faults is only judged for what holders keep.
+/// Needs faults, member states, calls that name their member, and beliefs. Exceptions: a revoke, or
+/// a release by another client. In a history without faults, only the second part is checked.
 pub(crate) fn liveness(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     if let Some(open) = evidence.trouble.open() {
-        finding.broken(open, evidence.records.len() - 1, "a fault was never lifted".to_owned());
+        finding.broken(open, evidence.records.len() - 1, "a fault was never healed".to_owned());
     } else if let Some((_, place)) = evidence.trouble.last_end() {
         healed(evidence, place, &mut finding);
     }
@@ -51,7 +52,8 @@ fn healed(evidence: &Evidence<'_>, lifted: usize, finding: &mut Finding) {
         }
         if !probes.get(&member).is_some_and(|done| done.0 && done.1) {
             let says = format!(
-                "no claim and release through member {member} was done within {seconds} s of the last fault"
+                "no claim and release through member {member} succeeded within {seconds} s of the \
+                 last fault"
             );
             finding.broken(lifted, last, says);
         }
@@ -68,7 +70,7 @@ fn members(evidence: &Evidence<'_>) -> BTreeSet<u64> {
     named.collect()
 }
 
-/// Through which members a claim and a release were done in time.
+/// For each member, whether a claim and a release succeeded through it in time.
 fn probes(evidence: &Evidence<'_>, lifted: usize, by: u64) -> BTreeMap<u64, (bool, bool)> {
     let mut done: BTreeMap<u64, (bool, bool)> = BTreeMap::new();
     let in_time =
@@ -85,7 +87,7 @@ fn probes(evidence: &Evidence<'_>, lifted: usize, by: u64) -> BTreeMap<u64, (boo
     done
 }
 
-/// So long its session had for another extend, where it extends after a third of the ttl.
+/// The time that a session must have left for an extend, which it sends after a third of the ttl.
 const ENOUGH: u64 = 2 * SECOND;
 
 fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
@@ -104,7 +106,7 @@ fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
         finding.look();
         if !given_up && calm && !evidence.cut.contains(&belief.token) && !revoked(evidence, belief.token) {
             let says = format!(
-                "{} lost {} though it extended it and nothing was in trouble",
+                "{} lost {} although it kept extending it and there was no fault",
                 belief.client, belief.lease
             );
             finding.broken(belief.renewed, end, says);

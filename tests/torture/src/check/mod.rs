@@ -1,22 +1,24 @@
-//! What must hold of every history: eight rules, each in a file of its own.
+//! The checker: eight rules that every history must satisfy, one per file.
 //!
 //! ```text
-//!   records ─▶ Evidence: calls, beliefs, the log, spans of trouble ─▶ H1 … H8 ─▶ Verdict
+//!   records ─▶ Evidence: calls, beliefs, the log, fault periods ─▶ H1 … H8 ─▶ Verdict
 //! ```
 //!
-//! | rule | says |
+//! | rule | requirement |
 //! |---|---|
-//! | H1 exclusive | no two clients believe at one instant that they hold one lease |
-//! | H2 fencing | tokens rise, name one grant each, and a resource that fences takes no older one |
-//! | H3 durable | what was acknowledged is in the log, once and on every member; what was refused is not |
-//! | H4 early | no grant ends before its holder's own deadline |
-//! | H5 late | a grant that nobody extends ends by a known bound |
-//! | H6 linear | there is one order of all changes that agrees with the times of all calls and answers |
-//! | H7 waiters | each wait ends once, and only for a lease that was free |
-//! | H8 liveness | once the last fault is lifted all members serve again, and holders keep what they extend |
+//! | H1 exclusive | two clients never believe at once that they hold the same lease |
+//! | H2 fencing | tokens increase and name one grant each; a fenced resource rejects old ones |
+//! | H3 durable | an acknowledged call is in every member's log once; a refused call is not |
+//! | H4 early | no grant ends before its holder's deadline |
+//! | H5 late | a grant that is not extended ends within a known bound |
+//! | H6 linear | the history is linearizable |
+//! | H7 waiters | each wait ends once, and reports a lease as free only if it was |
+//! | H8 liveness | all members serve after the last fault; holders keep leases that they extend |
 //!
-//! Each is a function from the evidence to a [`Finding`], costs O(n log n), and says how much it had to look at: a rule that
-//! looked at nothing has shown nothing. H9, the audit log, comes with identity.
+//! *rho* is the largest error in a clock's rate that the contract allows.
+//!
+//! Each rule maps the evidence to a [`Finding`] in O(n log n). It also counts the facts that it
+//! checked, because a rule that checked nothing proves nothing. The audit log is not checked.
 
 mod durable;
 mod early;
@@ -40,25 +42,25 @@ use crate::history::{Nanos, Record};
 pub(crate) const MS: Nanos = 1_000_000;
 pub(crate) const SECOND: Nanos = 1_000 * MS;
 
-/// What the promises leave open, in numbers.
+/// The tolerances of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// By how much the rate of any clock may err, in thousandths.
+    /// The largest error in any clock's rate, in thousandths.
     pub rho_per_mille: u64,
-    /// How long after a fault ends its effects may still be felt.
+    /// How long a fault's effects may last after it ends.
     pub settle: Nanos,
-    /// How late a grant may end beyond what its ttl and the clocks allow: a tick, a commit, a watch.
+    /// The allowance for a tick, a commit and a watch, beyond a grant's ttl and the clock error.
     pub late: Nanos,
-    /// What one change of the leader may add to that.
+    /// The additional allowance for each leader change.
     pub leader_change: Nanos,
-    /// How soon a waiter is told, for 999 of 1,000.
+    /// The limit on the 99.9th percentile of the delay in notifying a waiter.
     pub told: Nanos,
-    /// How soon after the last fault everything is well.
+    /// How soon after the last fault the cluster must have recovered.
     pub heal: Nanos,
 }
 
 impl Default for Limits {
-    /// Those of the contract.
+    /// The limits of the contract.
     fn default() -> Limits {
         Limits {
             rho_per_mille: 10,
@@ -73,7 +75,7 @@ impl Default for Limits {
 
 /// A rule of the checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "the table above says it")]
+#[allow(missing_docs, reason = "the module's table describes them")]
 pub enum Rule {
     H1Exclusive,
     H2Fencing,
@@ -100,44 +102,44 @@ impl fmt::Display for Rule {
     }
 }
 
-/// Two records that cannot both be.
+/// Two records that contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// What is wrong, in a sentence.
+    /// A description of the violation.
     pub says: String,
-    /// The place of the first record in the history.
+    /// The index of the first record.
     pub first: usize,
-    /// The place of the one that contradicts it.
+    /// The index of the record that contradicts it.
     pub second: usize,
 }
 
-/// What a rule found.
+/// The result of one rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Finding {
-    /// How many facts it looked at.
+    /// The number of facts checked.
     pub looked_at: usize,
     /// The first violation, if any.
     pub broken: Option<Violation>,
-    /// How many contradictions a named exception excuses.
+    /// The number of contradictions that an exception excuses.
     pub excused: usize,
 }
 
 impl Finding {
-    /// Looks at one more fact.
+    /// Counts a checked fact.
     pub(crate) fn look(&mut self) {
         self.looked_at += 1;
     }
 
-    /// Notes a violation; the first stands.
+    /// Records a violation, unless there already is one.
     pub(crate) fn broken(&mut self, first: usize, second: usize, says: String) {
         self.broken.get_or_insert(Violation { says, first, second });
     }
 }
 
-/// What all rules found.
+/// The results of all rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    /// By rule, in their order.
+    /// The findings, in the order of the rules.
     pub findings: Vec<(Rule, Finding)>,
 }
 
@@ -147,8 +149,8 @@ impl Verdict {
         self.findings.iter().filter_map(|(rule, finding)| Some((*rule, finding.broken.as_ref()?)))
     }
 
-    /// Whether every rule was kept, and there was anything to look at. That one of them looked at nothing is for a reader to see: not
-    /// every run has waiters, or faults.
+    /// Whether no rule was violated and at least one fact was checked. A single rule may have
+    /// checked nothing, because not every run has waiters or faults.
     pub fn is_clean(&self) -> bool {
         let looked = self.findings.iter().any(|(_, finding)| finding.looked_at > 0);
         looked && self.broken().next().is_none()
@@ -157,7 +159,7 @@ impl Verdict {
 
 type Look = fn(&Evidence<'_>) -> Finding;
 
-/// Orders the records of all processes by time, as [`check`] wants them.
+/// Sorts the records of all processes by time, as [`check`] requires.
 pub fn order(records: &mut [Record]) {
     records.sort_by_key(|record| record.at);
 }
@@ -165,7 +167,7 @@ pub fn order(records: &mut [Record]) {
 /// Applies every rule to a history that is ordered by time.
 ///
 /// # Errors
-/// It is no history: an answer without a call, say.
+/// The history is malformed, for example by a response without a call.
 pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, Malformed> {
     let evidence = Evidence::new(records, limits)?;
     let rules: [(Rule, Look); 8] = [

@@ -1,4 +1,4 @@
-//! What a verdict says to people: a line a rule, and of each violation what was going on around it.
+//! Formats a verdict: one line per rule, and the records around the first violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,15 +6,15 @@ use std::fmt;
 use super::{Finding, Verdict, Violation};
 use crate::history::{Nanos, Record, What};
 
-/// So many records are shown before and after each of the two.
+/// The number of records shown before and after each of the two conflicting records.
 const AROUND: usize = 6;
 
 /// A verdict with its history.
 #[derive(Debug)]
 pub struct Report<'a> {
-    /// What was found.
+    /// The verdict.
     pub verdict: &'a Verdict,
-    /// Of which history.
+    /// The history that was checked.
     pub records: &'a [Record],
 }
 
@@ -23,11 +23,11 @@ impl fmt::Display for Report<'_> {
         for (rule, finding) in &self.verdict.findings {
             let word = match finding {
                 Finding { broken: Some(_), .. } => "BROKEN",
-                // Nothing is shown by that.
+                // A rule that checked nothing proves nothing.
                 Finding { looked_at: 0, .. } => "nothing",
                 _ => "kept",
             };
-            write!(f, "{:<12} {word:<7} {} looked at", rule.to_string(), finding.looked_at)?;
+            write!(f, "{:<12} {word:<7} {} checked", rule.to_string(), finding.looked_at)?;
             if finding.excused > 0 {
                 write!(f, ", {} excused", finding.excused)?;
             }
@@ -45,7 +45,7 @@ impl fmt::Display for Report<'_> {
 }
 
 impl<'a> Report<'a> {
-    /// The two records, what concerns the same lease around them, and the faults.
+    /// Prints the two records, with nearby faults, leader changes and records of the same lease.
     fn window(&self, f: &mut fmt::Formatter<'_>, violation: &Violation) -> fmt::Result {
         let from = self.records.first().map_or(0, |record| record.at);
         let leases = self.leases();

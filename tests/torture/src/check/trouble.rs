@@ -1,16 +1,16 @@
-//! When the cluster was in trouble: the spans of the faults, each with the time in which its effects may still be felt.
+//! The fault periods of a history. A period covers a fault and the time its effects need to settle.
 
 use crate::history::{Nanos, Record, What};
 
-/// Spans of trouble that do not touch, in order.
+/// Disjoint fault periods, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Trouble {
     spans: Vec<(Nanos, Nanos)>,
-    /// The end of the last fault, without what it leaves behind; none where a fault never ended.
+    /// The end of the last healed fault, without its settling time.
     last_end: Option<(Nanos, usize)>,
     /// A fault that never ended.
     open: Option<usize>,
-    /// From when on a clock erred by more than promised.
+    /// When a clock's rate error first exceeded rho.
     beyond_rho: Option<Nanos>,
 }
 
@@ -38,13 +38,13 @@ impl Trouble {
         trouble
     }
 
-    /// Whether any of it lies between.
+    /// Whether a fault period overlaps the interval.
     pub(crate) fn within(&self, from: Nanos, to: Nanos) -> bool {
         let next = self.spans.partition_point(|(_, end)| *end <= from);
         self.spans.get(next).is_some_and(|(start, _)| *start < to)
     }
 
-    /// How much of it lies between.
+    /// The total overlap of the fault periods with the interval.
     pub(crate) fn length(&self, from: Nanos, to: Nanos) -> Nanos {
         let next = self.spans.partition_point(|(_, end)| *end <= from);
         if to <= from {
@@ -54,7 +54,7 @@ impl Trouble {
         spans.map(|(start, end)| (*end).min(to) - (*start).max(from)).sum()
     }
 
-    /// When the last fault ended, and the record that says so.
+    /// When the last fault ended, and the index of that record.
     pub(crate) fn last_end(&self) -> Option<(Nanos, usize)> {
         self.last_end
     }
@@ -64,7 +64,7 @@ impl Trouble {
         self.open
     }
 
-    /// Whether a clock had erred by more than promised by then.
+    /// Whether a clock's rate error had exceeded rho by time `by`.
     pub(crate) fn beyond_rho(&self, by: Nanos) -> bool {
         self.beyond_rho.is_some_and(|from| from <= by)
     }
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_that_touch_are_one_and_lengths_add_up() {
+    fn overlapping_periods_merge_and_lengths_add_up() {
         let records = [
             record(10, 1, true),
             record(15, 2, true),
@@ -104,7 +104,11 @@ mod tests {
         let trouble = Trouble::read(&records, 5);
         assert_eq!(trouble.spans, [(10, 35), (50, Nanos::MAX)]);
         assert_eq!((trouble.length(0, 100), trouble.length(12, 13), trouble.length(35, 50)), (75, 1, 0));
-        assert_eq!((trouble.length(60, 55), trouble.length(12, 12)), (0, 0), "nothing lies in no time");
+        assert_eq!(
+            (trouble.length(60, 55), trouble.length(12, 12)),
+            (0, 0),
+            "an empty interval has no overlap"
+        );
         assert!(trouble.within(34, 36) && !trouble.within(35, 50) && trouble.within(49, 51));
         assert_eq!((trouble.open(), trouble.last_end()), (Some(4), Some((30, 3))));
     }

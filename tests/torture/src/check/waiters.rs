@@ -4,16 +4,17 @@ use super::evidence::Op;
 use super::{Evidence, Finding, MS};
 use crate::history::{Answer, Call, Nanos};
 
-/// How much longer than its own time a wait may go without an answer: its client takes its member for silent then.
+/// How long after its timeout a wait may stay unanswered. By then its client gives up on the
+/// member.
 const SLACK: Nanos = 5_000 * MS;
-/// Of so many waits all but one are told in time.
+/// One in this many waiters may be notified late.
 const OF: usize = 1_000;
 
-/// **H7.** Each wait ends once. It is told that its lease is free only at a revision at which it was free, which is not
-/// older than the one that it named or, where it named none, was not past before it asked; and, where nothing is in trouble, soon
-/// after.
+/// **H7.** Each wait ends once, and reports its lease as free only at a revision at which it was
+/// free. That revision is no older than the requested one. If none was requested, it was not stale
+/// when the call was sent. Outside fault periods, the notification is prompt.
 ///
-/// It needs the log and waits. Exceptions: a wait of a client that is gone needs no end.
+/// Needs the log and waits. Exception: the wait of a crashed client need not end.
 pub(crate) fn waiters(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     if let Some((first, second)) = evidence.answered_twice.first() {
@@ -52,21 +53,21 @@ fn told(
     }
     let (before, after) = evidence.around(lease, revision);
     if let Some((before, held)) = before.and_then(|before| Some((before, evidence.held_after(before)?))) {
-        let says =
-            format!("a wait was told that {lease} is free at revision {revision}, and token {held} held it");
+        let says = format!("a wait reported {lease} free at revision {revision}, but token {held} held it");
         finding.broken(evidence.log[before].place, place, says);
     }
-    // One that named a revision asked whether the lease has been free since then, and its member may be behind.
+    // A wait with a revision asks whether the lease has been free since then, so a lagging member
+    // may answer it.
     let after = after.filter(|_| wanted.is_none());
     if let Some(after) = after.filter(|after| evidence.seen_at(*after) < evidence.at(op.invoked)) {
-        let says = format!(
-            "a wait was told that {lease} is free at revision {revision}, which was past before it asked"
-        );
+        let says =
+            format!("a wait reported {lease} free at revision {revision}, which was stale before the call");
         finding.broken(evidence.log[after].place, place, says);
     }
 }
 
-/// How long after it was free the waiter was told, where it waited and nothing was in trouble.
+/// The delay from freeing the lease to notifying the waiter, if it had to wait and no fault
+/// interfered.
 fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, place: usize) -> Option<(Nanos, usize, usize)> {
     let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].place;
     let (asked, seen, told) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(place));
@@ -78,7 +79,7 @@ fn unended(evidence: &Evidence<'_>, op: &Op<'_>, timeout_ms: u64, finding: &mut 
     let ends = evidence.at(op.invoked) + timeout_ms.saturating_mul(MS) + SLACK;
     if ends < evidence.end() && !evidence.gone.contains_key(op.invoke.client.as_str()) {
         let lease = &op.invoke.lease;
-        let says = format!("a wait for {lease} of {timeout_ms} ms has no end");
+        let says = format!("a wait for {lease} with a timeout of {timeout_ms} ms never ended");
         finding.broken(op.invoked, evidence.records.len() - 1, says);
     }
 }
@@ -91,7 +92,8 @@ fn in_time(evidence: &Evidence<'_>, mut delays: Vec<(Nanos, usize, usize)>, find
         let (delay_ms, limit_ms) = (delay / MS, evidence.limits.told / MS);
         let waits = delays.len();
         let says = format!(
-            "of {waits} waits more than one in {OF} were told late: this one after {delay_ms} ms of {limit_ms}"
+            "more than one in {OF} of {waits} waiters were notified late: this one after {delay_ms} \
+             ms; the limit is {limit_ms} ms"
         );
         finding.broken(*freed, *told, says);
     }

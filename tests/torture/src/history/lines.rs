@@ -1,28 +1,28 @@
-//! Histories as text: one JSON object a line, so that several processes can each write while they run, and a process that is
-//! killed spoils at most the line that it was writing.
+//! Stores histories as one JSON object per line. Each process writes as it runs, and a kill damages
+//! at most its last line.
 
 use std::fmt;
 use std::io::{self, BufRead, Write};
 
 use super::Record;
 
-/// So many characters of a line that is no record are shown.
+/// The number of characters of an invalid line that an error shows.
 const SHOWN: usize = 120;
 
 /// Appends one record as a line, in one write.
 ///
 /// # Errors
-/// What the writer says.
+/// The writer's error.
 pub fn write(out: &mut impl Write, record: &Record) -> io::Result<()> {
     let mut line = serde_json::to_vec(record)?;
     line.push(b'\n');
     out.write_all(&line)
 }
 
-/// Reads records until the end. A last line without its end is what a killed process left, and is left out.
+/// Reads all records. Ignores an unterminated last line, which a killed process may leave.
 ///
 /// # Errors
-/// A line that is no record, with its number; or what the reader says.
+/// A line is invalid or cannot be read.
 pub fn read(mut input: impl BufRead) -> Result<Vec<Record>, BadLine> {
     let mut records = Vec::new();
     let mut line = String::new();
@@ -42,10 +42,10 @@ pub fn read(mut input: impl BufRead) -> Result<Vec<Record>, BadLine> {
     Ok(records)
 }
 
-/// A line that is no record.
+/// A line that is not a valid record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadLine {
-    /// Which, from 1.
+    /// The line number, from 1.
     pub number: usize,
     /// What is wrong with it.
     pub cause: String,
@@ -53,7 +53,7 @@ pub struct BadLine {
 
 impl fmt::Display for BadLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {} of the history is no record: {}", self.number, self.cause)
+        write!(f, "line {} of the history is not a record: {}", self.number, self.cause)
     }
 }
 
@@ -84,14 +84,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn records_round_trip() {
         let mut text = Vec::new();
         samples().iter().for_each(|record| write(&mut text, record).unwrap());
         assert_eq!(read(&text[..]).unwrap(), samples());
     }
 
     #[test]
-    fn the_line_that_a_killed_process_left_is_left_out() {
+    fn truncated_last_line_is_ignored() {
         let mut text = Vec::new();
         samples().iter().for_each(|record| write(&mut text, record).unwrap());
         for cut in 1..20 {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_no_record_is_named() {
+    fn invalid_line_is_reported_with_its_number() {
         let text = "{\"at\":1,\"gone\":{\"client\":\"h1\"}}\n{\"at\":2,\"gune\":{}}\n";
         let error = read(text.as_bytes()).unwrap_err();
         assert_eq!(error.number, 2);

@@ -1,23 +1,24 @@
-//! What is written down while a cluster is tortured: one record for each thing that happened, all on one clock.
+//! The history of a run: one record for each thing that happened, all timed by one clock.
 //!
 //! ```text
-//!   client    invoke ───────────▶ return          a call, and what its caller was told
-//!             believe … believe ▶ doubt           from when to when it took itself for the holder, by its own `until`
-//!   member    event                               a change of a lease, as a watch through that member saw it
-//!             leader, member                      who led, and how far each was
+//!   client    invoke ───────────▶ return      a call and its response
+//!             believe … believe ▶ doubt       an interval in which it believed it held a lease
+//!   member    event                           a change of a lease, observed by a watch
+//!             leader, member                  leadership and progress
 //!   nemesis   fault on ─────────▶ fault off
 //! ```
 //!
-//! The clock is true time: CLOCK_MONOTONIC in nanoseconds, which all processes and network namespaces of one machine
-//! share. Who is given a faked clock does not write its readings down here.
+//! The clock is *true time*: CLOCK_MONOTONIC in nanoseconds, which all processes and network
+//! namespaces of a machine share. Readings of faked clocks are never recorded.
 //!
-//! What each record must obey, so that the checker neither cries wolf nor sleeps:
-//! * An invoke is stamped before the call is made, a return after it came.
-//! * A belief is stamped after it was seen to be true; its `until` is never later than when its client stops believing
-//!   without further news. A doubt is stamped when belief was last seen to be true, or before the release is sent.
-//! * An event is stamped after the watch gave it.
-//! * The lease that a call concerns is one word, and the holder of a grant is its client: one name for both, and a client that
-//!   is started anew has a new name.
+//! The checker is accurate only if records follow these rules:
+//! * An invoke is stamped before the call is sent, and a return after the response arrives.
+//! * A belief is stamped after it was observed. Its `until` is no later than the time at which it
+//!   would lapse without a renewal.
+//! * A doubt is stamped when the belief was last observed, or before the release is sent.
+//! * An event is stamped after the watch delivered it.
+//! * A lease is identified by a single name. A client's name is also its holder name, and a
+//!   restarted client gets a new one.
 
 mod lines;
 
@@ -28,210 +29,210 @@ pub use lines::{BadLine, read, write};
 /// Nanoseconds of true time.
 pub type Nanos = u64;
 
-/// Something that happened.
+/// One entry of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// When, in nanoseconds of true time.
+    /// Its time, in nanoseconds of true time.
     pub at: Nanos,
-    /// What.
+    /// Its contents.
     #[serde(flatten)]
     pub what: What,
 }
 
-/// All that can stand in a history.
+/// The kinds of record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
     /// A client makes a call.
     Invoke(Invoke),
-    /// A client is told what its call came to.
+    /// A client receives a call's outcome.
     Return(Return),
-    /// A client believes that it holds a lease, or believes it for longer than it did.
+    /// A client starts or renews its belief that it holds a lease.
     Believe(Believe),
-    /// A client's belief has ended before the time that it last gave.
+    /// A client's belief ends before its last recorded `until`.
     Doubt(Doubt),
-    /// A client's process is gone: its open calls are answered no more.
+    /// A client's process has ended. Its open calls get no response.
     Gone(Gone),
     /// A watch saw a change.
     Event(Event),
-    /// A resource that fences was written to.
+    /// A client wrote to a fenced resource.
     Fenced(Fenced),
     /// A member leads.
     Leader(Leader),
-    /// How a member is.
+    /// A member's state.
     Member(Member),
     /// A fault begins or ends.
     Fault(Fault),
-    /// An operator recovered the cluster by hand: grants may have been forgotten.
+    /// An operator recovered the cluster manually, which may lose grants.
     Recovered(Recovered),
 }
 
-/// A call on its way.
+/// The start of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invoke {
     /// The call's number, unique in the history.
     pub op: u64,
-    /// Who calls.
+    /// The caller.
     pub client: String,
-    /// Which lease it concerns.
+    /// The lease.
     pub lease: String,
-    /// The only member that it is sent to, where there is one.
+    /// The member, if the call can go to only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<u64>,
-    /// What is asked for.
+    /// The operation.
     pub call: Call,
 }
 
-/// What a client asks for.
+/// An operation on a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// To hold it, if it is free.
+    /// Takes the lease if it is free.
     Claim {
-        /// For how long.
+        /// The requested ttl.
         ttl_ms: u64,
     },
-    /// To hold it, in its turn.
+    /// Queues for the lease.
     Acquire {
-        /// For how long.
+        /// The requested ttl.
         ttl_ms: u64,
     },
-    /// To hold it for longer.
+    /// Extends a grant.
     Extend {
-        /// By which grant.
+        /// The grant's token.
         token: u64,
-        /// For how long from now.
+        /// The new ttl, from now.
         ttl_ms: u64,
     },
-    /// To end a grant.
+    /// Ends a grant.
     Release {
-        /// Which.
+        /// The grant's token.
         token: u64,
     },
-    /// To hand a grant on.
+    /// Passes the lease to a successor.
     Transfer {
-        /// Which.
+        /// The grant's token.
         token: u64,
     },
     /// An operator takes a grant away.
     Revoke {
-        /// Which.
+        /// The grant's token.
         token: u64,
-        /// At once, though its holder may still believe.
+        /// Ends the grant immediately, even if its holder still believes in it.
         now: bool,
     },
-    /// To be told once it is free.
+    /// Waits until the lease is free.
     Wait {
-        /// From no state older than this revision.
+        /// The oldest revision that the response may reflect.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         after: Option<u64>,
-        /// For how long at most.
+        /// The timeout.
         timeout_ms: u64,
     },
-    /// To see who holds it.
+    /// Reads the lease.
     Get,
 }
 
-/// A call that is over for its caller.
+/// The end of a call, as its caller saw it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Return {
     /// The call's number.
     pub op: u64,
-    /// What it came to.
+    /// The outcome.
     pub answer: Answer,
 }
 
-/// What a call came to.
+/// The outcome of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// Of claim, acquire and extend: granted.
+    /// A claim, acquire or extend succeeded.
     Granted {
-        /// Under this token.
+        /// The grant's token.
         token: u64,
     },
-    /// Of release, transfer and revoke: done.
+    /// A release, transfer or revoke succeeded.
     Done,
-    /// Of wait: it was free.
+    /// A wait found the lease free.
     Free {
-        /// At this revision.
+        /// The revision at which it was free.
         revision: u64,
     },
-    /// Of get.
+    /// The result of a get.
     Seen {
-        /// The token of its living grant; none where it was free.
+        /// The token of the live grant, or `None` if the lease was free.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         token: Option<u64>,
-        /// In the state of this revision.
+        /// The revision that was read.
         revision: u64,
     },
-    /// It is decided, and the answer is no.
+    /// The cluster refused the call.
     Refused {
-        /// Why, in a word: `held`, `lost`, `still_held` and so on.
+        /// The error code, such as `held`, `lost` or `still_held`.
         code: String,
-        /// The token of the living grant that is in the way.
+        /// The token of the conflicting live grant.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         token: Option<u64>,
     },
-    /// Surely not done.
+    /// The call certainly had no effect.
     Unavailable {
-        /// Why, for people.
+        /// A human-readable reason.
         why: String,
     },
-    /// It may have happened, or may yet.
+    /// The call may have taken effect, or may still do so.
     Unknown,
 }
 
-/// A client takes itself for the holder from the record's time on.
+/// From the record's time on, a client believes that it holds a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Believe {
-    /// Who.
+    /// The client.
     pub client: String,
-    /// Of which lease.
+    /// The lease.
     pub lease: String,
-    /// By which grant.
+    /// The grant's token.
     pub token: u64,
-    /// Until when without further news, in nanoseconds of true time.
+    /// When the belief lapses unless it is renewed, in nanoseconds of true time.
     pub until: Nanos,
     /// How long the grant lasts.
     pub ttl_ms: u64,
-    /// Whether its client goes on extending it unasked.
+    /// Whether the client's session extends the grant automatically.
     pub kept: bool,
 }
 
-/// A client does not take itself for the holder any more, since the record's time.
+/// From the record's time on, a client no longer believes that it holds a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubt {
-    /// Who.
+    /// The client.
     pub client: String,
-    /// Of which lease.
+    /// The lease.
     pub lease: String,
-    /// By which grant.
+    /// The grant's token.
     pub token: u64,
-    /// Why, in a word: `released` where the client gave it up, `expired` where nothing was heard in time, `ended` where the
-    /// cluster said so.
+    /// The reason: `released` by the client, `expired` without a renewal, or `ended` by the
+    /// cluster.
     pub why: String,
 }
 
-/// A client that is gone.
+/// The end of a client's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gone {
-    /// Who.
+    /// The client.
     pub client: String,
 }
 
 /// A change of a lease in the cluster's log, as one member showed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// Through which member it was seen.
+    /// The member that delivered it.
     pub member: u64,
-    /// In which watch of that member: a watch begun anew where another ended is the same one.
+    /// The watch at that member. A resumed watch keeps its number.
     pub watch: u64,
-    /// Its number in the cluster.
+    /// The change's revision.
     pub revision: u64,
-    /// Which lease changed.
+    /// The lease.
     pub lease: String,
-    /// How.
+    /// The change.
     pub change: Change,
 }
 
@@ -241,55 +242,55 @@ pub struct Event {
 pub enum Change {
     /// It was granted.
     Granted {
-        /// Under this token.
+        /// The grant's token.
         token: u64,
-        /// To this client.
+        /// The client that holds it.
         holder: String,
         /// Whether its holder may believe in it yet.
         confirmed: bool,
     },
-    /// A grant that came by waiting was taken up.
+    /// A waiter confirmed its grant.
     Confirmed {
-        /// Which.
+        /// The grant's token.
         token: u64,
     },
     /// A grant ended.
     Ended {
-        /// Which.
+        /// The grant's token.
         token: u64,
         /// How: `expired`, `unconfirmed`, `released`, `transferred`, `revoked` or `restored`.
         why: String,
     },
-    /// Something that changes nobody's holding.
+    /// A change that does not affect who holds the lease.
     Other,
 }
 
-/// A write to a resource that fences.
+/// A write to a resource that checks fencing tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fenced {
-    /// Who wrote.
+    /// The writer.
     pub client: String,
-    /// Which lease protects the resource.
+    /// The lease that protects the resource.
     pub lease: String,
-    /// The token that was shown.
+    /// The token sent with the write.
     pub token: u64,
-    /// Whether the resource took it.
+    /// Whether the resource accepted the write.
     pub accepted: bool,
 }
 
-/// A member that leads.
+/// An observed leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leader {
-    /// Which.
+    /// The member.
     pub member: u64,
-    /// In which term.
+    /// Its term.
     pub term: u64,
 }
 
-/// How a member is.
+/// The observed state of a member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Which.
+    /// The member.
     pub member: u64,
     /// Whether it says that it serves and votes.
     pub ready: bool,
@@ -302,21 +303,21 @@ pub struct Member {
 pub struct Fault {
     /// Its number, unique in the history.
     pub fault: u64,
-    /// What kind: the nemesis's name.
+    /// The name of the nemesis.
     pub kind: String,
-    /// What it hits, for people.
+    /// A human-readable description of its target.
     pub target: String,
-    /// Whether it begins.
+    /// True at its start, false at its end.
     pub on: bool,
-    /// Whether it makes some clock err by more than promised: then nobody's belief is promised to be exclusive.
+    /// Whether it causes a clock rate error above rho. Beliefs may then overlap.
     #[serde(default, skip_serializing_if = "is_false")]
     pub beyond_rho: bool,
 }
 
-/// A recovery by hand.
+/// A manual recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {
-    /// Which: `restore`, `sole_survivor` or `torn_tail`.
+    /// Its kind: `restore`, `sole_survivor` or `torn_tail`.
     pub how: String,
 }
 

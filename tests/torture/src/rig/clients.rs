@@ -1,4 +1,4 @@
-//! A process full of clients, in the clients' namespace.
+//! Starts and stops client processes in the clients' network namespace.
 
 use std::io;
 use std::path::Path;
@@ -13,28 +13,28 @@ use super::net::address;
 
 /// How many holders a process has.
 pub(crate) const HOLDERS: usize = 12;
-/// How many leases all of them want.
+/// The number of leases that all holders compete for.
 pub(crate) const LEASES: usize = 16;
 
-/// Who is in a process of clients.
+/// The number of clients of each kind in a process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Crowd {
-    /// Those who do everything by chance.
+    /// Clients that perform random operations.
     pub(crate) holders: usize,
-    /// Those who keep a lease each.
+    /// Clients that each keep one lease alive.
     pub(crate) keepers: usize,
-    /// Those in line behind each of them.
+    /// Waiters for each keeper's lease.
     pub(crate) waiters: usize,
-    /// Those who extend by hand, through each member.
+    /// Clients per member that extend explicitly.
     pub(crate) extenders: usize,
-    /// The ttl of all but the first.
+    /// The ttl for keepers, waiters and extenders.
     pub(crate) keep: Duration,
-    /// How often the last extend.
+    /// The interval between explicit extends.
     pub(crate) every: Duration,
 }
 
 impl Crowd {
-    /// The crowd of a mixed run.
+    /// The clients of a mixed run.
     pub(crate) const MIXED: Crowd = Crowd {
         holders: HOLDERS,
         keepers: 0,
@@ -45,17 +45,18 @@ impl Crowd {
     };
 }
 
-/// The last calls of all holders are answered within this: the longest waits, and is then answered by its member or given up.
+/// The time for the last calls at shutdown. The longest wait is answered or abandoned within it.
 const LAST_CALLS: Duration = Duration::from_secs(20);
 
-/// A running process of clients.
+/// A running client process.
 pub(crate) struct Clients {
     pub(crate) number: u64,
     child: Child,
 }
 
 impl Clients {
-    /// Starts it. Numbers of a run are never used again, so that neither are the names of its holders.
+    /// Starts the process. `number` must be unique in the run, because its clients' names contain
+    /// it.
     pub(crate) fn start(
         namespace: &str,
         folder: &Path,
@@ -96,13 +97,13 @@ impl Clients {
         Ok(kill(Pid::from_raw(self.child.id().cast_signed()), signal)?)
     }
 
-    /// Ends it at once.
+    /// Kills the process.
     pub(crate) fn kill(&mut self) -> io::Result<()> {
         self.child.kill()?;
         self.child.wait().map(|_| ())
     }
 
-    /// Asks it to end, and waits until its last calls are answered.
+    /// Sends SIGTERM, and waits for the process to finish its last calls.
     pub(crate) fn stop(&mut self) -> io::Result<()> {
         self.signal(Signal::SIGTERM)?;
         let until = Instant::now() + LAST_CALLS;
@@ -112,7 +113,7 @@ impl Clients {
                 Some(status) => return Err(io::Error::other(format!("clients {}: {status}", self.number))),
                 None if Instant::now() > until => {
                     return Err(io::Error::other(format!(
-                        "clients {} do not end within {LAST_CALLS:?}",
+                        "client process {} did not exit within {LAST_CALLS:?}",
                         self.number
                     )));
                 }
@@ -124,7 +125,7 @@ impl Clients {
 
 impl Drop for Clients {
     fn drop(&mut self) {
-        // One that has ended cannot be hurt: its pid is ours until it is waited for.
+        // Safe even if it has exited: its pid is not reused until it is reaped.
         let _ = self.kill();
     }
 }

@@ -1,15 +1,15 @@
-//! The machine's own tools, which the rig is made of: each is run to its end, and what it says is kept where it fails.
+//! Runs system tools to completion, and captures their stderr for error messages.
 
 use std::fmt;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-/// Runs a tool, and gives what it printed.
+/// Runs a tool and returns its stdout.
 pub(crate) fn run(words: &[&str]) -> Result<String, Failed> {
     run_with(words, "")
 }
 
-/// The same, with a text to read.
+/// Like [`run`], with `input` on stdin.
 pub(crate) fn run_with(words: &[&str], input: &str) -> Result<String, Failed> {
     let failed = |why: String| Failed { command: words.join(" "), why };
     let (program, args) = words.split_first().ok_or_else(|| failed("there is no program".to_owned()))?;
@@ -21,7 +21,7 @@ pub(crate) fn run_with(words: &[&str], input: &str) -> Result<String, Failed> {
         .spawn()
         .map_err(|error| failed(error.to_string()))?;
     if let Some(mut stdin) = child.stdin.take() {
-        // A tool that ends without reading says why by its own end.
+        // If the tool exits without reading, its status reports the problem.
         let _ = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output().map_err(|error| failed(error.to_string()))?;
@@ -32,7 +32,7 @@ pub(crate) fn run_with(words: &[&str], input: &str) -> Result<String, Failed> {
     Err(failed(format!("{}: {}", output.status, said.trim())))
 }
 
-/// Runs a tool whose failure changes nothing, as when what it removes is gone already.
+/// Runs a tool and ignores failure, for example to remove something that may not exist.
 pub(crate) fn try_run(words: &[&str]) {
     let _ = run(words);
 }

@@ -1,4 +1,4 @@
-//! A member's disk: a file system of its own in a file, so that it can be filled, and lose its power, alone.
+//! A member's disk: an ext4 image on a loop device, which can fill up or lose power independently.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,7 +16,7 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Makes and mounts it, below `folder`.
+    /// Creates and mounts the image in `folder`.
     pub(crate) fn make(folder: &Path, member: u64) -> io::Result<Disk> {
         let (image, mount) = (folder.join(format!("{member}.ext4")), folder.join(format!("{member}.disk")));
         fs::create_dir_all(&mount)?;
@@ -33,18 +33,18 @@ impl Disk {
         &self.mount
     }
 
-    /// Takes all the room that is left.
+    /// Fills the free space.
     pub(crate) fn fill(&self) -> io::Result<()> {
         let file = File::create(self.ballast())?;
         let free = nix::sys::statvfs::statvfs(&self.mount)?;
         let bytes = free.blocks_available() * free.fragment_size();
-        // What the file system keeps for itself is not given; the next best is nearly all.
+        // Leave 1 MiB, because the file system needs some space for itself.
         let length = i64::try_from(bytes.saturating_sub(1 << 20)).unwrap_or(i64::MAX);
         nix::fcntl::fallocate(&file, nix::fcntl::FallocateFlags::empty(), 0, length)?;
         Ok(())
     }
 
-    /// Gives the room back.
+    /// Frees the space again.
     pub(crate) fn free(&self) -> io::Result<()> {
         match fs::remove_file(self.ballast()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -52,29 +52,29 @@ impl Disk {
         }
     }
 
-    /// Cuts the power: what was not synced is gone, and nothing more is written. `tool` does it.
+    /// Simulates a power cut with `tool`: unsynced data is lost, and further writes fail.
     pub(crate) fn cut(&self, tool: &Path) -> Result<(), Failed> {
         run(&[&text(tool), &text(&self.mount)]).map(|_| ())
     }
 
-    /// Turns it on again. Nobody may have a file open on it.
+    /// Remounts the disk after a power cut. No file on it may be open.
     pub(crate) fn back(&self) -> Result<(), Failed> {
         run(&["umount", &text(&self.mount)])?;
         self.mount()
     }
 
-    /// Stops it: writes and syncs wait until it is thawed, and nothing fails. Where the rig is killed meanwhile, the next one's
-    /// sweep thaws it.
+    /// Blocks all writes and syncs until the disk is thawed. If the rig is killed meanwhile, the
+    /// next run's sweep thaws it.
     pub(crate) fn freeze(&self) -> Result<(), Failed> {
         run(&["fsfreeze", "--freeze", &text(&self.mount)]).map(|_| ())
     }
 
-    /// Lets it go on.
+    /// Unblocks writes and syncs.
     pub(crate) fn thaw(&self) -> Result<(), Failed> {
         run(&["fsfreeze", "--unfreeze", &text(&self.mount)]).map(|_| ())
     }
 
-    /// The same, of a disk that may not be frozen.
+    /// Thaws the disk, ignoring the error if it is not frozen.
     pub(crate) fn thaw_if_frozen(&self) {
         try_run(&["fsfreeze", "--unfreeze", &text(&self.mount)]);
     }
@@ -91,7 +91,8 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         self.thaw_if_frozen();
-        // Lazily, since a process that was killed just now may not be gone yet; the loop device goes with it.
+        // Unmount lazily, because a killed process may not have exited yet. This also frees the
+        // loop device.
         try_run(&["umount", "-l", &text(&self.mount)]);
     }
 }

@@ -1,6 +1,5 @@
-//! What the members' doors say of themselves: each `/readyz` is asked many times a second, from the clients' namespace, and
-//! every answer is kept with its time. A scenario reads there since when a member was in step, and what it gave as its reason
-//! until then.
+//! Polls each member's `/readyz` from the clients' namespace, and keeps every response with its
+//! time. Scenarios use this to see when a member caught up, and which reasons it gave before.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -18,41 +17,41 @@ use super::net::{Place, address};
 use crate::clock;
 
 const EVERY: Duration = Duration::from_millis(20);
-/// A door that does not answer within this is silent.
+/// The timeout of a poll.
 const ANSWER: Duration = Duration::from_millis(500);
 
-/// What a door said.
+/// A response from `/readyz`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Said {
     /// It is ready.
     Ready {
         /// Its id in the cluster.
         member: u64,
-        /// Whom it takes for the leader.
+        /// The leader that it knows.
         leader: Option<u64>,
         term: u64,
-        /// How far its log is applied.
+        /// Its applied log index.
         applied: u64,
     },
-    /// It is not, and why.
+    /// It is not ready, for this reason.
     Not(String),
-    /// Nobody answered.
+    /// It did not respond.
     Silent,
 }
 
-/// One answer.
+/// The result of one poll.
 #[derive(Clone, Debug)]
 pub(crate) struct Sample {
-    /// When it was asked: what it says held at some time from then on.
+    /// When the request was sent. The response reflects a later state.
     pub(crate) asked: Nanos,
-    /// When the answer was there.
+    /// When the response arrived.
     pub(crate) at: Nanos,
-    /// Whom.
+    /// The polled member.
     pub(crate) place: Place,
     pub(crate) said: Said,
 }
 
-/// Those who ask, a thread for each member.
+/// The pollers, one thread per member.
 pub(crate) struct Doors {
     samples: Arc<Mutex<Vec<Sample>>>,
     stop: Arc<AtomicBool>,
@@ -60,13 +59,13 @@ pub(crate) struct Doors {
 }
 
 impl Doors {
-    /// Asks from now on.
+    /// Starts polling.
     pub(crate) fn start(namespace: &str, places: &[Place]) -> io::Result<Doors> {
         let (samples, stop) = (Arc::<Mutex<Vec<Sample>>>::default(), Arc::new(AtomicBool::new(false)));
         let ask = |place: &Place| {
             let (place, samples, stop) = (*place, samples.clone(), stop.clone());
             let namespace = File::open(format!("/run/netns/{namespace}"))?;
-            std::thread::Builder::new().name(format!("door {place}")).spawn(move || {
+            std::thread::Builder::new().name(format!("readyz {place}")).spawn(move || {
                 setns(namespace, CloneFlags::CLONE_NEWNET)?;
                 while !stop.load(Ordering::Acquire) {
                     let asked = clock::now();
@@ -82,20 +81,21 @@ impl Doors {
         Ok(Doors { samples, stop, threads })
     }
 
-    /// All answers since a time, in the order in which they came.
+    /// The samples requested since `from`, in order of arrival.
     pub(crate) fn since(&self, from: Nanos) -> Vec<Sample> {
         let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         samples.iter().filter(|sample| sample.asked >= from).cloned().collect()
     }
 
-    /// The term, and the place of the member that says that it leads in it, as far as is known.
+    /// The newest term among the recent samples in which a member reported itself as leader, and
+    /// that member.
     pub(crate) fn leader(&self) -> Option<(u64, Place)> {
         let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         samples.iter().rev().take(200).filter_map(leads).max()
     }
 }
 
-/// The term and the place, where the sample is of a member that leads.
+/// The term and the member, if the sample comes from a leader.
 pub(crate) fn leads(sample: &Sample) -> Option<(u64, Place)> {
     match sample.said {
         Said::Ready { member, leader: Some(leader), term, .. } if member == leader => {
@@ -123,7 +123,8 @@ fn readyz(place: Place) -> io::Result<Said> {
         .write_all(format!("GET /readyz HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n").as_bytes())?;
     let mut answer = String::new();
     socket.read_to_string(&mut answer)?;
-    let (head, body) = answer.split_once("\r\n\r\n").ok_or_else(|| io::Error::other("half an answer"))?;
+    let (head, body) =
+        answer.split_once("\r\n\r\n").ok_or_else(|| io::Error::other("incomplete HTTP response"))?;
     Ok(understand(head.starts_with("HTTP/1.1 200"), &serde_json::from_str(body)?))
 }
 
@@ -147,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_door_is_understood_ready_or_not() {
+    fn readyz_responses_are_parsed() {
         let ready =
             serde_json::json!({"ready": true, "member": "2", "leader": "2", "term": "7", "applied": "41"});
         let said = understand(true, &ready);

@@ -1,5 +1,5 @@
-//! Proves, before any clock is faked, that a member would see it: a member whose clock runs at four times its rate must end
-//! a lease in about a quarter of its time. Without that a run with faked clocks would show nothing.
+//! Verifies that libfaketime affects a member, because clock faults would otherwise test nothing.
+//! With a clock at four times its rate, a lease must expire in about a quarter of its ttl.
 
 use std::fs;
 use std::process::{Child, Stdio};
@@ -14,7 +14,7 @@ use crate::clock;
 
 const TTL_MS: u64 = 6_000;
 
-/// Runs a member of its own, in the clients' namespace, on its loopback.
+/// Runs the check with a separate member, on loopback in the clients' namespace.
 pub(crate) fn prove(world: &World) -> Result<(), Trouble> {
     let Some(library) = &world.setup.tools.faketime else { return Ok(()) };
     let namespace = world.network.namespace(CLIENTS);
@@ -32,14 +32,14 @@ pub(crate) fn prove(world: &World) -> Result<(), Trouble> {
     let _member = Ends(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
     let lasted = lasted(world, &namespace)?;
     println!("a lease of {TTL_MS} ms lasted {} ms at four times the rate", lasted / 1_000_000);
-    // A quarter of it, and what starting two processes took; clearly not all of it.
+    // Expect a quarter of the ttl, with a wide margin for starting two processes.
     if lasted > 1_000_000 * TTL_MS * 3 / 4 {
         return Err(Trouble::Rig("libfaketime does not change a member's clock here".to_owned()));
     }
     Ok(())
 }
 
-/// How long a lease that nobody extends stands, in true time.
+/// Measures in true time how long a lease lasts without extends.
 fn lasted(world: &World, namespace: &str) -> Result<u64, Trouble> {
     let ttl = format!("{TTL_MS}ms");
     let tenure = world.setup.tenure.to_string_lossy().into_owned();

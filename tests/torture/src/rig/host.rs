@@ -1,5 +1,5 @@
-//! Whether the machine under the rig goes on. Where all of it stands still, its processor or its disk, nothing that is late meanwhile
-//! tells of the members: that time is a fault like any other, in the history and in the talk.
+//! Detects stalls of the host's processor or disk. Delays during a stall say nothing about the
+//! members, so it is recorded and reported as a fault.
 
 use std::fs::File;
 use std::io;
@@ -15,21 +15,21 @@ use torture::history::{Fault, Nanos, What};
 use crate::clock;
 use crate::recorder::Recorder;
 
-/// How long between two looks.
+/// The interval between probes.
 const EVERY: Duration = Duration::from_millis(20);
-/// A look that takes longer than this found it standing: less than the time without a heartbeat after which members elect.
+/// A probe that takes longer than this indicates a stall. It is less than the election timeout.
 const STOOD: Nanos = 400_000_000;
-/// Its faults are numbered from here on, above those of the nemeses.
+/// The first fault number for stalls, above those of the nemeses.
 const FAULTS_FROM: u64 = 1 << 32;
 
-/// A thread that sleeps and syncs a file of its own, as members do, and notes when that took too long.
+/// A thread that repeatedly sleeps and syncs a file, as members do, and records when that is slow.
 pub(crate) struct Host {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Host {
-    /// Looks on, with a file in `folder`.
+    /// Starts the thread, with its file in `folder`.
     pub(crate) fn start(folder: &Path, recorder: Recorder) -> io::Result<Host> {
         let file = File::create(folder.join("host"))?;
         let stop = Arc::new(AtomicBool::new(false));
@@ -44,7 +44,7 @@ impl Drop for Host {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Release);
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            eprintln!("torture: who watches the machine ended too early");
+            eprintln!("torture: the host monitor panicked");
         }
     }
 }
@@ -54,7 +54,7 @@ fn watch(file: &File, recorder: &Recorder, stop: &AtomicBool) {
     while !stop.load(Ordering::Acquire) {
         let from = clock::now();
         std::thread::sleep(EVERY);
-        // A disk that fails is seen by the members, and by their log.
+        // The members notice and log a failing disk themselves.
         let _ = file.write_all_at(&from.to_le_bytes(), 0).and_then(|()| file.sync_data());
         let to = clock::now();
         if to - from > STOOD {
@@ -69,7 +69,8 @@ fn watch(file: &File, recorder: &Recorder, stop: &AtomicBool) {
     }
     if times > 0 {
         println!(
-            "        the machine itself stood still {times} times, {} ms in all: what was late then is not judged",
+            "        the host stalled {times} times, for {} ms in total: delays during stalls are \
+             excused",
             stood / 1_000_000
         );
     }

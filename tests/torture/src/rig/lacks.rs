@@ -1,4 +1,4 @@
-//! What this machine lacks for a run, in words: the rig then says so and does nothing.
+//! Checks the rig's prerequisites. If one is missing, the run is skipped with the reason.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use super::command::run;
 use super::schedule::Kind;
 use super::tools::faketime;
 
-/// The programs that the rig is made of, and where they come from.
+/// The required programs and their packages.
 const PROGRAMS: [(&str, &str); 8] = [
     ("ip", "iproute2"),
     ("nft", "nftables"),
@@ -18,10 +18,10 @@ const PROGRAMS: [(&str, &str); 8] = [
     ("cc", "gcc"),
 ];
 
-/// Why no run is possible here; none where one is.
+/// Describes the first missing prerequisite, if any.
 pub(crate) fn lacks() -> Option<String> {
     if !nix::unistd::geteuid().is_root() {
-        return Some("it is not root, which network namespaces and mounts need".to_owned());
+        return Some("network namespaces and mounts need root".to_owned());
     }
     for (program, package) in PROGRAMS {
         if !is_there(program) {
@@ -29,12 +29,12 @@ pub(crate) fn lacks() -> Option<String> {
         }
     }
     if !Path::new("/dev/loop-control").exists() {
-        return Some("there are no loop devices, which members' disks are".to_owned());
+        return Some("there are no loop devices for the members' disks".to_owned());
     }
     namespaces().err()
 }
 
-/// Why this kind is not possible here; none where it is.
+/// Describes a missing prerequisite of this nemesis, if any.
 pub(crate) fn lacks_for(kind: Kind) -> Option<String> {
     let of_clocks = matches!(kind, Kind::Clock | Kind::WildClock);
     (of_clocks && faketime().is_none()).then(|| "there is no libfaketime: install faketime".to_owned())
@@ -45,7 +45,7 @@ fn is_there(program: &str) -> bool {
     std::env::split_paths(&path).any(|folder| folder.join(program).exists())
 }
 
-/// Whether a namespace with a rule on a bridge can be had.
+/// Tries to create a network namespace with a bridge and an nftables chain.
 fn namespaces() -> Result<(), String> {
     let name = format!("{}{}-t", super::sweep::NAMESPACES, std::process::id());
     let tried = run(&["ip", "netns", "add", &name]).and_then(|_| {

@@ -13,13 +13,13 @@ use super::disk::Disk;
 use super::net::address;
 use super::tools::Tools;
 
-/// What all members share.
+/// The settings that all members share.
 #[derive(Clone, Debug)]
 pub(crate) struct Setup {
-    /// The program.
+    /// The binary under test.
     pub(crate) tenure: PathBuf,
     pub(crate) tools: Tools,
-    /// Where everything of the run is.
+    /// The run's working folder.
     pub(crate) folder: PathBuf,
     pub(crate) members: u64,
     /// The cluster's id.
@@ -35,14 +35,14 @@ pub(crate) struct Member {
     setup: Setup,
     namespace: String,
     child: Option<Child>,
-    /// Whether it was started before: only the first start may begin the cluster.
+    /// Whether it was started before. Only the first start may bootstrap the cluster.
     was_started: bool,
     /// How fast its clock runs at its next start, in thousandths.
     rate: u64,
 }
 
 impl Member {
-    /// Makes its disk and its settings; it does not run yet.
+    /// Creates the member's disk and configuration, without starting it.
     pub(crate) fn make(setup: &Setup, number: u64, namespace: String) -> io::Result<Member> {
         let disk = Disk::make(&setup.folder, number)?;
         let member = Member {
@@ -60,7 +60,8 @@ impl Member {
         Ok(member)
     }
 
-    /// Starts its process. It must be called on a thread that lives as long as the rig: its death is the process's.
+    /// Starts the process. The calling thread must live as long as the rig, because the process
+    /// dies with it.
     pub(crate) fn start(&mut self) -> io::Result<()> {
         if self.is_running() {
             return Ok(());
@@ -89,7 +90,7 @@ impl Member {
         Ok(())
     }
 
-    /// Ends its process at once, and waits for that.
+    /// Kills the process and waits for it.
     pub(crate) fn kill(&mut self) -> io::Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -98,7 +99,7 @@ impl Member {
         Ok(())
     }
 
-    /// Its process must end by itself with this code: it is waited for.
+    /// Waits for the process to exit by itself, and checks its exit code.
     pub(crate) fn ends_with(&mut self, code: i32, within: Duration) -> Result<(), String> {
         let until = Instant::now() + within;
         while let Some(child) = &mut self.child {
@@ -108,7 +109,7 @@ impl Member {
                     return if status.code() == Some(code) {
                         Ok(())
                     } else {
-                        Err(format!("it ended with {status}, and not with exit code {code}"))
+                        Err(format!("it ended with {status} instead of exit code {code}"))
                     };
                 }
                 Ok(None) if Instant::now() < until => std::thread::sleep(Duration::from_millis(20)),
@@ -116,15 +117,15 @@ impl Member {
                 Err(error) => return Err(error.to_string()),
             }
         }
-        Err("it does not run".to_owned())
+        Err("it is not running".to_owned())
     }
 
-    /// Removes its data folder. It must not run.
+    /// Removes the data folder. The member must be stopped.
     pub(crate) fn wipe(&self) -> io::Result<()> {
         fs::remove_dir_all(self.data())
     }
 
-    /// Has it be a new member from its next start on, which waits to be added to the cluster.
+    /// Gives the member a new id. From its next start on, it waits to be added to the cluster.
     pub(crate) fn be_new(&mut self, id: u64) -> io::Result<()> {
         self.id = id;
         fs::write(self.settings(), self.toml())
@@ -135,7 +136,7 @@ impl Member {
         self.id
     }
 
-    /// Whether its process runs; one that has ended by itself is noticed here.
+    /// Whether the process is running. Reaps it if it has exited.
     pub(crate) fn is_running(&mut self) -> bool {
         match self.child.as_mut().map(Child::try_wait) {
             Some(Ok(None)) => true,
@@ -147,20 +148,20 @@ impl Member {
         }
     }
 
-    /// Stops and continues its process.
+    /// Sends a signal to the process.
     pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
         let Some(child) = &self.child else { return Ok(()) };
         Ok(kill(Pid::from_raw(child.id().cast_signed()), signal)?)
     }
 
-    /// How fast its clock runs from its next start on, in thousandths.
+    /// Sets the clock rate for the next start, in thousandths.
     pub(crate) fn set_rate(&mut self, rate: u64) {
         self.rate = rate;
     }
 
-    /// What its disk does from now on: a word that the shim knows, or nothing.
+    /// Sets the disk fault: a keyword of `shim.c`, or empty for none.
     pub(crate) fn set_disk(&self, word: &str) -> io::Result<()> {
-        // In one step: the shim never reads half a word.
+        // Write atomically, so that the shim never reads a partial keyword.
         let aside = self.control().with_extension("new");
         File::create(&aside)?.write_all(word.as_bytes())?;
         fs::rename(aside, self.control())
@@ -174,8 +175,8 @@ impl Member {
         self.setup.folder.join(format!("{}.control", self.number))
     }
 
-    /// Where the other members reach it. A new member in an old one's place has a port of its own: as long as both belong to the
-    /// cluster no two have the same address.
+    /// The member's peer address. A replacement uses another port, because it is in the cluster
+    /// together with the old member for a while.
     pub(crate) fn peer(&self) -> String {
         let port = if self.id == self.number { 7401 } else { 7411 };
         format!("{}:{port}", address(self.number))
@@ -207,13 +208,13 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // SIGKILL ends a stopped process too, but none that waits for a frozen disk.
+        // SIGKILL ends a suspended process, but not one blocked on a frozen disk.
         self.disk.thaw_if_frozen();
         let _ = self.kill();
     }
 }
 
-/// A command in a namespace, whose process dies with the rig's main thread, however that ends.
+/// A command that runs in a network namespace, and is killed when the rig's main thread ends.
 pub(crate) fn in_namespace(namespace: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "nsenter"]).arg(format!("--net=/run/netns/{namespace}"));
@@ -221,12 +222,12 @@ pub(crate) fn in_namespace(namespace: &str) -> Command {
     command
 }
 
-/// libfaketime's words for a clock that runs at so many thousandths of its rate.
+/// The `FAKETIME` value for a clock rate in thousandths.
 pub(crate) fn faked(rate: u64) -> String {
     format!("+0 x{}.{:03}", rate / 1_000, rate % 1_000)
 }
 
-/// The end of what a member has logged.
+/// The last lines of a member's log.
 pub(crate) fn last_words(folder: &Path, number: u64, lines: usize) -> String {
     let text = fs::read_to_string(folder.join(format!("{number}.log"))).unwrap_or_default();
     let all: Vec<&str> = text.lines().collect();

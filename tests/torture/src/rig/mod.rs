@@ -1,13 +1,14 @@
-//! A run: a cluster of real processes is made, used, struck, healed, and judged.
+//! A run: starts a cluster of real processes, injects and heals faults under load, and checks the
+//! history.
 //!
 //! ```text
-//!   lacks? ─▶ sweep ─▶ world: network, disks, members ─▶ ready ─▶ clients ─▶ strokes of the plan
+//!   prerequisites ─▶ sweep ─▶ network, disks, members ─▶ ready ─▶ clients ─▶ planned faults
 //!                                                                               │
-//!   verdict ◀── check ◀── histories of all processes ◀── stop ◀── healed, calm ◀┘
+//!   verdict ◀── check ◀── histories of all processes ◀── stop ◀── recovered ◀───┘
 //! ```
 //!
-//! All that it makes goes with [`World`], also where a step fails or a signal comes; what a kill -9 leaves is swept by the
-//! next run.
+//! Dropping [`World`] removes all resources, also after an error or a signal. The next run sweeps
+//! up what a `kill -9` leaves.
 
 mod clients;
 mod command;
@@ -49,63 +50,62 @@ use schedule::Stroke;
 use tools::Tools;
 use world::World;
 
-/// What is asked for.
+/// The options of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Run {
-    /// The program under torture.
+    /// The binary under test.
     pub(crate) tenure: PathBuf,
     pub(crate) members: u64,
     pub(crate) seed: u64,
     pub(crate) kinds: Vec<Kind>,
     pub(crate) length: Length,
-    /// Where what shows a failure is kept.
+    /// Where to save the evidence of a failure.
     pub(crate) keep: PathBuf,
 }
 
-/// For how long it is struck.
+/// How long faults are injected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Length {
-    /// By chance, for so long.
+    /// Random faults, for this long in total.
     For(Duration),
-    /// By each kind once, each for so long.
+    /// Each kind once, for this long each.
     Each(Duration),
 }
 
-/// What came of it.
+/// The outcome of a run.
 #[derive(Debug)]
 pub(crate) enum Ended {
-    /// Every rule was kept.
+    /// No rule was violated.
     Clean,
-    /// Something was broken, and is kept.
+    /// A rule was violated, and the evidence is saved.
     Broken,
-    /// This machine cannot.
+    /// This machine lacks a prerequisite.
     Skipped(String),
-    /// A signal asked for it.
+    /// A signal stopped the run.
     Interrupted,
 }
 
-/// Why a run could not go on.
+/// Why a run was aborted.
 #[derive(Clone, Debug)]
 pub(crate) enum Trouble {
-    /// The rig's own.
+    /// The rig itself failed.
     Rig(String),
-    /// A promise that the rig itself saw broken.
+    /// The rig directly observed a violation of the contract.
     Broken(String),
-    /// A signal came.
+    /// A signal arrived.
     Interrupted,
 }
 
 /// Set by SIGINT and SIGTERM.
 pub(crate) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// The limits of these runs: those of the contract, but for what a machine that does everything at once adds to times that are
-/// promised to one that does not.
+/// The contract's limits, with looser latencies because one machine runs everything.
 fn limits() -> Limits {
     let default = Limits::default();
     Limits { late: 4 * default.late, told: 8 * default.told, ..default }
 }
 
-/// Does it all, and prints what happens.
+/// Performs a run and prints its progress.
 pub(crate) fn run(run: &Run) -> Result<Ended, Trouble> {
     if let Some(why) = lacks() {
         return Ok(Ended::Skipped(why));
@@ -121,7 +121,8 @@ pub(crate) fn run(run: &Run) -> Result<Ended, Trouble> {
     judged(&run.keep.join(format!("seed-{}", run.seed)), |folder| in_folder(run, &possible, folder))
 }
 
-/// Does it in a folder of its own, judges the histories that are there then, and keeps what shows a failure.
+/// Runs `work` in a temporary folder, checks the resulting histories, and saves the evidence of a
+/// failure.
 fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), Trouble>) -> Result<Ended, Trouble> {
     let temporary = std::env::temp_dir();
     let swept = sweep::sweep(&temporary);
@@ -131,7 +132,7 @@ fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), Trouble>) -> Re
     let folder = Folder::make(temporary.join(format!("{}{}", sweep::FOLDERS, std::process::id())))?;
     let outcome = work(&folder.0);
     if matches!(outcome, Err(Trouble::Interrupted)) {
-        // Half a run, in which nothing had time to heal, would be judged unjustly.
+        // Do not check a partial run: its unhealed faults would cause false violations.
         return Ok(Ended::Interrupted);
     }
     let verdict = judge(&folder.0);
@@ -177,21 +178,22 @@ fn make_world(run: &Run, folder: &Path) -> Result<World, Trouble> {
     World::make(setup, &format!("{}{}", sweep::NAMESPACES, std::process::id()), run.seed)
 }
 
-/// Goes on until all is well, and ends clients and observers: the histories are whole then.
+/// Waits for the cluster to recover, then stops clients and observers, which completes the
+/// histories.
 fn finish(mut world: World) -> Result<(), Trouble> {
     until_healed(&world, limits())?;
     world.stop_clients()?;
-    // The watches of all members see the last of it.
+    // Let every member's watch deliver the last events.
     pause(Duration::from_secs(1))?;
     println!(
-        "{:>6.1}s {} changes of the leader",
+        "{:>6.1}s {} leader changes",
         world.since().as_secs_f64(),
         world.observers.seen.leader_changes()
     );
     Ok(world.observers.stop()?)
 }
 
-/// Strikes and heals as the plan says, and heals what lasts in the end.
+/// Injects and heals the planned faults, until all are healed.
 fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), Trouble> {
     let start = Instant::now();
     let mut next = strokes.iter();
@@ -213,7 +215,8 @@ fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// Goes on without faults until all is well, and a little longer; no longer than that may take.
+/// Runs without faults for at least five seconds, until the cluster has recovered or `limits.heal`
+/// has passed.
 fn until_healed(world: &World, limits: Limits) -> Result<(), Trouble> {
     let (calm, most) = (Duration::from_secs(5), Duration::from_nanos(limits.heal));
     let start = Instant::now();
@@ -228,18 +231,18 @@ fn until_healed(world: &World, limits: Limits) -> Result<(), Trouble> {
     println!(
         "{:>6.1}s {}",
         world.since().as_secs_f64(),
-        if well() { "all is well" } else { "not all is well" }
+        if well() { "the cluster has recovered" } else { "the cluster has not recovered" }
     );
     Ok(())
 }
 
-/// Sleeps, unless a signal has come.
+/// Sleeps, then fails if a signal has arrived.
 fn pause(length: Duration) -> Result<(), Trouble> {
     std::thread::sleep(length);
     if INTERRUPTED.load(Ordering::Acquire) { Err(Trouble::Interrupted) } else { Ok(()) }
 }
 
-/// Whether the histories in the folder keep every rule.
+/// Whether the histories in the folder satisfy every rule.
 fn judge(folder: &Path) -> Result<bool, Trouble> {
     Ok(print_verdict(&read_all(folder)?)?.is_clean())
 }
@@ -254,7 +257,7 @@ fn read_all(folder: &Path) -> Result<Vec<Record>, Trouble> {
     Ok(records)
 }
 
-/// Judges one file.
+/// Checks the history in one file.
 pub(crate) fn judge_file(file: &Path) -> Result<Ended, Trouble> {
     let mut records = read(file)?;
     order(&mut records);
@@ -272,7 +275,7 @@ fn print_verdict(records: &[Record]) -> Result<Verdict, Trouble> {
     Ok(verdict)
 }
 
-/// Keeps histories, logs and settings of a run that failed; not its disks.
+/// Saves the histories, logs and settings of a failed run, but not its disks.
 fn keep(folder: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for file in fs::read_dir(folder)?.filter_map(|entry| Some(entry.ok()?.path())) {
@@ -285,7 +288,7 @@ fn keep(folder: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A run's folder, gone with it.
+/// A run's working folder, removed on drop.
 struct Folder(PathBuf);
 
 impl Folder {

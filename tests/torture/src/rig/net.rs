@@ -1,5 +1,5 @@
-//! The network: a namespace for each member and one for the clients, all on one switch in a namespace of its own, in which
-//! packets are dropped.
+//! The test network: a namespace for each member and one for the clients. A bridge in another
+//! namespace connects them and drops packets.
 //!
 //! ```text
 //!   tt<pid>-1 ── eth0 ─┐                                 10.99.0.1
@@ -8,41 +8,41 @@
 //!   tt<pid>-c ── eth0 ─┘                                 10.99.0.100
 //! ```
 //!
-//! Nothing of it touches the machine's own network; it all goes with [`Network`], and what a killed rig leaves behind goes
-//! with the next one's sweep.
+//! The host's own network is unaffected. Dropping [`Network`] removes everything; after a kill, the
+//! next run's sweep does.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::command::{Failed, run, run_with, try_run};
 
-/// A place on the switch: a member by its number, or the clients.
+/// A node on the bridge: a member's number, or [`CLIENTS`].
 pub(crate) type Place = u64;
 
-/// The clients' place.
+/// The clients' node.
 pub(crate) const CLIENTS: Place = 100;
 
-/// What may be done to packets on their way.
+/// A rule that drops packets in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Drop {
     pub(crate) from: Place,
     pub(crate) to: Place,
-    /// Of a hundred packets so many.
+    /// The percentage of packets to drop.
     pub(crate) percent: u64,
 }
 
-/// The switch and all that is plugged into it.
+/// The bridge and its nodes.
 pub(crate) struct Network {
     prefix: String,
-    /// What each fault drops.
+    /// The rules of each active fault.
     drops: BTreeMap<u64, Vec<Drop>>,
     members: u64,
 }
 
 impl Network {
-    /// Makes the namespaces. `prefix` starts all their names.
+    /// Creates the namespaces, with names that start with `prefix`.
     pub(crate) fn make(prefix: &str, members: u64) -> Result<Network, Failed> {
-        // First the value, so that what was made goes when a later step fails.
+        // Construct this first, so that its `Drop` cleans up if a later step fails.
         let network = Network { prefix: prefix.to_owned(), drops: BTreeMap::new(), members };
         let switch = network.switch();
         run(&["ip", "netns", "add", &switch])?;
@@ -52,7 +52,7 @@ impl Network {
         Ok(network)
     }
 
-    /// The namespace of a place.
+    /// A node's namespace.
     pub(crate) fn namespace(&self, place: Place) -> String {
         match place {
             CLIENTS => format!("{}-c", self.prefix),
@@ -66,7 +66,7 @@ impl Network {
         self.apply()
     }
 
-    /// Lets them through again.
+    /// Removes a fault's rules.
     pub(crate) fn heal(&mut self, fault: u64) -> Result<(), Failed> {
         self.drops.remove(&fault);
         self.apply()
@@ -79,8 +79,8 @@ impl Network {
 
     fn apply(&self) -> Result<(), Failed> {
         let rules = rules(self.drops.values().flatten());
-        // Not `ip netns exec`: that copies all mounts for as long as its program runs, also another rig's, whose disk then does
-        // not go when its power is cut.
+        // Avoid `ip netns exec`, which holds a copy of all mounts while it runs. That would keep
+        // another rig's disk mounted during a power cut.
         let switch = format!("--net=/run/netns/{}", self.switch());
         run_with(&["nsenter", &switch, "nft", "-f", "-"], &rules).map(|_| ())
     }
@@ -116,12 +116,12 @@ impl std::ops::Drop for Network {
     }
 }
 
-/// A place's address.
+/// A node's IP address.
 pub(crate) fn address(place: Place) -> String {
     format!("10.99.0.{place}")
 }
 
-/// The whole table, so that what is in force is always what is wanted.
+/// An nftables script that replaces all rules, so that no stale rule remains.
 fn rules<'a>(drops: impl Iterator<Item = &'a Drop>) -> String {
     let mut rules = String::from(
         "add table bridge torture\n\
@@ -141,13 +141,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rules_name_both_ends_and_how_many_packets() {
+    fn rules_name_both_ends_and_the_percentage() {
         let drops = [Drop { from: 1, to: 2, percent: 100 }, Drop { from: CLIENTS, to: 3, percent: 30 }];
         let rules = rules(drops.iter());
         assert!(rules.ends_with(
             "add rule bridge torture way ip saddr 10.99.0.1 ip daddr 10.99.0.2 drop\n\
              add rule bridge torture way ip saddr 10.99.0.100 ip daddr 10.99.0.3 numgen random mod 100 < 30 drop\n"
         ));
-        assert!(rules.contains("flush chain"), "rules that are lifted must go: {rules}");
+        assert!(rules.contains("flush chain"), "old rules must be flushed: {rules}");
     }
 }

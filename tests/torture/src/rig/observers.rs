@@ -1,5 +1,5 @@
-//! Those who look: one for each member, in the clients' namespace. It watches every change through that member, asks it how it
-//! is, and in the end takes and releases a lease through it.
+//! One monitoring client per member, in the clients' namespace. It watches all changes and polls
+//! the member's readiness. At the end it claims and releases a lease through that member.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -25,7 +25,7 @@ use crate::workload::NAMESPACE;
 const POLL: Duration = Duration::from_millis(100);
 const ANSWER: Duration = Duration::from_secs(1);
 
-/// What was last seen of the members.
+/// The last observed state of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
     leader: AtomicU64,
@@ -34,17 +34,17 @@ pub(crate) struct Seen {
     members: Mutex<BTreeMap<u64, Look>>,
 }
 
-/// One member, as it was last seen.
+/// The last observed state of one member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Look {
     pub(crate) ready: bool,
     pub(crate) revision: u64,
-    /// How many claims with their releases were done through it.
+    /// The number of successful claim-and-release probes through it.
     pub(crate) probes: u64,
 }
 
 impl Seen {
-    /// The member that said of itself that it leads, in the newest term.
+    /// The member that reported itself as leader in the newest term.
     pub(crate) fn leader(&self) -> Option<u64> {
         Some(self.leader.load(Ordering::Acquire)).filter(|leader| *leader > 0)
     }
@@ -85,7 +85,7 @@ enum Phase {
 }
 
 impl Observers {
-    /// Starts to look at the members.
+    /// Starts observing the members.
     pub(crate) fn start(namespace: &str, members: u64, recorder: Recorder) -> io::Result<Observers> {
         let namespace = File::open(format!("/run/netns/{namespace}"))?;
         let (seen, (phase, phases)) = (Arc::new(Seen::default()), watch::channel(Phase::Look));
@@ -109,16 +109,16 @@ impl Observers {
         Ok(Observers { seen, phase, thread: Some(thread) })
     }
 
-    /// From now on claims are made through each member.
+    /// Starts probing each member with claims.
     pub(crate) fn probe(&self) {
         let _ = self.phase.send(Phase::Probe);
     }
 
-    /// Ends them, and waits for that.
+    /// Stops the observers and waits for them.
     pub(crate) fn stop(mut self) -> io::Result<()> {
         let _ = self.phase.send(Phase::Stop);
         let ended = self.thread.take().map(JoinHandle::join);
-        ended.unwrap_or(Ok(Ok(()))).unwrap_or_else(|_| Err(io::Error::other("an observer broke")))
+        ended.unwrap_or(Ok(Ok(()))).unwrap_or_else(|_| Err(io::Error::other("an observer panicked")))
     }
 }
 
@@ -136,7 +136,8 @@ impl Observer {
             tokio::select! {
                 _ = phase.wait_for(|phase| *phase == Phase::Stop) => return,
                 failure = self.watch_once(&mut after) => {
-                    // What the member does not keep any more is lost to this history, which then says less.
+                    // Events that the member has discarded are missing from the history, which
+                    // weakens the check.
                     if let Failure::Refused(problem) = failure {
                         eprintln!("torture: the watch of member {} after {after}: {problem}", self.member);
                     }
@@ -211,7 +212,8 @@ impl Observer {
         }
     }
 
-    /// An old leader may say so for a while of itself, until it hears of the newer term.
+    /// Records a leader only for a newer term. A deposed leader may still report itself for a
+    /// while.
     fn leads(&self, term: u64) {
         if self.seen.term.fetch_max(term, Ordering::AcqRel) < term {
             self.seen.leader.store(self.member, Ordering::Release);
@@ -240,7 +242,7 @@ impl Observer {
         }
     }
 
-    /// A claim and its release through this member alone, by a client of its own.
+    /// Claims and releases a lease through this member only, with a new client.
     async fn probe_once(&self, client: &str, lease: &str) -> bool {
         let Ok(session) = Session::connect(self.options()).await else { return false };
         let ttl = Duration::from_secs(1);
@@ -257,7 +259,7 @@ impl Observer {
     }
 }
 
-/// What a member that is ready says of itself.
+/// The status that a ready member reports.
 struct Ready {
     leads: bool,
     term: u64,

@@ -1,5 +1,5 @@
-/* Cuts the power of the ext4 file system that is mounted at its argument: nothing that was not synced is kept, and nothing more is
- * written, until it is mounted again. */
+/* Simulates a power cut on the ext4 file system mounted at the argument. Unsynced data is lost, and
+ * writes fail until it is mounted again. */
 #include <fcntl.h>
 #include <linux/types.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-//! What strikes when: a plan from a seed, made before anything runs. The same seed, kinds and length give the same plan.
+//! Plans the faults of a run in advance. The same seed, kinds and length give the same plan.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,12 +10,12 @@ use rand::{RngExt, SeedableRng};
 
 macro_rules! kinds {
     ($($name:ident $word:literal $doc:literal;)*) => {
-        /// What a nemesis does.
+        /// The kind of fault that a nemesis injects.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Kind { $(#[doc = $doc] $name,)* }
 
         impl Kind {
-            /// All of them.
+            /// All kinds.
             pub(crate) const ALL: &[Kind] = &[$(Kind::$name,)*];
 
             /// Its name on the command line and in histories.
@@ -23,7 +23,7 @@ macro_rules! kinds {
                 match self { $(Kind::$name => $word,)* }
             }
 
-            /// What it does, in a line.
+            /// A one-line description.
             pub(crate) fn doc(self) -> &'static str {
                 match self { $(Kind::$name => $doc,)* }
             }
@@ -32,30 +32,31 @@ macro_rules! kinds {
 }
 
 kinds! {
-    Kill "kill" "kill -9 of a member, or of all at once, and a start after a while";
-    Stop "stop" "SIGSTOP of a member, and SIGCONT";
+    Kill "kill" "kill -9 one member or all members, and restart them later";
+    Stop "stop" "suspend a member with SIGSTOP, then resume it";
     Partition "partition" "a member is cut off from the others, and perhaps from the clients";
-    OneWay "one-way" "a member hears another, and is not heard by it";
-    Bridge "bridge" "two members are cut off from each other, and both from none else";
-    Flap "flap" "a member is cut off and let back, again and again";
-    Loss "loss" "packets between all places are lost by chance";
+    OneWay "one-way" "packets between two members are dropped in one direction";
+    Bridge "bridge" "two members are cut off from each other, but not from the rest";
+    Flap "flap" "a member is repeatedly cut off and reconnected";
+    Loss "loss" "packets are dropped at random";
     SlowDisk "slow-disk" "every sync of a member takes longer";
-    FullDisk "full-disk" "a member's disk takes nothing more";
+    FullDisk "full-disk" "a member's disk is full";
     FailedSync "failed-sync" "a member's sync fails: its process must end at once";
-    Clock "clock" "a member is started again with a clock that errs by less than rho";
-    PowerCut "power-cut" "a member's disk, or all at once, lose all that was not synced";
-    Pause "pause" "SIGSTOP of a process full of clients, and SIGCONT";
-    Crash "crash" "kill -9 of a process full of clients, and a start of another";
-    WildClock "wild-clock" "as clock, but by half: nobody's belief is promised then, and tokens still are";
+    Clock "clock" "a member restarts with a clock rate error below rho";
+    PowerCut "power-cut" "one member's disk, or all disks, lose their unsynced data";
+    Pause "pause" "suspend a client process with SIGSTOP, then resume it";
+    Crash "crash" "kill -9 a client process, and start another";
+    WildClock "wild-clock" "like clock, but off by 50%: beliefs may overlap, while tokens must stay correct";
 }
 
 impl Kind {
-    /// Those of a mixed run: all that the promises cover.
+    /// The kinds of a mixed run: all that the contract covers.
     pub(crate) fn mixed() -> Vec<Kind> {
         Kind::ALL.iter().copied().filter(|kind| *kind != Kind::WildClock).collect()
     }
 
-    /// Whether it hits a member's process or disk, of which it then must be the only one.
+    /// Whether the fault affects a member's process or disk. A member has at most one such fault at
+    /// a time.
     pub(crate) fn is_of_process(self) -> bool {
         use Kind::{Clock, FailedSync, FullDisk, Kill, PowerCut, SlowDisk, Stop, WildClock};
         matches!(self, Kill | Stop | SlowDisk | FullDisk | FailedSync | Clock | PowerCut | WildClock)
@@ -78,31 +79,32 @@ impl FromStr for Kind {
     }
 }
 
-/// Whom it hits.
+/// The target of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Aim {
-    /// Whoever leads then.
+    /// The leader at the time of injection.
     Leader,
-    /// This member, or this process of clients, counted round.
+    /// The member or client process with this index, modulo their number.
     One(u64),
-    /// All at once, where the kind can.
+    /// All at once, if the kind supports that.
     All,
 }
 
-/// One stroke.
+/// One planned fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stroke {
     /// When it begins, from the start of the faults.
     pub(crate) from: Duration,
-    /// When it is lifted.
+    /// When it is healed.
     pub(crate) to: Duration,
     pub(crate) kind: Kind,
     pub(crate) aim: Aim,
-    /// What else there is to choose.
+    /// A random number that determines its other parameters.
     pub(crate) chance: u64,
 }
 
-/// Strokes of these kinds for so long; where they may mix, one in three begins while the one before lasts.
+/// Plans random faults for `length`. With several kinds, one in three may start during the previous
+/// fault.
 pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<Stroke> {
     let mut chance = StdRng::seed_from_u64(seed);
     let (mut strokes, mut free): (Vec<Stroke>, Duration) = (Vec::new(), Duration::from_secs(1));
@@ -145,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_gives_one_plan_which_ends_in_time() {
+    fn plan_is_deterministic_and_ends_in_time() {
         let length = Duration::from_secs(60);
         for seed in 0..200 {
             let strokes = plan(seed, &Kind::mixed(), length);
@@ -157,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn strokes_of_one_kind_do_not_overlap_and_some_of_many_do() {
+    fn faults_overlap_only_in_mixed_plans() {
         let overlap = |strokes: &[Stroke]| strokes.windows(2).any(|pair| pair[1].from < pair[0].to);
         let length = Duration::from_secs(60);
         assert!((0..50).all(|seed| !overlap(&plan(seed, &[Kind::Loss], length))));
@@ -165,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_has_a_word_that_is_read_again() {
+    fn nemesis_names_round_trip() {
         for kind in Kind::ALL {
             assert_eq!(kind.word().parse(), Ok(*kind));
         }

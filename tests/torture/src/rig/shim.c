@@ -1,12 +1,12 @@
-/* Loaded into a member: makes its disk slow, full, stuck or broken, as a file says that the rig writes.
+/* Preloaded into a member to inject disk faults. The rig writes the fault to a control file:
  *
  *   slow N    every sync takes N milliseconds longer
- *   full      every write finds no room
+ *   full      every write fails with ENOSPC
  *   fail      every sync fails
- *   hang      no sync comes back until the word is gone
+ *   hang      every sync blocks until the fault is removed
  *
- * The file is named by TORTURE_DISK and read at each call, so that a fault begins and ends without a restart. What the page cache
- * does after a sync that failed is the kernel's own business; the process must not come to ask. */
+ * TORTURE_DISK names the file. It is read on each call, so faults need no restart. The state of the
+ * page cache after a failed sync is not simulated, because the process must exit at that point. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static int told(char *word, size_t size) {
+static int read_fault(char *word, size_t size) {
     const char *path = getenv("TORTURE_DISK");
     int kept = errno, file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     ssize_t length = file < 0 ? -1 : read(file, word, size - 1);
@@ -29,7 +29,7 @@ static int told(char *word, size_t size) {
 
 static int before_sync(void) {
     char word[32];
-    if (!told(word, sizeof word)) return 0;
+    if (!read_fault(word, sizeof word)) return 0;
     if (!strncmp(word, "fail", 4)) {
         errno = EIO;
         return -1;
@@ -37,7 +37,7 @@ static int before_sync(void) {
     while (!strncmp(word, "hang", 4)) {
         struct timespec time = {0, 2000000};
         nanosleep(&time, NULL);
-        if (!told(word, sizeof word)) return 0;
+        if (!read_fault(word, sizeof word)) return 0;
     }
     if (!strncmp(word, "slow ", 5)) {
         long ms = atol(word + 5);
@@ -63,7 +63,7 @@ ssize_t pwrite64(int file, const void *bytes, size_t size, off64_t at) {
     static ssize_t (*real)(int, const void *, size_t, off64_t);
     char word[32];
     if (!real) real = (ssize_t (*)(int, const void *, size_t, off64_t))dlsym(RTLD_NEXT, "pwrite64");
-    if (told(word, sizeof word) && !strncmp(word, "full", 4)) {
+    if (read_fault(word, sizeof word) && !strncmp(word, "full", 4)) {
         errno = ENOSPC;
         return -1;
     }

@@ -1,16 +1,16 @@
-//! What a rig that was killed has left behind: namespaces, mounts and folders that carry the number of a process that is gone.
+//! Removes the namespaces, mounts and folders of killed runs, recognized by the pid in their names.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::command::{run, try_run};
 
-/// Starts the names of all namespaces of a rig; its pid follows.
+/// The prefix of a run's namespaces. Its pid follows.
 pub(crate) const NAMESPACES: &str = "tt";
-/// Starts the names of all folders of a rig; its pid follows.
+/// The prefix of a run's folder. Its pid follows.
 pub(crate) const FOLDERS: &str = "torture-";
 
-/// Removes what belongs to rigs that are gone, and says how much that was.
+/// Removes the leftovers of dead runs, and returns their number.
 pub(crate) fn sweep(below: &Path) -> usize {
     let mut swept = 0;
     for name in
@@ -36,7 +36,7 @@ pub(crate) fn sweep(below: &Path) -> usize {
 /// Unmounts what is mounted below a rig's folder, and removes it.
 pub(crate) fn clear(folder: &Path) {
     for mount in mounts_below(folder) {
-        // A frozen one would never be free of its processes.
+        // Processes blocked on a frozen file system would keep it busy.
         try_run(&["fsfreeze", "--unfreeze", &mount.to_string_lossy()]);
         try_run(&["umount", "-l", &mount.to_string_lossy()]);
     }
@@ -49,7 +49,7 @@ fn mounts_below(folder: &Path) -> Vec<PathBuf> {
     points.filter(|point| point.starts_with(folder)).collect()
 }
 
-/// Whether there is no such process; what is no pid belongs to somebody else.
+/// Whether `pid` is a number without a process. Other names do not belong to the rig.
 fn is_gone(pid: &str) -> bool {
     pid.parse::<u32>().is_ok() && !Path::new("/proc").join(pid).exists()
 }
@@ -59,10 +59,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_a_gone_process_left_is_swept() {
+    fn only_leftovers_of_dead_processes_are_swept() {
         let folder = tempfile::tempdir().unwrap();
         let mine = folder.path().join(format!("{FOLDERS}{}", std::process::id()));
-        // Beyond the largest pid that Linux gives.
+        // Above the maximum pid on Linux.
         let left = folder.path().join(format!("{FOLDERS}4194305"));
         let others = folder.path().join(format!("{FOLDERS}kept"));
         for path in [&mine, &left, &others] {

@@ -1,4 +1,5 @@
-//! Two small programs in C that the rig compiles when it starts: what our own code may not do, since it is all safe.
+//! Two small C programs that the rig compiles at startup. In Rust they would need `unsafe`, which
+//! this workspace forbids.
 
 use std::fs;
 use std::io;
@@ -9,11 +10,11 @@ use super::command::run;
 /// The compiled programs.
 #[derive(Clone, Debug)]
 pub(crate) struct Tools {
-    /// Loaded into members: their disk's faults.
+    /// The preloaded library that injects disk faults.
     pub(crate) shim: PathBuf,
     /// Cuts a file system's power.
     pub(crate) power_cut: PathBuf,
-    /// Loaded into members: their clock's rate. None where the machine has no libfaketime.
+    /// The preloaded library that changes clock rates, if installed.
     pub(crate) faketime: Option<PathBuf>,
 }
 
@@ -36,7 +37,7 @@ fn compile(source: &str, to: &Path, flags: &[&str]) -> io::Result<()> {
     Ok(())
 }
 
-/// Where libfaketime is, by the machine's kind.
+/// Finds libfaketime in the library folders of any architecture.
 pub(crate) fn faketime() -> Option<PathBuf> {
     let below = fs::read_dir("/usr/lib").ok()?.filter_map(|entry| Some(entry.ok()?.path()));
     let places =

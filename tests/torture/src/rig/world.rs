@@ -1,4 +1,5 @@
-//! All that a run is made of, and the order in which it goes: processes before their disks, disks before the folder.
+//! The resources of a run. Drop order matters: processes before their disks, and disks before the
+//! folder.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,10 +16,10 @@ use super::net::{CLIENTS, Network};
 use super::observers::Observers;
 use crate::recorder::Recorder;
 
-/// How fast the clocks of the first clients run, in thousandths: all within rho.
+/// The clock rates of the client processes, in thousandths. All are within rho.
 const RATES: [u64; 3] = [1_000, 1_008, 992];
 
-/// A cluster with its clients and those who look.
+/// A cluster with its clients and observers.
 pub(crate) struct World {
     pub(crate) clients: Vec<Clients>,
     pub(crate) members: Vec<Member>,
@@ -27,7 +28,7 @@ pub(crate) struct World {
     pub(crate) recorder: Recorder,
     pub(crate) setup: Setup,
     pub(crate) faults: u64,
-    /// Members whose process or disk is struck.
+    /// The members with an active process or disk fault.
     pub(crate) busy: BTreeSet<u64>,
     seed: u64,
     processes: u64,
@@ -36,7 +37,7 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// Makes it, and starts members and observers; no clients yet.
+    /// Creates the network and disks, and starts the members and observers, but no clients.
     pub(crate) fn make(setup: Setup, prefix: &str, seed: u64) -> Result<World, Trouble> {
         let network = Network::make(prefix, setup.members)?;
         let recorder = Recorder::create(&setup.folder.join("rig.jsonl"), 0)?;
@@ -71,7 +72,7 @@ impl World {
                 if !member.is_running() {
                     let words = super::member::last_words(&self.setup.folder, member.number, 5);
                     return Err(Trouble::Rig(format!(
-                        "member {} ended at its start: {words}",
+                        "member {} exited during startup: {words}",
                         member.number
                     )));
                 }
@@ -86,7 +87,7 @@ impl World {
         Ok(())
     }
 
-    /// Starts another process of clients.
+    /// Starts another client process.
     pub(crate) fn start_clients(&mut self, crowd: Crowd) -> Result<(), Trouble> {
         self.processes += 1;
         let number = self.processes;
@@ -97,7 +98,7 @@ impl World {
         Ok(())
     }
 
-    /// Kills a process of clients, and starts another in its place.
+    /// Kills a client process and starts a replacement.
     pub(crate) fn crash(&mut self, number: u64) -> Result<(), Trouble> {
         self.clients_of(number)?.kill()?;
         self.clients.retain(|clients| clients.number != number);
@@ -117,14 +118,14 @@ impl World {
 
     pub(crate) fn clients_of(&mut self, number: u64) -> Result<&mut Clients, Trouble> {
         let found = self.clients.iter_mut().find(|clients| clients.number == number);
-        found.ok_or_else(|| Trouble::Rig(format!("there are no clients {number}")))
+        found.ok_or_else(|| Trouble::Rig(format!("there is no client process {number}")))
     }
 
     pub(crate) fn numbers(&self) -> Vec<u64> {
         (1..=self.setup.members).collect()
     }
 
-    /// How long it has lived.
+    /// The time since the run started.
     pub(crate) fn since(&self) -> Duration {
         self.started.elapsed()
     }

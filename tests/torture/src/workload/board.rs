@@ -1,9 +1,8 @@
-//! Who believes what: a thread looks at every belief of this process each millisecond, and writes down when one begins,
-//! lasts longer, or ends.
+//! Samples every belief of this process each millisecond, and records its start, renewals and end.
 //!
-//! What is written lies inside what is believed: a belief begins after it was seen, and ends when it was last seen, or
-//! before the release that ends it is sent. An overlap shorter than a millisecond or two is not seen; one that is seen was
-//! there.
+//! A recorded interval lies within the real one. It starts after the belief was first observed, and
+//! ends at its last observation or before its release is sent. So an overlap of a millisecond or
+//! two may be missed, but every recorded overlap is real.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -33,12 +32,12 @@ struct Entry {
     lease: String,
     kept: bool,
     grant: Grant,
-    /// When it was last seen to be believed, and until when that was to last.
+    /// When the belief was last observed, and its end as of then.
     last: Option<(Nanos, Nanos)>,
 }
 
 impl Board {
-    /// A board that is looked at from now on. All sessions of the process share its clock.
+    /// Starts the sampling thread. All sessions of the process share `clock`.
     pub(crate) fn start(recorder: Recorder, clock: Arc<dyn Clock>, rate: Rate) -> Board {
         let board = Board { recorder, rate, clock, entries: Arc::default() };
         let looking = board.clone();
@@ -51,11 +50,11 @@ impl Board {
         board
     }
 
-    /// Looks at a grant from now on; `kept` where its session extends it unasked.
+    /// Starts sampling a grant. `kept` says whether its session extends it automatically.
     pub(crate) fn add(&self, client: &str, lease: &str, grant: &Grant, kept: bool) {
         let (client, lease, grant) = (client.to_owned(), lease.to_owned(), grant.clone());
         let mut entries = self.entries();
-        // A grant that came back is looked at already.
+        // A repeated claim may return a grant that is already sampled.
         let known =
             entries.iter().position(|entry| entry.client == client && entry.grant.token() == grant.token());
         let last = known.and_then(|i| entries.swap_remove(i).last);
@@ -65,7 +64,7 @@ impl Board {
         }
     }
 
-    /// Ends belief, as its client does that is about to give the grant up. It is to be called before that.
+    /// Records the end of a belief. Call this before giving up the grant.
     pub(crate) fn give_up(&self, client: &str, token: u64) {
         let mut entries = self.entries();
         let Some(i) = entries.iter().position(|entry| entry.client == client && entry.grant.token() == token)
@@ -80,9 +79,9 @@ impl Board {
         self.entries().retain_mut(|entry| self.see(entry));
     }
 
-    /// Writes down what is new; false where it is over.
+    /// Records any change of the belief. Returns false once the grant is over.
     fn see(&self, entry: &mut Entry) -> bool {
-        // True time first: what is left then is never overstated.
+        // Read true time first, so that the end of the belief is never overestimated.
         let (at, now, until) = (clock::now(), self.clock.now(), entry.grant.safe_until());
         match until {
             Some(until) if now < until => {
@@ -91,7 +90,7 @@ impl Board {
                 entry.last = Some((at, until.max(entry.last.map_or(0, |(_, until)| until))));
                 true
             }
-            // Its time is over; news may yet come.
+            // The belief has lapsed, but a renewal may still arrive.
             Some(_) if !entry.grant.is_over() => {
                 if let Some((_, until)) = entry.last.take() {
                     self.doubt(entry, until, "expired");
@@ -108,7 +107,7 @@ impl Board {
     }
 
     fn believes(&self, entry: &Entry, until: Nanos) {
-        // Readings of two clocks differ by a little each time; an extend moves the end by much.
+        // Ignore the jitter from reading two clocks. An extend moves the end much further.
         const SAME: Nanos = 2_000_000;
         if entry.last.is_some_and(|(_, known)| until <= known + SAME) {
             return;

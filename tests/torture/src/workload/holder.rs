@@ -1,4 +1,4 @@
-//! One holder's life: it picks a lease and something to do with it, again and again, and writes down each call and answer.
+//! A client that performs random operations on random leases, and records each call and response.
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ use crate::recorder::Recorder;
 
 /// How long a call waits for its answer.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(3);
-/// How long a wait waits, or an acquire in line.
+/// The timeout of a wait or an acquire.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The ttls that are asked for.
+/// The ttls to choose from.
 const TTLS_MS: [u64; 4] = [1_000, 1_500, 2_000, 3_000];
 
 /// A client with a session of its own.
@@ -46,7 +46,7 @@ impl Holder {
         }
     }
 
-    /// In line, kept for a while, and given up in one of three ways.
+    /// Acquires a lease, keeps it for a while, and then drops, transfers or releases it.
     async fn hold(&mut self, lease: &str, ttl: Duration) {
         let acquire = Acquire {
             namespace: NAMESPACE.to_owned(),
@@ -79,7 +79,8 @@ impl Holder {
         }
     }
 
-    /// At once or not at all; extended by hand, and given up or left to its time. Where it is held, wait for its end.
+    /// Claims a lease, extends it explicitly, and then releases it or lets it expire. If it is
+    /// held, waits until it is free.
     async fn claim(&mut self, lease: &str, ttl: Duration) {
         let claim = Claim { namespace: NAMESPACE.to_owned(), ttl, ..Claim::new(lease, &self.name) };
         let op = self.recorder.invoke(&self.name, lease, None, Call::Claim { ttl_ms: millis(ttl) });

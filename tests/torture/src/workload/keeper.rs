@@ -1,4 +1,5 @@
-//! Clients of the scenarios, who do one thing each: keep a lease, wait for one in vain, or extend one by hand and be timed.
+//! Single-purpose clients for the scenarios. Each keeps a lease, queues for one, or extends one for
+//! latency measurements.
 
 use std::time::Duration;
 
@@ -13,19 +14,19 @@ use super::holder::{granted, millis};
 use crate::answer;
 use crate::recorder::Recorder;
 
-/// How long one that waits in line does so at a time.
+/// The timeout of each acquire.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// After a call that came to nothing.
+/// The delay between attempts.
 const REST: Duration = Duration::from_millis(100);
 
-/// What one of them does.
+/// A client's task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
-    /// Its session keeps it, until it is lost or all end.
+    /// Lets its session keep the lease alive until it is lost or the run ends.
     Keep,
-    /// Stands in line for what another keeps, again and again; what it is given in the end it gives back.
+    /// Repeatedly queues for a keeper's lease, and releases it if granted.
     Wait,
-    /// Extends it by hand, so often, through one member alone.
+    /// Extends the lease explicitly at a fixed interval, through a single member.
     Extend {
         /// The only member it knows.
         through: u64,
@@ -81,7 +82,7 @@ impl Keeper {
         }
     }
 
-    /// Until it is lost. One that is late for its next turn makes it at once.
+    /// Extends until the grant is lost. An overdue extend is sent at once.
     async fn extend(&mut self, grant: &Grant, every: Duration) {
         let mut turns = tokio::time::interval(every);
         turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -1,7 +1,8 @@
-//! The clients: a process full of holders, each with a session of its own, who take, keep, lose and hand on a few leases, and
-//! write down all that they are told.
+//! A client process. Its holders each have their own session, compete for a few leases, and record
+//! every response.
 //!
-//! It runs in a network namespace of its own, may be stopped and killed like any other client, and ends at SIGTERM.
+//! It runs in the clients' network namespace, may be suspended or killed by a nemesis, and exits on
+//! SIGTERM.
 
 mod board;
 mod holder;
@@ -29,13 +30,13 @@ use rate::{Rate, RatedClock};
 /// The namespace of all leases of a run.
 pub(crate) const NAMESPACE: &str = "torture";
 
-/// What a process of clients is told.
+/// The options of a client process.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Workload {
-    /// The members' client ports, with commas between.
+    /// The members' client addresses, separated by commas.
     #[arg(long)]
     endpoints: String,
-    /// Which process this is, from 1.
+    /// The number of this process, from 1.
     #[arg(long)]
     process: u64,
     /// How many holders it has.
@@ -44,34 +45,34 @@ pub(crate) struct Workload {
     /// How many leases all processes share.
     #[arg(long)]
     leases: usize,
-    /// How many others keep a lease each.
+    /// How many additional clients keep one lease each.
     #[arg(long, default_value_t = 0)]
     keepers: usize,
-    /// How many wait in line behind each of those.
+    /// How many waiters queue for each keeper's lease.
     #[arg(long, default_value_t = 0)]
     waiters: usize,
-    /// How many extend a lease each by hand, through each member.
+    /// How many clients per member extend a lease explicitly.
     #[arg(long, default_value_t = 0)]
     extenders: usize,
-    /// For how long those hold it at a time, in milliseconds.
+    /// The ttl for keepers, waiters and extenders, in milliseconds.
     #[arg(long, default_value_t = 3_000)]
     keep_ms: u64,
-    /// How often those extend by hand, in milliseconds.
+    /// The interval between explicit extends, in milliseconds.
     #[arg(long, default_value_t = 100)]
     every_ms: u64,
-    /// What its chance is made of.
+    /// The random seed.
     #[arg(long)]
     seed: u64,
     /// How fast its clock runs, in thousandths.
     #[arg(long, default_value_t = 1_000)]
     rate: u64,
-    /// Where its history goes.
+    /// The history file.
     #[arg(long)]
     history: PathBuf,
 }
 
 impl Workload {
-    /// Those who do one thing each: name, lease, and what.
+    /// The name, lease and task of each single-purpose client.
     fn parts(&self, members: usize) -> Vec<(String, String, Part)> {
         let (process, every) = (self.process, Duration::from_millis(self.every_ms));
         let mut parts = Vec::new();
@@ -101,7 +102,7 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
         let (stop, stopping) = watch::channel(false);
         let mut holders = tokio::task::JoinSet::new();
         for i in 0..args.holders {
-            // Each begins at another member.
+            // Spread the holders over the members.
             let mut endpoints = endpoints.clone();
             endpoints.rotate_left(i % args.endpoints.split(',').count());
             let options =

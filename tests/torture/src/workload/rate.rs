@@ -1,4 +1,4 @@
-//! A holder's clock that runs a little fast or slow: within what is promised, nobody may be hurt by it.
+//! A holder's clock that runs slightly fast or slow. An error within rho must cause no violation.
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use client::{Clock, HolderClock, Instant};
 
 use torture::history::Nanos;
 
-/// How fast a clock runs, in thousandths: 1,000 is true.
+/// A clock's rate in thousandths; 1,000 is exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rate(pub(crate) u64);
 
 impl Rate {
-    /// How much true time passes while this clock counts so much, rounded down.
+    /// The true time that passes while this clock measures `counted`, rounded down.
     pub(crate) fn to_true(self, counted: Duration) -> Nanos {
         let nanos = counted.as_nanos() * 1_000 / u128::from(self.0.max(1));
         u64::try_from(nanos).unwrap_or(Nanos::MAX)
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fast_clock_counts_more_than_truly_passes() {
+    fn measured_time_converts_to_true_time() {
         assert_eq!(Rate(1_000).to_true(Duration::from_nanos(500)), 500);
         assert_eq!(Rate(1_008).to_true(Duration::from_nanos(1_008_000)), 1_000_000);
         assert_eq!(Rate(992).to_true(Duration::from_nanos(992_000)), 1_000_000);

@@ -1,10 +1,10 @@
-//! H1, H2, H4 and H5: who believes what until when, and by which token.
+//! Tests of H1, H2, H4 and H5: beliefs, tokens and expiry.
 
 use torture::check::Rule;
 
 use crate::story::{bad, excused, finding, good, judge};
 
-/// One holder after the other, each with a story that is whole.
+/// A complete history of two consecutive holders.
 const HANDED_ON: &str = "
     0    c1 claim a 1000 -> granted 7 @5
     3    m1 sees 1 a granted 7 c1
@@ -19,7 +19,7 @@ const HANDED_ON: &str = "
 ";
 
 #[test]
-fn one_holder_after_the_other_keeps_them_all() {
+fn consecutive_holders_satisfy_all_rules() {
     for rule in
         [Rule::H1Exclusive, Rule::H2Fencing, Rule::H3Durable, Rule::H4Early, Rule::H5Late, Rule::H6Linear]
     {
@@ -38,7 +38,7 @@ fn h1_two_clients_that_believe_at_once() {
 }
 
 #[test]
-fn h1_finds_the_one_who_believes_longest_behind_others() {
+fn h1_long_belief_is_not_hidden_by_shorter_ones() {
     let story = "
         6    c1 believes a 7 until 9000 ttl 10000
         40   c1 believes a 8 until 100 ttl 1000
@@ -50,7 +50,7 @@ fn h1_finds_the_one_who_believes_longest_behind_others() {
 }
 
 #[test]
-fn h1_one_client_may_believe_by_two_grants_and_two_clients_one_after_the_other() {
+fn h1_allows_one_client_to_overlap_with_itself() {
     good(
         Rule::H1Exclusive,
         "
@@ -63,7 +63,7 @@ fn h1_one_client_may_believe_by_two_grants_and_two_clients_one_after_the_other()
 }
 
 #[test]
-fn h1_news_that_comes_after_belief_has_ended_does_not_bridge_the_gap() {
+fn h1_late_renewal_does_not_bridge_a_lapse() {
     good(
         Rule::H1Exclusive,
         "
@@ -76,7 +76,7 @@ fn h1_news_that_comes_after_belief_has_ended_does_not_bridge_the_gap() {
 }
 
 #[test]
-fn h1_is_not_promised_after_a_revoke_at_once_a_restore_or_with_a_clock_beyond_rho() {
+fn h1_excuses_immediate_revoke_restore_and_wild_clock() {
     for cause in [
         "900 c3 revoke a 7 -> done @905",
         "900 recovered restore",
@@ -107,7 +107,7 @@ fn h2_a_token_that_does_not_rise_in_the_log() {
 }
 
 #[test]
-fn h2_a_token_that_is_lower_than_one_answered_before_its_call() {
+fn h2_token_lower_than_an_earlier_response() {
     let story = "
         0    c1 claim a 1000 -> granted 9 @5
         10   c2 claim b 1000 -> granted 8 @15
@@ -134,7 +134,7 @@ fn h2_a_token_that_names_two_holders() {
 }
 
 #[test]
-fn h2_a_resource_that_takes_an_older_token() {
+fn h2_resource_accepts_an_older_token() {
     let story = "
         10   c1 writes a 7 accepted
         20   c2 writes a 8 accepted
@@ -164,7 +164,7 @@ fn h4_a_grant_that_ends_while_its_holder_believes() {
 }
 
 #[test]
-fn h4_a_grant_that_ends_before_the_extend_that_was_answered_allows() {
+fn h4_grant_ends_before_its_extended_deadline() {
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
@@ -184,7 +184,7 @@ fn h4_a_grant_that_ends_before_the_extend_that_was_answered_allows() {
 }
 
 #[test]
-fn h4_its_holders_release_may_end_it_at_any_time_but_not_while_it_believes() {
+fn h4_release_is_allowed_only_after_belief_ends() {
     good(
         Rule::H4Early,
         "
@@ -211,7 +211,7 @@ fn h4_its_holders_release_may_end_it_at_any_time_but_not_while_it_believes() {
 }
 
 #[test]
-fn h4_a_revoke_at_once_is_excused() {
+fn h4_immediate_revoke_is_excused() {
     excused(
         Rule::H4Early,
         "
@@ -225,7 +225,7 @@ fn h4_a_revoke_at_once_is_excused() {
 }
 
 #[test]
-fn h5_a_grant_that_stands_too_long() {
+fn h5_grant_expires_too_late() {
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
@@ -253,7 +253,7 @@ fn h5_a_grant_that_never_ends() {
 }
 
 #[test]
-fn h5_a_change_of_leader_and_trouble_and_a_session_that_extends_allow_more() {
+fn h5_leader_changes_faults_and_renewals_extend_the_bound() {
     for cause in [
         "0 m1 leads 1\n 500 m2 leads 2",
         "500 fault 1 stop on\n 800 fault 1 stop off",
@@ -275,7 +275,7 @@ fn h5_a_change_of_leader_and_trouble_and_a_session_that_extends_allow_more() {
 }
 
 #[test]
-fn h5_a_grant_that_nobody_took_up_ends_soon() {
+fn h5_unconfirmed_grant_must_end_soon() {
     let story = "
         3    m1 sees 1 a granted 7 c1 unconfirmed
         4000 m1 sees 2 a ended 7 unconfirmed
@@ -284,7 +284,7 @@ fn h5_a_grant_that_nobody_took_up_ends_soon() {
 }
 
 #[test]
-fn h5_a_grant_that_ended_while_an_extend_was_on_its_way_is_not_late() {
+fn h5_expiry_during_an_extend_is_not_late() {
     good(
         Rule::H5Late,
         "

@@ -1,11 +1,11 @@
-//! H3, H6 and H7: what callers were told, and what the log says.
+//! Tests of H3, H6 and H7: responses compared with the log.
 
 use torture::check::Rule;
 
 use crate::story::{bad, good, judge};
 
 #[test]
-fn h3_what_was_acknowledged_is_not_in_the_log() {
+fn h3_acknowledged_grant_is_missing_from_the_log() {
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
         10   c2 claim b 1000 -> granted 8 @15
@@ -26,7 +26,7 @@ fn h3_what_was_acknowledged_is_not_in_the_log() {
 }
 
 #[test]
-fn h3_a_release_that_was_acknowledged_ended_nothing() {
+fn h3_acknowledged_release_has_no_effect() {
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
@@ -47,7 +47,7 @@ fn h3_members_that_show_different_logs() {
 }
 
 #[test]
-fn h3_a_watch_that_goes_back() {
+fn h3_watch_repeats_a_revision() {
     let story = "
         3    m1 sees 1 a granted 7 c1
         5    m1 sees 2 a ended 7 released
@@ -88,7 +88,7 @@ fn h3_an_unknown_call_that_took_effect_twice() {
         99   m1 sees 4 a ended 8 released
     ";
     bad(Rule::H3Durable, story, 5, 95);
-    // An acquire waits on where what it won ended before its caller heard of it.
+    // An acquire keeps waiting if its grant ends before the caller learns of it.
     good(Rule::H3Durable, &story.replace("claim", "acquire"));
 }
 
@@ -103,7 +103,7 @@ fn h6_a_lease_that_is_granted_while_it_is_held() {
 }
 
 #[test]
-fn h6_a_read_from_a_state_that_was_past() {
+fn h6_stale_read() {
     // c1's release was answered at 20, and c2 sees its grant at 30.
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
@@ -126,7 +126,7 @@ fn h6_a_read_from_a_state_that_was_past() {
 }
 
 #[test]
-fn h6_a_lease_that_is_seen_free_after_another_claim_was_answered() {
+fn h6_lease_reads_free_after_an_acknowledged_claim() {
     let story = "
         0    c1 claim a 1000 -> granted 7 @5
         30   c2 get a -> seen free 0 @35
@@ -152,8 +152,8 @@ fn h6_a_refusal_by_a_grant_that_had_ended() {
 }
 
 #[test]
-fn h6_two_leases_whose_order_in_the_log_is_not_that_of_their_calls() {
-    // The log has b before a; a was answered before b was asked for.
+fn h6_log_order_contradicts_call_order() {
+    // The log has b before a, but a was granted before b was requested.
     let story = "
         0    c1 claim a 1000 -> granted 8 @5
         10   c2 claim b 1000 -> granted 9 @15
@@ -171,7 +171,7 @@ fn h6_two_leases_whose_order_in_the_log_is_not_that_of_their_calls() {
 }
 
 #[test]
-fn h6_a_claim_may_find_what_an_unknown_one_before_it_won() {
+fn h6_claim_may_return_the_grant_of_an_unknown_call() {
     let story = "
         0    c1 claim a 1000 -> unknown @20
         10   m1 sees 1 a granted 7 c1
@@ -186,7 +186,7 @@ fn h6_a_claim_may_find_what_an_unknown_one_before_it_won() {
 }
 
 #[test]
-fn h6_a_claim_may_find_what_an_acquire_won_as_it_gave_up() {
+fn h6_claim_may_return_the_grant_of_a_timed_out_acquire() {
     let story = "
         0    c1 acquire a 1000 -> refused still_held @20
         21   m1 sees 1 a granted 7 c1 unconfirmed
@@ -199,7 +199,7 @@ fn h6_a_claim_may_find_what_an_acquire_won_as_it_gave_up() {
     good(Rule::H2Fencing, story);
 }
 
-/// A wait that ends well.
+/// A history with a correct wait.
 const WAITED: &str = "
     3    m1 sees 1 a granted 7 c1
     10   c2 wait a 3000 1 -> free 2 @905
@@ -207,23 +207,23 @@ const WAITED: &str = "
 ";
 
 #[test]
-fn h7_a_wait_that_is_told_of_its_lease_in_time() {
+fn h7_prompt_notification_passes() {
     good(Rule::H7Waiters, WAITED);
 }
 
 #[test]
-fn h7_a_wait_that_is_told_while_the_lease_is_held() {
+fn h7_notification_while_the_lease_is_held() {
     bad(Rule::H7Waiters, &WAITED.replace("free 2 @905", "free 1 @805"), 3, 805);
 }
 
 #[test]
-fn h7_a_wait_that_is_answered_from_an_older_state_than_it_named() {
+fn h7_response_older_than_the_requested_revision() {
     let story = WAITED.replace("3000 1", "3000 4");
     bad(Rule::H7Waiters, &story, 10, 905);
 }
 
 #[test]
-fn h7_a_wait_that_is_answered_from_a_state_that_was_past_before_it_asked() {
+fn h7_response_from_a_stale_state() {
     let story = "
         3    m1 sees 1 a granted 7 c1
         20   m1 sees 2 a ended 7 released
@@ -236,7 +236,7 @@ fn h7_a_wait_that_is_answered_from_a_state_that_was_past_before_it_asked() {
 }
 
 #[test]
-fn h7_a_wait_that_is_told_late_where_nothing_is_in_trouble() {
+fn h7_late_notification_without_a_fault() {
     let late = WAITED.replace("@905", "@1200");
     bad(Rule::H7Waiters, &late, 900, 1200);
     good(Rule::H7Waiters, &format!("{late}\n 950 fault 1 loss on\n 960 fault 1 loss off\n 970 m1 is ready at 2
@@ -245,7 +245,7 @@ fn h7_a_wait_that_is_told_late_where_nothing_is_in_trouble() {
 }
 
 #[test]
-fn h7_a_wait_that_has_no_end() {
+fn h7_wait_never_ends() {
     let story = "
         3    m1 sees 1 a granted 7 c1
         10   c2 wait a 3000

@@ -1,4 +1,4 @@
-//! H8: members that are back, and holders that lose nothing.
+//! Tests of H8: members recover, and holders keep their leases.
 
 use torture::check::Rule;
 
@@ -34,17 +34,17 @@ fn h8_a_member_that_is_not_ready_in_time() {
 }
 
 #[test]
-fn h8_a_member_through_which_nothing_is_done() {
+fn h8_member_serves_no_probe() {
     bad(Rule::H8Liveness, &HEALED.replace("via 2 release", "via 1 release"), 3000, 40000);
 }
 
 #[test]
-fn h8_a_fault_that_is_never_lifted() {
+fn h8_fault_is_never_healed() {
     bad(Rule::H8Liveness, &HEALED.replace("3000  fault 1 kill off", ""), 100, 40000);
 }
 
 #[test]
-fn h8_a_holder_that_loses_what_it_extends_though_nothing_is_in_trouble() {
+fn h8_holder_loses_its_lease_without_a_fault() {
     let story = "
         0     c1 believes a 7 until 2900 ttl 3000 kept
         1000  c1 believes a 7 until 3900 ttl 3000 kept
@@ -52,7 +52,7 @@ fn h8_a_holder_that_loses_what_it_extends_though_nothing_is_in_trouble() {
     ";
     bad(Rule::H8Liveness, story, 1000, 3900);
     good(Rule::H8Liveness, &story.replace("expired", "released"));
-    // A ttl that leaves less than two seconds for the next extend promises nothing.
+    // There is no guarantee if the ttl leaves less than two seconds for the next extend.
     good(
         Rule::H8Liveness,
         &format!("{story}\n 0 c2 believes b 8 until 2900 ttl 3000 kept\n 10 c2 doubts b 8 released")

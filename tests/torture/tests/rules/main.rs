@@ -1,5 +1,5 @@
-//! Histories written by hand: each rule catches what it is for, names the two records that contradict each other, and lets
-//! the history beside it pass.
+//! Tests the checker with small scripted histories. Each rule must detect its violations, name the
+//! two conflicting records, and accept a similar correct history.
 
 mod beliefs;
 mod calls;

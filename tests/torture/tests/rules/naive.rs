@@ -1,10 +1,10 @@
-//! The rules that are quick because they are clever, against twins that are neither, on random histories.
+//! Compares the optimized rules with brute-force versions on random histories.
 
 use torture::check::Rule;
 
 use crate::story::{finding, judge};
 
-/// Chance from a seed, enough for a test.
+/// A small seeded random number generator.
 struct Chance(u64);
 
 impl Chance {
@@ -15,7 +15,7 @@ impl Chance {
 }
 
 #[test]
-fn h1_finds_an_overlap_exactly_where_some_pair_overlaps() {
+fn h1_agrees_with_pairwise_comparison() {
     let (mut clean, mut broken) = (0, 0);
     for seed in 0..2_000 {
         let mut chance = Chance(seed);
@@ -37,10 +37,10 @@ fn h1_finds_an_overlap_exactly_where_some_pair_overlaps() {
         assert_eq!(finding(&verdict, Rule::H1Exclusive).broken.is_some(), naive, "seed {seed}:\n{story}");
         if naive { broken += 1 } else { clean += 1 }
     }
-    assert!(clean > 200 && broken > 200, "{clean} clean and {broken} broken: the chance is not fair");
+    assert!(clean > 200 && broken > 200, "{clean} clean and {broken} broken: the generator is biased");
 }
 
-/// A call on one lease: when it left and came back, and what it did or saw.
+/// The effect or observation of a call on one lease.
 #[derive(Clone, Copy, Debug)]
 enum Did {
     Won(u64),
@@ -49,7 +49,7 @@ enum Did {
     SawFree(u64),
 }
 
-/// Whether the calls can be put into an order that agrees with their times and with the log, by trying all.
+/// Searches all orders of the calls for one consistent with their times and the log.
 fn can_be_ordered(calls: &[(u64, u64, Did)], done: &mut Vec<bool>, revision: u64) -> bool {
     if done.iter().all(|done| *done) {
         return true;
@@ -77,7 +77,7 @@ fn can_be_ordered(calls: &[(u64, u64, Did)], done: &mut Vec<bool>, revision: u64
 }
 
 #[test]
-fn h6_finds_an_order_exactly_where_trying_all_finds_one() {
+fn h6_agrees_with_exhaustive_search() {
     let (mut clean, mut broken) = (0, 0);
     for seed in 0..3_000 {
         let mut chance = Chance(seed);
@@ -94,7 +94,8 @@ fn h6_finds_an_order_exactly_where_trying_all_finds_one() {
         let mut calls = Vec::new();
         let mut story = String::new();
         for (i, did) in what.into_iter().enumerate() {
-            // Near where it belongs, so that both answers are common; no two calls of the story leave at one time.
+            // Place each call near its correct time, so that both verdicts are common. Start times
+            // are unique.
             let home = match did {
                 Did::Won(token) => 40 * token - 20,
                 Did::Ended(token) => 40 * token,
@@ -121,5 +122,5 @@ fn h6_finds_an_order_exactly_where_trying_all_finds_one() {
         assert_eq!(h6.broken.is_none(), naive, "seed {seed}: {:?}\n{story}", h6.broken);
         if naive { clean += 1 } else { broken += 1 }
     }
-    assert!(clean > 300 && broken > 300, "{clean} clean and {broken} broken: the chance is not fair");
+    assert!(clean > 300 && broken > 300, "{clean} clean and {broken} broken: the generator is biased");
 }

@@ -1,12 +1,13 @@
-//! Histories as people write them: a line a call or a fact, times in milliseconds.
+//! A script format for histories: one call or fact per line, with times in milliseconds. Brackets
+//! mark optional words.
 //!
 //! ```text
-//!   0    c1 claim a 1000 -> granted 7 @5       a call and its answer; `via 2` behind the client names its member
-//!   5    c1 believes a 7 until 980 ttl 1000    `kept` behind it where its session extends it
+//!   0    c1 [via 2] claim a 1000 -> granted 7 @5     a call, its member, and its response
+//!   5    c1 believes a 7 until 980 ttl 1000 [kept]   kept: its session extends it
 //!   900  c1 doubts a 7 released
-//!   4    m1 sees 1 a granted 7 c1              `unconfirmed` behind it
+//!   4    m1 sees 1 a granted 7 c1 [unconfirmed]
 //!   990  m1 sees 2 a ended 7 expired
-//!   500  fault 1 kill on                       `beyond` behind it
+//!   500  fault 1 kill on [beyond]                    beyond: a clock error above rho
 //! ```
 
 use torture::check::{Finding, Limits, Report, Rule, Verdict, check, order};
@@ -14,7 +15,7 @@ use torture::history::*;
 
 const MS: Nanos = 1_000_000;
 
-/// What the rules say of a story.
+/// Parses a script and applies all rules.
 pub(crate) fn judge(story: &str) -> (Vec<Record>, Verdict) {
     let mut records: Vec<Record> =
         story.lines().filter(|line| !line.trim().is_empty()).flat_map(line).collect();
@@ -23,14 +24,14 @@ pub(crate) fn judge(story: &str) -> (Vec<Record>, Verdict) {
     (records, verdict)
 }
 
-/// The story must be clean, and `rule` must have looked at something.
+/// Asserts that the script is clean and that `rule` checked something.
 pub(crate) fn good(rule: Rule, story: &str) {
     let (records, verdict) = judge(story);
     assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
-    assert!(finding(&verdict, rule).looked_at > 0, "{rule} looked at nothing");
+    assert!(finding(&verdict, rule).looked_at > 0, "{rule} checked nothing");
 }
 
-/// The story must break `rule` alone, by the two records of these lines, which are named by when they happened.
+/// Asserts that the script violates only `rule`, with the records at these two times.
 pub(crate) fn bad(rule: Rule, story: &str, first_ms: u64, second_ms: u64) {
     let (records, verdict) = judge(story);
     let report = Report { verdict: &verdict, records: &records }.to_string();
@@ -42,17 +43,17 @@ pub(crate) fn bad(rule: Rule, story: &str, first_ms: u64, second_ms: u64) {
     assert!(report.contains(&violation.says) && report.contains("BROKEN"), "{report}");
 }
 
-/// The story is clean because an exception of `rule` excuses what it shows.
+/// Asserts that the script is clean because of an exception of `rule`.
 pub(crate) fn excused(rule: Rule, story: &str) {
     let (records, verdict) = judge(story);
     assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
     assert!(finding(&verdict, rule).excused > 0, "{rule} excused nothing");
 }
 
-/// What `rule` found.
+/// The finding of `rule`.
 pub(crate) fn finding(verdict: &Verdict, rule: Rule) -> &Finding {
     let found = verdict.findings.iter().find(|(of, _)| *of == rule);
-    &found.unwrap_or_else(|| panic!("{rule} was not asked")).1
+    &found.unwrap_or_else(|| panic!("{rule} was not applied")).1
 }
 
 fn line(line: &str) -> Vec<Record> {
@@ -116,7 +117,7 @@ fn call(at: Nanos, words: &[&str]) -> Vec<Record> {
     };
     let arrow = rest.iter().position(|word| *word == "->");
     let (asked, told) = rest.split_at(arrow.unwrap_or(rest.len()));
-    // A client makes one call at a time in these stories, so that its time and its name number it.
+    // A client makes one call at a time in these scripts, so time and name identify the call.
     let op = at * 1_000 + client.bytes().map(u64::from).sum::<u64>();
     let lease = asked[1].to_owned();
     let call = match asked {
@@ -169,11 +170,11 @@ fn change_of(words: &[&str]) -> Change {
 }
 
 fn number(word: &str) -> u64 {
-    word.parse().unwrap_or_else(|_| panic!("{word:?} is no number"))
+    word.parse().unwrap_or_else(|_| panic!("{word:?} is not a number"))
 }
 
 #[test]
-fn a_history_without_anything_in_it_is_not_clean_and_says_that_nothing_was_looked_at() {
+fn empty_history_is_not_clean() {
     for story in ["", "500 fault 1 kill on"] {
         let (records, verdict) = judge(story);
         let report = Report { verdict: &verdict, records: &records }.to_string();

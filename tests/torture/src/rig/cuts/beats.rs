@@ -1,4 +1,4 @@
-//! Sessions that extend a lease each, one extend after the other, and note how long they were without an answer.
+//! Sessions that each extend a lease continuously, and measure the gaps between successful extends.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -15,19 +15,19 @@ use super::cluster::Reach;
 use crate::rig::Trouble;
 use crate::rig::net::Place;
 
-/// Between two extends.
+/// The delay between two extends.
 const PAUSE: Duration = Duration::from_millis(10);
-/// How long an extend may take: it is told what came of it sooner.
+/// The deadline of an extend. Responses normally arrive well before it.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// All of them, on a thread in the clients' namespace.
+/// All sessions, running on a thread in the clients' namespace.
 pub(super) struct Beats {
     seen: Arc<Vec<Beat>>,
     stop: Arc<AtomicBool>,
     thread: JoinHandle<io::Result<()>>,
 }
 
-/// What one session has seen.
+/// One session's measurements.
 struct Beat {
     /// The member that it prefers.
     home: Place,
@@ -55,7 +55,7 @@ impl Beat {
 }
 
 impl Beats {
-    /// Starts so many at each member.
+    /// Starts `each` sessions per member.
     pub(super) fn start(namespace: &str, reach: Reach, each: usize, ttl: Duration) -> io::Result<Beats> {
         let namespace = File::open(format!("/run/netns/{namespace}"))?;
         let homes = (1..=reach.endpoints.len() as Place).flat_map(|home| std::iter::repeat_n(home, each));
@@ -82,12 +82,12 @@ impl Beats {
         Ok(Beats { seen, stop, thread })
     }
 
-    /// Forgets the pauses so far.
+    /// Resets the measured gaps.
     pub(super) fn go_on(&self) {
         self.seen.iter().for_each(|beat| beat.pulse().longest = Duration::ZERO);
     }
 
-    /// The longest pause of those who prefer each member; one that goes on counts.
+    /// The longest gap among each member's sessions, including a gap that has not ended.
     pub(super) fn longest(&self) -> BTreeMap<Place, Duration> {
         let mut longest = BTreeMap::new();
         for beat in self.seen.iter() {
@@ -98,10 +98,10 @@ impl Beats {
         longest
     }
 
-    /// Ends them, and says how many have lost their lease.
+    /// Stops the sessions, and returns how many lost their lease.
     pub(super) fn stop(self) -> Result<usize, Trouble> {
         self.stop.store(true, Ordering::Release);
-        self.thread.join().map_err(|_| Trouble::Rig("the sessions broke".to_owned()))??;
+        self.thread.join().map_err(|_| Trouble::Rig("the sessions' thread panicked".to_owned()))??;
         Ok(self.seen.iter().filter(|beat| beat.pulse().is_lost).count())
     }
 }
@@ -129,12 +129,12 @@ async fn extend(
                 beat.pulse().is_lost = true;
                 return Ok(());
             }
-            // The next one tells.
+            // The next extend shows whether the grant is still live.
             Outcome::Unavailable(_) | Outcome::Unknown(_) => {}
         }
         tokio::time::sleep(PAUSE).await;
     }
-    // Given back, for the next cut's sessions have the same leases.
+    // The sessions for the next cut claim the same leases.
     drop(session.release(&grant).await);
     session.close().await;
     Ok(())

@@ -1,4 +1,5 @@
-//! Three members as `tenure init` makes them, each in its namespace: TLS between them, and to clients.
+//! A three-member cluster from `tenure init`, with TLS on both ports and a network namespace per
+//! member.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -21,16 +22,16 @@ const ANSWER: Duration = Duration::from_millis(500);
 
 /// The members' processes.
 pub(super) struct Cluster {
-    /// Those that run.
+    /// The running members.
     members: BTreeMap<Place, Child>,
     program: PathBuf,
     folder: PathBuf,
-    /// Of each member.
+    /// Each member's network namespace.
     namespaces: BTreeMap<Place, String>,
     clients: String,
 }
 
-/// How clients come to the members.
+/// The connection settings for clients.
 #[derive(Clone)]
 pub(super) struct Reach {
     pub(super) endpoints: Vec<Endpoint>,
@@ -38,7 +39,7 @@ pub(super) struct Reach {
 }
 
 impl Cluster {
-    /// Makes and starts them, and waits until all are ready.
+    /// Creates and starts the members, and waits until all are ready.
     pub(super) fn start(
         tenure: &Path,
         folder: &Path,
@@ -49,7 +50,7 @@ impl Cluster {
         let voters = (1..=count).map(|member| format!("{member}={}:7401", address(member)));
         let voters = voters.collect::<Vec<_>>().join(",");
         let of = |member: Place| folder.join(member.to_string()).to_string_lossy().into_owned();
-        // First the value, so that those who run end when a later one fails.
+        // Construct this first, so that its `Drop` stops the running members if a later one fails.
         let mut cluster = Cluster {
             members: BTreeMap::new(),
             program: tenure.to_owned(),
@@ -71,7 +72,8 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts a member's process. It must be called on a thread that lives as long as the rig: its death is the process's.
+    /// Starts a member. The calling thread must live as long as the rig, because the process dies
+    /// with it.
     pub(super) fn begin(&mut self, member: Place) -> Result<(), Trouble> {
         let log =
             OpenOptions::new().create(true).append(true).open(self.folder.join(format!("{member}.log")))?;
@@ -83,7 +85,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills it.
+    /// Kills a member.
     pub(super) fn kill(&mut self, member: Place) -> Result<(), Trouble> {
         if let Some(mut child) = self.members.remove(&member) {
             child.kill()?;
@@ -114,7 +116,7 @@ impl Cluster {
         find(within, "not all members were ready", all_ready)
     }
 
-    /// Who leads, once the members agree.
+    /// Waits until the members agree on a leader, and returns it.
     pub(super) fn leader(&self, within: Duration) -> Result<Place, Trouble> {
         let agreed = || {
             let said = self.ask_all("/readyz").ok()?;
@@ -125,10 +127,10 @@ impl Cluster {
             let leaders: Option<Vec<Place>> = said.iter().map(leader).collect();
             leaders?.into_iter().reduce(|a, b| if a == b { a } else { 0 }).filter(|leader| *leader > 0)
         };
-        find(within, "the members did not agree who leads", agreed)
+        find(within, "the members did not agree on a leader", agreed)
     }
 
-    /// The members whose metrics say that they lead.
+    /// The members that report themselves as leader in their metrics.
     pub(super) fn who_say_they_lead(&self) -> Result<Vec<Place>, Trouble> {
         let said = self.ask_all("/metrics")?;
         let leads = |text: &Option<String>| {
@@ -141,7 +143,8 @@ impl Cluster {
         1..=self.namespaces.len() as Place
     }
 
-    /// What each member answers there; none where it is no success. On a thread in the clients' namespace.
+    /// Fetches `path` from each member, on a thread in the clients' namespace. A failure gives
+    /// `None`.
     fn ask_all(&self, path: &str) -> Result<Vec<Option<String>>, Trouble> {
         let (reach, namespace) = (self.reach()?, File::open(format!("/run/netns/{}", self.clients))?);
         let asked = std::thread::scope(|scope| {
@@ -158,7 +161,7 @@ impl Cluster {
             });
             asked.join()
         });
-        Ok(asked.map_err(|_| Trouble::Rig("a thread broke".to_owned()))??)
+        Ok(asked.map_err(|_| Trouble::Rig("a thread panicked".to_owned()))??)
     }
 }
 
@@ -174,7 +177,7 @@ async fn ask(endpoint: &Endpoint, tls: &Tls, path: &str) -> Option<String> {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for member in self.members.values_mut() {
-            // One that has ended cannot be hurt: its pid is ours until it is waited for.
+            // Safe even if it has exited: its pid is not reused until it is reaped.
             let _ = member.kill();
             let _ = member.wait();
         }

@@ -1,13 +1,13 @@
-//! What a firewall on one member's machine drops of the packets between members.
+//! Firewall rules that drop peer traffic on one member's machine.
 //!
-//! | way | dropped | what is left |
+//! | mode | dropped | still works |
 //! |---|---|---|
 //! | both | everything | nothing |
-//! | in | incoming packets to the peer port | the connections that the member has made |
-//! | out | outgoing packets to the peer port | the connections that others have made to it |
-//! | deaf | all incoming packets | one half of each connection, until its sender waits for acknowledgements |
-//! | mute | all outgoing packets | the other half |
-//! | kill | nothing: the process is killed instead, to compare with | |
+//! | in | incoming packets to the peer port | the member's outbound connections |
+//! | out | outgoing packets to the peer port | its inbound connections |
+//! | deaf | all incoming packets | sending, until TCP waits for acknowledgements |
+//! | mute | all outgoing packets | receiving, with the same limit |
+//! | kill | nothing: the process is killed, as a baseline | |
 
 use std::fmt;
 use std::str::FromStr;
@@ -27,14 +27,14 @@ pub(super) enum Way {
     Kill,
 }
 
-/// On whose machine.
+/// The member that is cut off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum At {
     Leader,
     Follower,
 }
 
-/// A cut.
+/// A firewall mode and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cut {
     pub(super) at: At,
@@ -51,13 +51,13 @@ impl Way {
         (Way::Kill, "kill"),
     ];
 
-    /// Drops them from now on, in that namespace.
+    /// Installs the rules in `namespace`.
     pub(super) fn strike(self, namespace: &str) -> Result<(), Failed> {
         let net = format!("--net=/run/netns/{namespace}");
         run_with(&["nsenter", &net, "nft", "-f", "-"], &self.rules()).map(drop)
     }
 
-    /// Lets everything through again.
+    /// Removes the rules.
     pub(super) fn heal(namespace: &str) {
         let net = format!("--net=/run/netns/{namespace}");
         try_run(&["nsenter", &net, "nft", "delete", "table", "inet", "cut"]);
@@ -85,7 +85,7 @@ impl Way {
 }
 
 impl Cut {
-    /// Every way at either.
+    /// All combinations of mode and target.
     pub(super) fn all() -> Vec<Cut> {
         let ats = [At::Leader, At::Follower].into_iter();
         ats.flat_map(|at| Way::ALL.map(|(way, _)| Cut { at, way })).collect()
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cut_is_read_from_its_word() {
+    fn cut_names_round_trip() {
         for cut in Cut::all() {
             assert_eq!(cut.to_string().parse(), Ok(cut));
         }

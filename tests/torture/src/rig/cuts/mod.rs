@@ -1,14 +1,13 @@
-//! `torture cuts`: for how long extends pause when a firewall cuts one member off from the others.
+//! `torture cuts`: measures how long extends pause when a firewall cuts one member off from the
+//! others.
 //!
-//! ```text
-//!   3 members, mutual TLS between them ─▶ sessions at each, over TLS, that extend without a break
-//!        ▲                                   │
-//!        │ nft, in one member's namespace    └▶ pause: the longest time that any session was without an answer
-//!        └── dropped for a while, and let through again
-//! ```
+//! Sessions extend continuously at each of three members, over TLS. Then nftables drops packets in
+//! one member's namespace for a while. The *pause* is the longest time that any session goes
+//! without a successful extend.
 //!
-//! Only the peer port is cut, so that clients still reach the member that the others do not. After each cut it is checked that exactly
-//! one member says that it leads, that no lease was lost, and that the pause was no longer than [`LONGEST`].
+//! Only the peer port is cut, so clients still reach the isolated member. After each cut, exactly
+//! one member must report itself as leader, no lease may be lost, and the pause must not exceed
+//! [`LONGEST`].
 
 mod beats;
 mod cluster;
@@ -28,20 +27,20 @@ use cluster::Cluster;
 use firewall::{At, Cut, Way};
 
 const MEMBERS: u64 = 3;
-/// No pause may be longer: a killed leader costs as much.
+/// The limit on a pause, the same as for a killed leader.
 const LONGEST: Duration = Duration::from_millis(1_500);
-/// How long all is left alone before a cut, and once it is healed.
+/// The time without faults before each cut.
 const CALM: Duration = Duration::from_secs(2);
 /// How long the members may take to be ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
-/// Measure for how long extends pause when a firewall cuts one member off from the others.
+/// Measure how long extends pause when a firewall cuts one member off from the others.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Cuts {
-    /// How often each cut is made.
+    /// The number of repetitions of each cut.
     #[arg(long, value_name = "N", default_value_t = 3)]
     runs: u32,
-    /// For how long each cut lasts, in seconds.
+    /// The duration of each cut, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 5)]
     hold: u64,
     /// The ttl of the leases that are extended, in seconds.
@@ -50,10 +49,10 @@ pub(crate) struct Cuts {
     /// Sessions that extend at each member.
     #[arg(long, value_name = "N", default_value_t = 4)]
     sessions: usize,
-    /// Only these cuts, as leader-in [default: all].
+    /// Run only these cuts, such as leader-in [default: all].
     #[arg(long, value_name = "CUT")]
     only: Vec<Cut>,
-    /// The program [default: beside this one]
+    /// The tenure binary to test [default: next to this program]
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) tenure: Option<PathBuf>,
 }
@@ -108,7 +107,7 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<Ended, Trouble> {
                     .push(format!("{cut}: {leaders:?} say that they lead, {} s after the cut", cuts.hold));
             }
             if all > LONGEST {
-                complaints.push(format!("{cut}: extends paused for {all:.2?}; {LONGEST:?} is the most"));
+                complaints.push(format!("{cut}: extends paused for {all:.2?}; the limit is {LONGEST:?}"));
             }
             if lost > 0 {
                 complaints.push(format!("{cut}: {lost} leases were lost"));
@@ -133,7 +132,7 @@ fn wait(length: Duration) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// Looks until there is something, or for so long.
+/// Polls until there is a value, or fails after `within`.
 fn find<T>(within: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T, Trouble> {
     let until = Instant::now() + within;
     loop {
@@ -145,7 +144,7 @@ fn find<T>(within: Duration, what: &str, mut look: impl FnMut() -> Option<T>) ->
     }
 }
 
-/// A member's client port, by TLS.
+/// The HTTPS URL of a member's client port.
 fn endpoint(place: Place) -> String {
     format!("https://{}:7400", super::net::address(place))
 }

@@ -1,5 +1,5 @@
-//! The nemeses: each strikes, and can heal what it struck. Both are written into the history, a stroke before it begins and a
-//! healing after it is done.
+//! Injects and heals faults. The history records a fault's start before it is injected, and its end
+//! after it is healed.
 
 mod network;
 mod process;
@@ -13,19 +13,19 @@ use super::Trouble;
 use super::schedule::{Aim, Kind, Stroke};
 use super::world::World;
 
-/// A stroke that lasts.
+/// A fault that is in effect.
 pub(crate) struct Struck {
     pub(crate) stroke: Stroke,
     number: u64,
     target: String,
-    /// The members whose process or disk it hit, or the processes of clients.
+    /// The affected members or client processes.
     hit: Vec<u64>,
-    /// Of flapping: the next turn, and whether it is cut off now.
+    /// For a flapping partition: the time of the next toggle, and whether it is cut now.
     turn: Option<(Instant, bool)>,
 }
 
 impl World {
-    /// Strikes; nothing where what it would hit is struck already.
+    /// Injects a fault. Returns `None` if all possible targets already have one.
     pub(crate) fn strike(&mut self, stroke: Stroke) -> Result<Option<Struck>, Trouble> {
         let hit = self.aim(&stroke);
         if hit.is_empty() {
@@ -46,7 +46,7 @@ impl World {
         Ok(Some(struck))
     }
 
-    /// Heals, and says so once it is done.
+    /// Heals a fault, then records its end.
     pub(crate) fn heal(&mut self, struck: &Struck) -> Result<(), Trouble> {
         if !self.heal_process(struck)? {
             self.network.heal(struck.number)?;
@@ -65,7 +65,7 @@ impl World {
         self.recorder.note(What::Fault(Fault { fault: struck.number, kind, target, on, beyond_rho }));
     }
 
-    /// Whom the stroke hits: members, or processes of clients.
+    /// Chooses the members or client processes that a fault affects.
     fn aim(&self, stroke: &Stroke) -> Vec<u64> {
         let of_clients = matches!(stroke.kind, Kind::Pause | Kind::Crash);
         let all: Vec<u64> = if of_clients {

@@ -1,4 +1,4 @@
-//! What happens to packets.
+//! Network faults.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ impl World {
         Ok(())
     }
 
-    /// Turns what flaps, when it is time.
+    /// Toggles a flapping partition if that is due.
     pub(crate) fn turn(&mut self, struck: &mut Struck) -> Result<(), Trouble> {
         let Some((_, cut)) = struck.turn.filter(|(at, _)| *at <= Instant::now()) else { return Ok(()) };
         let drops = if cut { Vec::new() } else { self.drops(struck) };
@@ -44,7 +44,8 @@ impl World {
                 let hit = |(a, b): &(u64, u64)| a != b && (struck.hit.contains(a) || struck.hit.contains(b));
                 pairs.filter(hit).map(|(from, to)| Drop { from, to, percent }).collect()
             }
-            // Partition and flap: from all other members, and every other time from the clients too.
+            // Partition and flap: cut off from all other members, and in half of the cases from the
+            // clients too.
             _ => {
                 let clients = (others.is_empty() || chance.is_multiple_of(2)).then_some(CLIENTS);
                 others.into_iter().chain(clients).flat_map(|other| both(one, other)).collect()
@@ -53,7 +54,7 @@ impl World {
     }
 }
 
-/// 50 ms to 1.5 s.
+/// The flapping interval: 50 ms to 1.5 s.
 fn period(struck: &Struck) -> Duration {
     Duration::from_millis(50 + struck.stroke.chance % 1_450)
 }

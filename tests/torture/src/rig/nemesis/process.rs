@@ -1,4 +1,4 @@
-//! What happens to processes, disks and clocks.
+//! Process, disk and clock faults.
 
 use std::time::{Duration, Instant};
 
@@ -9,12 +9,12 @@ use crate::rig::Trouble;
 use crate::rig::schedule::Kind;
 use crate::rig::world::World;
 
-/// How long a process may live on after a sync that failed: until the next sync, which a tick makes at least every 250 ms while
-/// anything is held, and its exit.
+/// How long a process with failing syncs may take to exit. While any lease is held, a tick causes a
+/// sync at least every 250 ms.
 const FAIL_STOP: Duration = Duration::from_secs(3);
 
 impl World {
-    /// False where the kind is none of these.
+    /// Injects the fault, or returns false if it is a network fault.
     pub(super) fn strike_process(&mut self, struck: &mut Struck) -> Result<bool, Trouble> {
         let (kind, chance) = (struck.stroke.kind, struck.stroke.chance);
         for number in struck.hit.clone() {
@@ -31,10 +31,10 @@ impl World {
                     member.set_disk("full")?;
                 }
                 Kind::FailedSync => self.member(number)?.set_disk("fail")?,
-                // Within rho, and half as fast again or half as slow.
+                // `Clock` stays within rho. `WildClock` is off by 50%.
                 Kind::Clock => self.restart(number, 992 + chance % 17)?,
                 Kind::WildClock => self.restart(number, [500, 1_500][chance as usize % 2])?,
-                // All disks first: nobody is left who could tell the others.
+                // Cut all disks before killing any process, so that no member can react in between.
                 Kind::PowerCut => {
                     let tool = self.setup.tools.power_cut.clone();
                     self.member(number)?.disk.cut(&tool)?;
@@ -54,7 +54,7 @@ impl World {
         Ok(true)
     }
 
-    /// False where the kind is none of these.
+    /// Heals the fault, or returns false if it is a network fault.
     pub(super) fn heal_process(&mut self, struck: &Struck) -> Result<bool, Trouble> {
         for number in struck.hit.clone() {
             match struck.stroke.kind {
@@ -69,7 +69,7 @@ impl World {
                 Kind::FailedSync => self.fail_stopped(number)?,
                 Kind::Clock | Kind::Crash => {}
                 Kind::WildClock => self.restart(number, 1_000)?,
-                // They may have crashed meanwhile.
+                // The process may have crashed meanwhile.
                 Kind::Pause => {
                     self.clients_of(number).map_or(Ok(()), |clients| clients.signal(Signal::SIGCONT))?
                 }
@@ -86,18 +86,19 @@ impl World {
         Ok(member.start()?)
     }
 
-    /// A process whose sync failed must be gone; it is started again on a disk that works.
+    /// Checks that a member with failing syncs has exited, and restarts it on a working disk.
     fn fail_stopped(&mut self, number: u64) -> Result<(), Trouble> {
         let until = Instant::now() + FAIL_STOP;
         while self.member(number)?.is_running() {
             if Instant::now() > until {
-                // Where another fault lasts it may have had nothing to sync.
+                // During another fault it may have had nothing to sync.
                 if !self.network.is_whole() || self.busy.len() > 1 {
                     self.member(number)?.kill()?;
                     break;
                 }
                 return Err(Trouble::Broken(format!(
-                    "member {number} lived on though its syncs had failed for seconds: it may have acknowledged what is not kept"
+                    "member {number} kept running although its syncs had failed for seconds: it may \
+                     have acknowledged lost writes"
                 )));
             }
             std::thread::sleep(Duration::from_millis(20));

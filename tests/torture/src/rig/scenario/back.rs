@@ -1,8 +1,9 @@
-//! A member that comes back: a voter in step again within 30 s of its fault's end, untouched by hand (but for `replace`), and
-//! its `/readyz` names a reason as long as it is not ready.
+//! Scenarios in which a member returns after a fault. It must catch up within 30 s of the fault's
+//! end, without manual steps other than `replace`. Until then, `/readyz` must give a reason.
 //!
-//! In step: it says that it is ready, in the leader's term, and that its log is applied at least as far as the leader said
-//! before it was asked; and the leader says that it has a vote. Even seeds strike the leader, odd ones another.
+//! A member has *caught up* if it reports ready in the leader's term, has applied what the leader
+//! had applied before the poll, and is listed as a voter. Even seeds target the leader, and odd
+//! seeds a follower.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -19,13 +20,13 @@ use crate::rig::member::last_words;
 use crate::rig::net::{Drop, Place};
 use crate::rig::{Trouble, pause};
 
-/// How soon it must be back.
+/// The time limit for catching up.
 const BACK: Duration = Duration::from_secs(30);
-/// So long a member that is cut off, or whose disk is full, may take until it says so.
+/// How long a member may take to report a partition or a full disk.
 const NOTICED: Nanos = 4_000_000_000;
-/// A follower knows that an entry is committed a heartbeat or so after its leader.
+/// A follower learns of a commit about one heartbeat after its leader.
 const LAGS: Nanos = 250_000_000;
-/// What is added to the number of a member whose data is lost: the id of the one in its place.
+/// A wiped member's replacement has the old number plus this as its id.
 const NEW_IDS: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +59,7 @@ impl Fault {
         })
     }
 
-    /// What its reason must hold once the fault is noticed, where its door answers meanwhile.
+    /// A word that the reason in `/readyz` must contain, if the member responds during this fault.
     fn reason(self) -> Option<&'static str> {
         match self {
             Fault::Partition => Some("leader"),
@@ -87,7 +88,8 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, Trouble> {
         Some(back) => {
             let early = ready_early(&stage.doors.since(from), place);
             stage.say(&format!(
-                "member {place} is a voter in step {:.2} s after; before that it said {early} times that it is ready",
+                "member {place} caught up as a voter after {:.2} s; it reported ready too early \
+                 {early} times",
                 back.as_secs_f64()
             ));
         }
@@ -95,7 +97,8 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, Trouble> {
             let last = stage.doors.since(to).into_iter().rev().find(|sample| sample.place == place);
             let last = last.map_or("nothing".to_owned(), |sample| format!("{:?}", sample.said));
             stage.complain(format!(
-                "member {place} is no voter in step within {BACK:?} of its fault's end: it last said {last}"
+                "member {place} did not catch up as a voter within {BACK:?} of the fault's end; its \
+                 last response was {last}"
             ));
         }
     }
@@ -108,7 +111,8 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, Trouble> {
             if !truthful {
                 let after = (sample.asked - from) / 1_000_000;
                 stage.complain(format!(
-                    "member {place} said {:?} {after} ms into its fault, and not a reason with {word:?}",
+                    "member {place} reported {:?} {after} ms into its fault; expected a reason with \
+                     {word:?}",
                     sample.said
                 ));
                 break;
@@ -123,7 +127,7 @@ fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> 
     match fault {
         Fault::Kill => stage.world.member(place)?.kill()?,
         Fault::Stop => stage.world.member(place)?.signal(Signal::SIGSTOP)?,
-        // Not from the clients: they hear its reason.
+        // Keep the clients connected, so that they can read `/readyz`.
         Fault::Partition => {
             let both = |other| {
                 [Drop { from: place, to: other, percent: 100 }, Drop { from: other, to: place, percent: 100 }]
@@ -139,7 +143,7 @@ fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> 
             let words = last_words(&stage.world.setup.folder, place, 1);
             stage.say(&format!("with an empty folder it says: {words}"));
             if let Err(why) = refused {
-                stage.complain(format!("member {place} with an empty folder is not refused: {why}"));
+                stage.complain(format!("member {place} did not refuse to start with an empty folder: {why}"));
             }
         }
         Fault::FullDisk => {
@@ -158,7 +162,7 @@ fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> {
         Fault::Stop => member.signal(Signal::SIGCONT)?,
         Fault::Partition => stage.world.network.heal(0)?,
         Fault::Wiped => {
-            // What the one that was refused may have left.
+            // Remove whatever the refused start left behind.
             let _ = member.wipe();
             member.be_new(place + NEW_IDS)?;
             member.start()?;
@@ -171,7 +175,8 @@ fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// As docs/operating.md says: added, and once it has caught up it takes the vote of the one that is lost.
+/// Follows the documented procedure: adds the new member, then gives it the lost member's vote once
+/// it has caught up.
 fn replace(stage: &mut Stage, place: Place) -> Result<(), Trouble> {
     let (old, new) = (place.to_string(), (place + NEW_IDS).to_string());
     let peer = stage.world.member(place)?.peer();
@@ -181,7 +186,7 @@ fn replace(stage: &mut Stage, place: Place) -> Result<(), Trouble> {
             match stage.tenure(&words) {
                 Ok(_) => break,
                 Err(why) if Instant::now() > until => {
-                    stage.complain(format!("`tenure {}` is refused for {BACK:?}: {why}", words.join(" ")));
+                    stage.complain(format!("`tenure {}` kept failing for {BACK:?}: {why}", words.join(" ")));
                     return Ok(());
                 }
                 Err(Trouble::Interrupted) => return Err(Trouble::Interrupted),
@@ -191,12 +196,13 @@ fn replace(stage: &mut Stage, place: Place) -> Result<(), Trouble> {
                 }
             }
         }
-        stage.say(&format!("by hand: tenure {}", words.join(" ")));
+        stage.say(&format!("manual step: tenure {}", words.join(" ")));
     }
     Ok(())
 }
 
-/// How long after `to`, the fault's end, it was; none where it takes too long.
+/// Waits for the member to catch up. Returns the time since `to`, the fault's end, or `None` on a
+/// timeout.
 fn until_in_step(
     stage: &mut Stage,
     place: Place,
@@ -220,8 +226,8 @@ fn until_in_step(
     Ok(None)
 }
 
-/// One that led before it was struck says so for a moment longer: only who leads in the newest term is believed, and what was said
-/// since the fault's end.
+/// Whether the member has caught up. Uses only samples from after the fault and the newest term's
+/// leader, because a deposed leader briefly still reports itself.
 fn is_in_step(samples: &[Sample], place: Place, healed: Nanos) -> bool {
     let newest = samples.iter().filter_map(leads).map(|(term, _)| term).max();
     let since = samples.iter().filter(|sample| sample.asked >= healed);
@@ -241,8 +247,8 @@ fn is_in_step(samples: &[Sample], place: Place, healed: Nanos) -> bool {
         || since.clone().any(|sample| sample.place == place && sample.asked >= leader.at && is_there(sample))
 }
 
-/// How often it said that it is ready though its log was not applied as far as the leader had said a quarter of a second before. It
-/// may: refusals and reads wait for the leader's word. But it should be rare.
+/// Counts the samples that report ready while more than a quarter of a second behind the leader.
+/// This is safe, because refusals and reads wait for the leader, but should be rare.
 fn ready_early(samples: &[Sample], place: Place) -> usize {
     let leader = |sample: &Sample| leads(sample).and(applied(sample)).map(|applied| (sample.at, applied));
     let known: Vec<(Nanos, u64)> = samples.iter().filter_map(leader).collect();
@@ -271,7 +277,7 @@ fn is_voter(stage: &Stage, id: u64) -> Result<bool, Trouble> {
     }))
 }
 
-/// Prints each distinct answer of the member, when it was first given, and how often.
+/// Prints each distinct response of the member, with its times and count.
 fn tell(stage: &mut Stage, own: &[&Sample], from: Nanos, to: Nanos) {
     let mut told: BTreeMap<String, (Nanos, Nanos, usize)> = BTreeMap::new();
     for sample in own {
@@ -286,7 +292,7 @@ fn tell(stage: &mut Stage, own: &[&Sample], from: Nanos, to: Nanos) {
     let mut told: Vec<_> = told.into_iter().collect();
     told.sort_by_key(|(_, (first, ..))| *first);
     let seconds = |at: Nanos| (at.saturating_sub(from)) as f64 / 1e9;
-    stage.say(&format!("its /readyz, from the fault's begin (its end is at {:.1} s):", seconds(to)));
+    stage.say(&format!("its /readyz since the fault started (the fault ended at {:.1} s):", seconds(to)));
     for (words, (first, last, count)) in told {
         println!("          {:>5.1} .. {:>5.1} s {count:>5} times  {words}", seconds(first), seconds(last));
         if words.starts_with(':') || words.ends_with(": ") {
@@ -305,20 +311,20 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_of_an_older_term_is_not_in_step_and_one_that_has_caught_up_is() {
+    fn catching_up_needs_the_newest_term_and_all_entries() {
         let before = [sample(1, 1, 1, 4, 10), sample(5, 2, 2, 5, 20)];
         let healed = 10;
         let with = |more: &[Sample]| is_in_step(&[&before[..], more].concat(), 1, healed);
-        assert!(!with(&[sample(11, 1, 1, 4, 12)]), "it says of itself that it leads, and another does");
+        assert!(!with(&[sample(11, 1, 1, 4, 12)]), "it is a deposed leader");
         let leader = sample(12, 2, 2, 5, 40);
         assert!(!with(&[leader.clone(), sample(14, 1, 2, 5, 39)]), "it lacks an entry");
-        assert!(!with(&[sample(11, 1, 2, 5, 40), leader.clone()]), "it was asked before the leader");
+        assert!(!with(&[sample(11, 1, 2, 5, 40), leader.clone()]), "it was polled before the leader");
         assert!(with(&[leader, sample(14, 1, 2, 5, 40)]));
-        assert!(with(&[sample(15, 1, 1, 6, 41)]), "it leads anew");
+        assert!(with(&[sample(15, 1, 1, 6, 41)]), "it was re-elected");
     }
 
     #[test]
-    fn ready_is_early_where_the_leader_had_said_more_for_a_while() {
+    fn ready_counts_as_early_only_beyond_the_lag() {
         let leader = sample(0, 2, 2, 5, 40);
         assert_eq!(ready_early(&[leader.clone(), sample(LAGS, 1, 2, 5, 39)], 1), 0);
         assert_eq!(ready_early(&[leader.clone(), sample(LAGS + 1, 1, 2, 5, 39)], 1), 1);

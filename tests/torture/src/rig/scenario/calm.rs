@@ -1,5 +1,5 @@
-//! Load without a fault: 300 leases, each kept by one and waited for by two, and waves in which all of them must connect anew.
-//! Nobody is elected: the term in the end is the term of the beginning.
+//! Load without member faults: 300 leases with one holder and two waiters each, and waves in which
+//! all clients must reconnect. The term must not change.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::rig::command::{run_with, try_run};
 use crate::rig::net::CLIENTS;
 
 const WAVE_EVERY: Duration = Duration::from_secs(10);
-/// So long every packet of the clients is answered with a reset: all connections break.
+/// How long the clients' packets are answered with resets, which breaks all their connections.
 const WAVE: Duration = Duration::from_millis(300);
 
 pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, Trouble> {
@@ -20,7 +20,7 @@ pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, Trouble
     let start = Instant::now();
     let mut waves = 0;
     while start.elapsed() < length {
-        // Only a little of what a wave does to clients is a fault of theirs; the members have none.
+        // A wave is recorded as a fault, although it affects only the clients.
         let lasting = stage.begin("wave", "all clients".to_owned());
         wave(stage)?;
         stage.end(&lasting);
@@ -32,7 +32,7 @@ pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, Trouble
         "{waves} waves in {length:?}: term {term} to {now}, member {leader} led and {leads} leads"
     ));
     if now != term {
-        stage.complain(format!("calm: the term went from {term} to {now} though nothing was struck"));
+        stage.complain(format!("calm: the term went from {term} to {now} without a fault"));
     }
     Ok(Box::new(move |records| {
         let kept = kept(records);

@@ -1,13 +1,15 @@
-//! The quorum is cut off from its leader for 5 s and given back, ten times, in three ways in turn:
+//! Cuts the leader off from the quorum for 5 s, ten times, cycling through three partitions. No
+//! keeper may lose its lease.
 //!
-//! | the leader is cut off from | its clients | who must keep a lease |
+//! | partition | clients reach | why leases survive |
 //! |---|---|---|
-//! | the other members | reach all three | everyone: another endpoint reaches the new leader |
-//! | the other members and the clients | reach the other two | everyone |
-//! | all members from each other | reach all three, and nobody a quorum | everyone: time without a quorum is not counted |
+//! | leader from the other members | all three | another endpoint reaches the new leader |
+//! | leader from members and clients | the other two | the same |
+//! | all members from each other | all three | time without a quorum is not counted |
 //!
-//! Every keeper knows all endpoints. A program that knows the cut-off leader alone is not promised anything in the first two:
-//! it reaches nobody that reaches a quorum. In the third a holder's belief lapses, since nobody can renew it; its lease does not.
+//! Every keeper knows all endpoints. In the first two cases, a client that knows only the old
+//! leader has no guarantee, because it cannot reach a quorum. In the third, beliefs lapse for lack
+//! of renewals, but the grants stay.
 
 use std::time::Duration;
 
@@ -41,7 +43,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
         stage.rest(CUT)?;
         stage.world.network.heal(0)?;
         stage.end(&lasting);
-        // Whoever was about to lose its lease has lost it by then.
+        // Any lease endangered by the cut has expired after this delay.
         stage.rest(Duration::from_secs(6))?;
         let (now, leads) = stage.leader()?;
         stage.say(&format!("round {}: term {term} to {now}, member {leads} leads", round + 1));

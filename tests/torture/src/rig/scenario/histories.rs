@@ -1,10 +1,10 @@
-//! What scenarios read in a whole history: how long calls took, and who lost what it kept.
+//! Statistics that scenarios compute from a history: call latencies and lost leases.
 
 use std::collections::BTreeMap;
 
 use torture::history::{Answer, Call, Change, Nanos, Record, What};
 
-/// A call that was answered.
+/// A completed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Answered<'a> {
     pub(super) invoked: Nanos,
@@ -20,13 +20,13 @@ impl Answered<'_> {
         matches!(self.answer, Answer::Granted { .. } | Answer::Done)
     }
 
-    /// In milliseconds.
+    /// The latency in milliseconds.
     pub(super) fn took(&self) -> f64 {
         (self.returned - self.invoked) as f64 / 1e6
     }
 }
 
-/// The calls of those who know one member alone.
+/// The completed calls of the extenders, which each use a single member.
 pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
     let mut open = BTreeMap::new();
     let mut answered = Vec::new();
@@ -51,21 +51,21 @@ pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
     answered
 }
 
-/// What became of those who keep a lease.
+/// Statistics about the keepers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Kept {
     /// How many leases were kept.
     pub(super) kept: usize,
-    /// Grants that ended though their session kept them.
+    /// The grants that ended although their session kept them alive.
     pub(super) lost: Vec<String>,
-    /// How often belief lapsed for lack of news, and for how long at most.
+    /// How often a belief lapsed without a renewal.
     pub(super) lapses: usize,
-    /// Who lapsed and for how many milliseconds, by the target of the fault that had begun last.
+    /// The client and length in milliseconds of each lapse, by the target of the latest fault.
     pub(super) by_target: BTreeMap<String, Vec<(String, Nanos)>>,
     pub(super) longest_lapse: Nanos,
 }
 
-/// Reads it. The keepers' names begin with `k`, and a keeper's lease has its name.
+/// Computes the keepers' statistics. A keeper's name starts with `k`, and is also its lease's name.
 pub(super) fn kept(records: &[Record]) -> Kept {
     let mut kept = Kept::default();
     let mut lapsed: BTreeMap<&str, Nanos> = BTreeMap::new();
@@ -107,7 +107,7 @@ pub(super) fn kept(records: &[Record]) -> Kept {
     kept
 }
 
-/// p50, p99 and the most of them, in the order in which they are; none where there are none.
+/// The p50, p99 and maximum, or `None` if there are no values.
 pub(super) fn spread(mut values: Vec<f64>) -> Option<(f64, f64, f64)> {
     values.sort_by(f64::total_cmp);
     let at = |per_mille: usize| values[(values.len() - 1) * per_mille / 1_000];
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_that_expires_is_lost_and_a_lapse_is_none() {
+    fn expiry_counts_as_a_loss_but_a_lapse_does_not() {
         let why = "expired".to_owned();
         let doubt = Doubt { client: "k1-0".to_owned(), lease: "k1-0".to_owned(), token: 1, why: why.clone() };
         let change = Change::Ended { token: 1, why };

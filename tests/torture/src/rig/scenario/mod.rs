@@ -1,12 +1,14 @@
-//! Scenarios: one fault each, held for as long as the promise about it says, with checks of their own beyond the eight rules.
+//! Scenarios. Each injects one kind of fault for the duration that the contract names, and adds its
+//! own checks to the eight rules.
 //!
 //! ```text
-//!   world, ready ─▶ doors asked ─▶ clients ─▶ the scenario ─▶ healed ─▶ its own checks ─▶ H1 … H8
-//!                                               │ complaints                │
-//!                                               └───────────────────────────┴──▶ BROKEN, each with its reason
+//!   ready ─▶ poll /readyz ─▶ clients ─▶ scenario ─▶ recovered ─▶ own checks ─▶ H1 … H8
+//!                                          │ failures                │
+//!                                          └─────────────────────────┴──▶ BROKEN, with reasons
 //! ```
 //!
-//! A complaint does not end a scenario: the history is made whole first, so that the rules can be judged too.
+//! A failed check does not abort a scenario. The history is completed first, so that the rules can
+//! be checked too.
 
 mod back;
 mod calm;
@@ -28,7 +30,7 @@ use super::net::CLIENTS;
 use super::{Ended, Run, Trouble, finish, judged, make_world, read_all};
 use stage::Stage;
 
-/// What is shown.
+/// The available scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scenario {
     QuorumCut,
@@ -39,14 +41,14 @@ pub(crate) enum Scenario {
 }
 
 impl Scenario {
-    /// All of them, with their names on the command line and what each must show.
+    /// All scenarios, with their command-line names and descriptions.
     pub(crate) const ALL: [(Scenario, &str, &str); 9] = [
         (
             Scenario::Back(back::Fault::Kill),
             "back-kill",
-            "a member killed for 3 s is a voter in step within 30 s",
+            "a member that was down for 3 s catches up as a voter within 30 s",
         ),
-        (Scenario::Back(back::Fault::Stop), "back-stop", "the same, stopped for 30 s"),
+        (Scenario::Back(back::Fault::Stop), "back-stop", "the same, suspended for 30 s"),
         (
             Scenario::Back(back::Fault::Partition),
             "back-partition",
@@ -55,7 +57,7 @@ impl Scenario {
         (
             Scenario::Back(back::Fault::Wiped),
             "back-wiped",
-            "the same, its data folder removed: refused by name, and replaced as docs/operating.md says",
+            "the same, with its data folder removed: it refuses to start, and is replaced",
         ),
         (
             Scenario::Back(back::Fault::FullDisk),
@@ -65,19 +67,23 @@ impl Scenario {
         (
             Scenario::QuorumCut,
             "quorum-cut",
-            "the quorum cut off from its leader for 5 s, ten times: who has a ttl of 3 s keeps its lease",
+            "the leader is cut off from the quorum for 5 s, ten times: leases with a ttl of 3 s survive",
         ),
         (
             Scenario::FsyncStuck,
             "fsync-stuck",
-            "the leader's fsync hangs for 30 s while the others elect: it acknowledges nothing from then on",
+            "the leader's fsync hangs for 30 s: once deposed, it acknowledges nothing as leader",
         ),
         (
             Scenario::DiskStall,
             "disk-stall",
             "the leader's disk stalls for 1.5 s, five times: no extend takes longer than 100 ms",
         ),
-        (Scenario::Calm, "calm", "load, waves of reconnects and no fault, for --seconds: nobody is elected"),
+        (
+            Scenario::Calm,
+            "calm",
+            "load and waves of reconnects for --seconds, without faults: no election happens",
+        ),
     ];
 
     fn word(self) -> &'static str {
@@ -103,7 +109,7 @@ impl FromStr for Scenario {
     }
 }
 
-/// Does one, prints what it measured, and judges it.
+/// Runs a scenario, prints its measurements, and checks its history.
 pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<Ended, Trouble> {
     if let Some(why) = lacks() {
         return Ok(Ended::Skipped(why));
@@ -123,7 +129,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         Scenario::QuorumCut => Crowd { keepers: 20, ..mixed },
         Scenario::Back(_) => mixed,
         Scenario::FsyncStuck => Crowd { extenders: 2, ..mixed },
-        // Only what is measured: two cores have enough to do.
+        // Keep the background load low, so that it does not distort latencies on two cores.
         Scenario::DiskStall => {
             Crowd { holders: 2, keepers: 2, extenders: 3, every: Duration::from_millis(25), ..mixed }
         }
@@ -131,7 +137,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
     };
     (0..3).try_for_each(|_| world.start_clients(crowd))?;
     let mut stage = Stage { world, doors, seed: run.seed, complaints: Vec::new() };
-    // Everyone has what it wants before anything happens.
+    // Let the clients get their leases before the first fault.
     stage.rest(Duration::from_secs(3))?;
     let check = match scenario {
         Scenario::QuorumCut => cut::play(&mut stage)?,
@@ -147,7 +153,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
     if complaints.is_empty() { Ok(()) } else { Err(Trouble::Broken(complaints.join("\nBROKEN: "))) }
 }
 
-/// What is left to check once the histories are whole: it prints what it measured, and gives its complaints.
+/// A check of the complete history. It prints its measurements and returns its failures.
 type Check = Box<dyn FnOnce(&[torture::history::Record]) -> Vec<String>>;
 
 #[cfg(test)]
@@ -155,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scenario_has_a_word_that_is_read_again() {
+    fn scenario_names_round_trip() {
         for (scenario, word, _) in Scenario::ALL {
             assert_eq!(word.parse(), Ok(scenario));
             assert_eq!(scenario.to_string(), word);

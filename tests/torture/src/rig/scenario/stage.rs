@@ -1,4 +1,4 @@
-//! What every scenario has: the world, what its doors say, and a place for complaints.
+//! The context of a scenario: the cluster, its readiness samples, and the failed checks.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ pub(super) struct Stage {
     pub(super) complaints: Vec<String>,
 }
 
-/// A fault that lasts.
+/// A fault that has been recorded as started.
 pub(super) struct Lasting {
     number: u64,
     kind: &'static str,
@@ -30,11 +30,11 @@ impl Stage {
     }
 
     pub(super) fn complain(&mut self, text: String) {
-        self.say(&format!("COMPLAINT: {text}"));
+        self.say(&format!("FAILED: {text}"));
         self.complaints.push(text);
     }
 
-    /// Writes into the history that a fault begins. It is to be called before it does.
+    /// Records the start of a fault. Call this before injecting it.
     pub(super) fn begin(&mut self, kind: &'static str, target: String) -> Lasting {
         self.world.faults += 1;
         let lasting = Lasting { number: self.world.faults, kind, target };
@@ -43,7 +43,7 @@ impl Stage {
         lasting
     }
 
-    /// Writes that it is over. It is to be called once it is.
+    /// Records the end of a fault. Call this after healing it.
     pub(super) fn end(&self, lasting: &Lasting) {
         self.mark(lasting, false);
         self.say(&format!("{}: {} is over", lasting.kind, lasting.target));
@@ -63,7 +63,7 @@ impl Stage {
         Ok(())
     }
 
-    /// The term, and who leads in it: it is waited for.
+    /// Waits for a leader, and returns the term and the leader.
     pub(super) fn leader(&self) -> Result<(u64, Place), Trouble> {
         let until = Instant::now() + Duration::from_secs(10);
         loop {
@@ -71,7 +71,7 @@ impl Stage {
                 Some(leader) => return Ok(leader),
                 None if Instant::now() < until => pause(Duration::from_millis(20))?,
                 None => {
-                    return Err(Trouble::Broken("nobody leads for 10 s though nothing is struck".to_owned()));
+                    return Err(Trouble::Broken("no leader for 10 s, although there is no fault".to_owned()));
                 }
             }
         }

@@ -1,5 +1,6 @@
-//! The leader's disk stalls for 1.5 s, five times: all of its file system is frozen, so that writes wait as syncs do. The other
-//! two voters are a quorum without it, and it goes on leading: the latency of every extend is measured, through each member.
+//! Freezes the leader's file system for 1.5 s, five times, which blocks both writes and syncs. The
+//! other two voters form a quorum, so it keeps leading. Measures the latency of extends through
+//! each member.
 
 use std::time::Duration;
 
@@ -43,7 +44,8 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
             let slowest = measure(records, *from, *to, &format!("member {leader} stalls, "));
             if slowest > SLOWEST_MS {
                 complaints.push(format!(
-                    "disk-stall: with member {leader}'s disk stalled an extend took {slowest:.1} ms, and {SLOWEST_MS} ms is the most"
+                    "disk-stall: an extend took {slowest:.1} ms while member {leader}'s disk was \
+                     stalled; the limit is {SLOWEST_MS} ms"
                 ));
             }
         }
@@ -51,7 +53,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
     }))
 }
 
-/// Prints it for each member's clients, and gives the longest.
+/// Prints the extend latencies for each member, and returns the maximum.
 fn measure(records: &[Record], from: Nanos, to: Nanos, what: &str) -> f64 {
     let calls = through_one(records);
     let is_of = |call: &&Answered<'_>| {
@@ -64,7 +66,8 @@ fn measure(records: &[Record], from: Nanos, to: Nanos, what: &str) -> f64 {
         let done = own.iter().filter(|call| call.is_acknowledged()).count();
         let Some((p50, p99, most)) = spread(own.iter().map(|call| call.took()).collect()) else { continue };
         println!(
-            "{what}through member {place}: {done} of {} extends done, p50 {p50:.1}, p99 {p99:.1}, most {most:.1} ms",
+            "{what}through member {place}: {done} of {} extends done, p50 {p50:.1}, p99 {p99:.1}, max \
+             {most:.1} ms",
             own.len()
         );
         slowest = slowest.max(most);

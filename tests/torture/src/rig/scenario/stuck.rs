@@ -1,4 +1,4 @@
-//! The leader's fsync hangs for 30 s while the others elect, as in etcd #15247.
+//! The leader's fsync hangs for 30 s while the others elect a new leader, as in etcd #15247.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::rig::net::Place;
 
 const HANGS: Duration = Duration::from_secs(30);
 
-/// No stale expiry, grant or acknowledgement: the eight rules say the first two, and of the third that nothing acknowledged is
-/// lost. What is checked here is that who was deposed knows: what its door acknowledges from then on, it must have passed on, and
-/// must not take itself for the leader while it does.
+/// Checks that the deposed leader acknowledges only requests that it forwarded, and none while it
+/// still considers itself leader. The eight rules already cover stale expiries, stale grants and
+/// lost acknowledgements.
 pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
     let (term, old) = stage.leader()?;
     let from = clock::now();
@@ -30,16 +30,16 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
     let samples = stage.doors.since(from);
     let Some((elected, new, newer)) = elected(&samples, term, old) else {
         stage.complain(format!(
-            "nobody else was elected in the {HANGS:?} in which the leader's fsync hung: {}",
+            "no other member was elected in the {HANGS:?} in which the leader's fsync hung: {}",
             if samples.iter().any(|sample| sample.place == old && leads(sample).is_some()) {
-                "it went on leading"
+                "it kept leading"
             } else {
-                "nobody led"
+                "there was no leader"
             }
         ));
         return Ok(Box::new(|_| Vec::new()));
     };
-    // From its own words: until when it took itself for the leader of the old term.
+    // The last time that it reported itself as leader of the old term.
     let last = samples.iter().rev().find(|sample| leads(sample) == Some((term, old)));
     let deposed = last.map_or(from, |sample| sample.at);
     let ms = |at: Nanos, since: Nanos| at.saturating_sub(since) / 1_000_000;
@@ -61,14 +61,15 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
         let stale: Vec<_> =
             acknowledged.clone().filter(|call| call.invoked > elected && call.returned < deposed).collect();
         println!(
-            "through the old leader's door, from the election to the hang's end: {} answers, {} of them acknowledge what it passed on; {} acknowledged by it as the leader",
+            "through the old leader, from the election to the end of the hang: {} responses, {} \
+             acknowledged after forwarding, {} acknowledged as leader",
             during.len(),
             acknowledged.count() - stale.len(),
             stale.len()
         );
         let complaint = |call: &&&Answered<'_>| {
             format!(
-                "member {old} acknowledged {:?} as the leader {} ms after the others elected",
+                "member {old} acknowledged {:?} as the leader {} ms after the election",
                 call.call,
                 ms(call.returned, elected)
             )
@@ -77,7 +78,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
     }))
 }
 
-/// Who was first seen to lead in a newer term, and when.
+/// The time, member and term of the first observed leader of a newer term.
 fn elected(samples: &[Sample], term: u64, old: Place) -> Option<(Nanos, Place, u64)> {
     samples.iter().find_map(|sample| {
         let (newer, place) = leads(sample)?;
@@ -85,7 +86,7 @@ fn elected(samples: &[Sample], term: u64, old: Place) -> Option<(Nanos, Place, u
     })
 }
 
-/// Each answer of one door that differs in kind from the one before.
+/// One member's samples, without consecutive repetitions of the same state.
 fn distinct(samples: &[Sample], place: Place) -> Vec<&Sample> {
     let kind = |said: &Said| match said {
         Said::Ready { leader, term, .. } => format!("ready {leader:?} {term}"),
