@@ -28,7 +28,7 @@ pub(crate) fn early(evidence: &Evidence<'_>) -> Finding {
             continue;
         }
         let recovered = evidence.recovered.iter().any(|at| evidence.at(place) <= *at && *at <= seen);
-        if evidence.cut.contains(token) || recovered || evidence.trouble.beyond_rho(seen) {
+        if evidence.cut.contains(token) || recovered || evidence.faults.beyond_rho(seen) {
             finding.excused += 1;
             continue;
         }

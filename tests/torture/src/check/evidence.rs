@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::Limits;
-use super::trouble::Trouble;
+use super::fault_periods::FaultPeriods;
 use crate::history::{Answer, Call, Change, Event, Invoke, Nanos, Record, What};
 
 /// The input of the rules. A `usize` is an index into `records`, unless documented otherwise.
@@ -27,7 +27,7 @@ pub struct Evidence<'a> {
     pub(crate) leases: BTreeMap<&'a str, Vec<usize>>,
     /// For each returned token: the earliest call that can have won it, and its first response.
     pub(crate) won: BTreeMap<u64, (usize, usize)>,
-    pub(crate) trouble: Trouble,
+    pub(crate) faults: FaultPeriods,
     /// The tokens that another client ended immediately.
     pub(crate) cut: BTreeSet<u64>,
     /// The first record that gives up each grant or requests its end. No release or transfer can
@@ -96,7 +96,7 @@ impl<'a> Evidence<'a> {
             grants: BTreeMap::new(),
             leases: BTreeMap::new(),
             won: BTreeMap::new(),
-            trouble: Trouble::read(records, limits.settle),
+            faults: FaultPeriods::read(records, limits.settle),
             cut: BTreeSet::new(),
             given_up: BTreeMap::new(),
             gone: BTreeMap::new(),

@@ -38,7 +38,7 @@ pub(crate) fn exclusive(evidence: &Evidence<'_>) -> Finding {
 fn judge(evidence: &Evidence<'_>, old: &Belief<'_>, new: &Belief<'_>, finding: &mut Finding) {
     let cut = [old, new].iter().any(|belief| evidence.cut.contains(&belief.token));
     let forgotten = evidence.recovered.iter().any(|at| old.from <= *at && *at <= new.from);
-    if cut || forgotten || evidence.trouble.beyond_rho(new.from) {
+    if cut || forgotten || evidence.faults.beyond_rho(new.from) {
         finding.excused += 1;
         return;
     }

@@ -41,7 +41,7 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
         let changes =
             leaders.partition_point(|at| *at <= seen) - leaders.partition_point(|at| *at <= last.at);
         let due = last.due(evidence)
-            + evidence.trouble.length(last.at, seen)
+            + evidence.faults.length(last.at, seen)
             + evidence.limits.leader_change.saturating_mul(changes as u64);
         if seen > due {
             let late_ms = (seen - due) / MS;

@@ -14,9 +14,9 @@ use crate::history::{Answer, Call, What};
 /// a release by another client. In a history without faults, only the second part is checked.
 pub(crate) fn liveness(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
-    if let Some(open) = evidence.trouble.open() {
+    if let Some(open) = evidence.faults.open() {
         finding.broken(open, evidence.records.len() - 1, "a fault was never healed".to_owned());
-    } else if let Some((_, place)) = evidence.trouble.last_end() {
+    } else if let Some((_, place)) = evidence.faults.last_end() {
         healed(evidence, place, &mut finding);
     }
     kept(evidence, &mut finding);
@@ -102,7 +102,7 @@ fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
             What::Doubt(doubt) => doubt.why == "released",
             _ => belief.to >= evidence.end(),
         };
-        let calm = !evidence.trouble.within(evidence.at(belief.renewed), belief.to.min(evidence.end()));
+        let calm = !evidence.faults.within(evidence.at(belief.renewed), belief.to.min(evidence.end()));
         finding.look();
         if !given_up && calm && !evidence.cut.contains(&belief.token) && !revoked(evidence, belief.token) {
             let says = format!(

@@ -24,12 +24,12 @@ mod durable;
 mod early;
 mod evidence;
 mod exclusive;
+mod fault_periods;
 mod fencing;
 mod late;
 mod linear;
 mod liveness;
 mod report;
-mod trouble;
 mod waiters;
 
 use std::fmt;

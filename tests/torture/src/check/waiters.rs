@@ -71,7 +71,7 @@ fn told(
 fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, place: usize) -> Option<(Nanos, usize, usize)> {
     let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].place;
     let (asked, seen, told) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(place));
-    let calm = !evidence.trouble.within(asked.min(seen), told);
+    let calm = !evidence.faults.within(asked.min(seen), told);
     (calm && asked < seen).then(|| (told.saturating_sub(seen), freed, place))
 }
 

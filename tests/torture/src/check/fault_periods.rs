@@ -4,7 +4,7 @@ use crate::history::{Nanos, Record, What};
 
 /// Disjoint fault periods, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Trouble {
+pub(crate) struct FaultPeriods {
     spans: Vec<(Nanos, Nanos)>,
     /// The end of the last healed fault, without its settling time.
     last_end: Option<(Nanos, usize)>,
@@ -14,28 +14,28 @@ pub(crate) struct Trouble {
     beyond_rho: Option<Nanos>,
 }
 
-impl Trouble {
+impl FaultPeriods {
     /// Reads the faults of an ordered history.
-    pub(crate) fn read(records: &[Record], settle: Nanos) -> Trouble {
-        let mut trouble = Trouble::default();
+    pub(crate) fn read(records: &[Record], settle: Nanos) -> FaultPeriods {
+        let mut faults = FaultPeriods::default();
         let mut open: Vec<(u64, Nanos, usize)> = Vec::new();
         for (place, record) in records.iter().enumerate() {
             let What::Fault(fault) = &record.what else { continue };
             if fault.beyond_rho {
-                trouble.beyond_rho.get_or_insert(record.at);
+                faults.beyond_rho.get_or_insert(record.at);
             }
             if fault.on {
                 open.push((fault.fault, record.at, place));
             } else if let Some(i) = open.iter().position(|(number, ..)| *number == fault.fault) {
                 let (_, from, _) = open.swap_remove(i);
-                trouble.spans.push((from, record.at.saturating_add(settle)));
-                trouble.last_end = Some((record.at, place));
+                faults.spans.push((from, record.at.saturating_add(settle)));
+                faults.last_end = Some((record.at, place));
             }
         }
-        trouble.open = open.iter().map(|(_, _, place)| *place).min();
-        trouble.spans.extend(open.iter().map(|(_, from, _)| (*from, Nanos::MAX)));
-        trouble.merge();
-        trouble
+        faults.open = open.iter().map(|(_, _, place)| *place).min();
+        faults.spans.extend(open.iter().map(|(_, from, _)| (*from, Nanos::MAX)));
+        faults.merge();
+        faults
     }
 
     /// Whether a fault period overlaps the interval.
@@ -101,15 +101,15 @@ mod tests {
             record(30, 2, false),
             record(50, 3, true),
         ];
-        let trouble = Trouble::read(&records, 5);
-        assert_eq!(trouble.spans, [(10, 35), (50, Nanos::MAX)]);
-        assert_eq!((trouble.length(0, 100), trouble.length(12, 13), trouble.length(35, 50)), (75, 1, 0));
+        let faults = FaultPeriods::read(&records, 5);
+        assert_eq!(faults.spans, [(10, 35), (50, Nanos::MAX)]);
+        assert_eq!((faults.length(0, 100), faults.length(12, 13), faults.length(35, 50)), (75, 1, 0));
         assert_eq!(
-            (trouble.length(60, 55), trouble.length(12, 12)),
+            (faults.length(60, 55), faults.length(12, 12)),
             (0, 0),
             "an empty interval has no overlap"
         );
-        assert!(trouble.within(34, 36) && !trouble.within(35, 50) && trouble.within(49, 51));
-        assert_eq!((trouble.open(), trouble.last_end()), (Some(4), Some((30, 3))));
+        assert!(faults.within(34, 36) && !faults.within(35, 50) && faults.within(49, 51));
+        assert_eq!((faults.open(), faults.last_end()), (Some(4), Some((30, 3))));
     }
 }
