@@ -23,25 +23,25 @@ pub(crate) fn durable(evidence: &Evidence<'_>) -> Finding {
 fn one_log(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut by_revision: BTreeMap<u64, usize> = BTreeMap::new();
     let mut last: BTreeMap<(u64, u64), (u64, usize)> = BTreeMap::new();
-    for (place, record) in evidence.records.iter().enumerate() {
+    for (index, record) in evidence.records.iter().enumerate() {
         let What::Event(event) = &record.what else { continue };
-        finding.look();
-        let first = *by_revision.entry(event.revision).or_insert(place);
+        finding.count();
+        let first = *by_revision.entry(event.revision).or_insert(index);
         let What::Event(shown) = &evidence.records[first].what else { continue };
         if (&shown.lease, &shown.change) != (&event.lease, &event.change) {
-            let says = format!(
+            let message = format!(
                 "revision {} differs between member {} and member {}",
                 event.revision, shown.member, event.member
             );
-            finding.broken(first, place, says);
+            finding.broken(first, index, message);
         }
-        let before = last.insert((event.member, event.watch), (event.revision, place));
+        let before = last.insert((event.member, event.watch), (event.revision, index));
         if let Some((revision, earlier)) = before.filter(|(revision, _)| *revision >= event.revision) {
-            let says = format!(
+            let message = format!(
                 "watch {} of member {} delivered revision {} after {revision}",
                 event.watch, event.member, event.revision
             );
-            finding.broken(earlier, place, says);
+            finding.broken(earlier, index, message);
         }
     }
 }
@@ -54,35 +54,35 @@ fn acknowledged(evidence: &Evidence<'_>, finding: &mut Finding) {
         .iter()
         .filter(|op| op.granted().is_some_and(|token| evidence.grants.contains_key(&token)));
     let watched = watched.filter(|op| op.claims()).map(|op| op.invoked).max().unwrap_or(0);
-    let last = evidence.log[last.granted].place;
+    let last = evidence.log[last.granted].index;
     let recovered = evidence.recovered.last().copied().unwrap_or(0);
     for op in evidence.ops.iter().filter(|op| evidence.at(op.invoked) >= recovered) {
         let Some((answer, returned)) = op.answer else { continue };
         match (answer, &op.invoke.call) {
             (Answer::Granted { token }, _) => {
-                finding.look();
-                let life = evidence.grants.get(token);
-                if life.is_none_or(|life| life.lease != op.invoke.lease) && token <= highest {
-                    let says = format!("token {token} was acknowledged, but is not in the observed log");
-                    finding.broken(returned, last, says);
+                finding.count();
+                let grant = evidence.grants.get(token);
+                if grant.is_none_or(|grant| grant.lease != op.invoke.lease) && token <= highest {
+                    let message = format!("token {token} was acknowledged, but is not in the observed log");
+                    finding.broken(returned, last, message);
                 }
             }
             (Answer::Done, Call::Release { token } | Call::Transfer { token }) if returned < watched => {
-                finding.look();
-                let Some(life) = evidence.grants.get(token) else { continue };
-                match life.ended {
+                finding.count();
+                let Some(grant) = evidence.grants.get(token) else { continue };
+                match grant.ended {
                     None => {
-                        let says = format!(
+                        let message = format!(
                             "the release of token {token} was acknowledged, but the grant never ended"
                         );
-                        finding.broken(returned, evidence.log[life.granted].place, says);
+                        finding.broken(returned, evidence.log[grant.granted].index, message);
                     }
                     Some((i, why)) if !matches!(why, "released" | "transferred") => {
-                        let says = format!(
+                        let message = format!(
                             "the release of token {token} was acknowledged, but the grant ended as \
                                  {why}"
                         );
-                        finding.broken(returned, evidence.log[i].place, says);
+                        finding.broken(returned, evidence.log[i].index, message);
                     }
                     Some(_) => {}
                 }
@@ -110,28 +110,28 @@ fn attributed(evidence: &Evidence<'_>, finding: &mut Finding) {
         if answered.contains(token) || !known.contains(holder.as_str()) {
             continue;
         }
-        finding.look();
+        finding.count();
         let calls = doubtful.get_mut(&(holder.as_str(), logged.event.lease.as_str()));
         let won = calls.and_then(|calls| {
-            let i = calls.iter().rposition(|(invoked, _)| *invoked < logged.place)?;
+            let i = calls.iter().rposition(|(invoked, _)| *invoked < logged.index)?;
             // An acquire may win again if its earlier grant ended unnoticed.
             Some(if calls[i].1 { calls[i] } else { calls.remove(i) })
         });
         if won.is_none() {
-            let place = last_no(evidence, holder, &logged.event.lease, logged.place);
-            let says =
+            let index = last_response(evidence, holder, &logged.event.lease, logged.index);
+            let message =
                 format!("token {token} was granted to {holder}, but none of its calls can have won it");
-            finding.broken(place, logged.place, says);
+            finding.broken(index, logged.index, message);
         }
     }
 }
 
 /// The index of this client's last response, which the grant contradicts.
-fn last_no(evidence: &Evidence<'_>, holder: &str, lease: &str, place: usize) -> usize {
+fn last_response(evidence: &Evidence<'_>, holder: &str, lease: &str, index: usize) -> usize {
     let of =
         |op: &&super::evidence::Op<'_>| op.claims() && op.invoke.client == holder && op.invoke.lease == lease;
     // A response may arrive shortly after the contradicting event was observed.
-    let until = evidence.at(place) + 1_000 * MS;
+    let until = evidence.at(index) + 1_000 * MS;
     let returns = evidence.ops.iter().filter(of).filter_map(|op| op.returned());
-    returns.filter(|returned| evidence.at(*returned) <= until).max().unwrap_or(place)
+    returns.filter(|returned| evidence.at(*returned) <= until).max().unwrap_or(index)
 }

@@ -14,59 +14,59 @@ use crate::history::Nanos;
 pub(crate) fn early(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let (promised, believed) = (promised(evidence), believed(evidence));
-    for (token, life) in &evidence.grants {
-        let Some((ended, why)) = life.ended else { continue };
+    for (token, grant) in &evidence.grants {
+        let Some((ended, why)) = grant.ended else { continue };
         let seen = evidence.seen_at(ended);
         let own = matches!(why, "released" | "transferred")
             && evidence.given_up.get(token).is_some_and(|at| evidence.at(*at) <= seen);
         let promised = promised.get(token).filter(|_| !own);
-        let Some((until, place)) = promised.into_iter().chain(believed.get(token)).max().copied() else {
+        let Some((until, index)) = promised.into_iter().chain(believed.get(token)).max().copied() else {
             continue;
         };
-        finding.look();
+        finding.count();
         if seen >= until {
             continue;
         }
-        let recovered = evidence.recovered.iter().any(|at| evidence.at(place) <= *at && *at <= seen);
+        let recovered = evidence.recovered.iter().any(|at| evidence.at(index) <= *at && *at <= seen);
         if evidence.cut.contains(token) || recovered || evidence.faults.beyond_rho(seen) {
             finding.excused += 1;
             continue;
         }
         let early_us = (until - seen) / 1_000;
-        let lease = life.lease;
-        let says =
+        let lease = grant.lease;
+        let message =
             format!("token {token} of {lease} ended as {why}, {early_us} us before its holder's deadline");
-        finding.broken(place, evidence.log[ended].place, says);
+        finding.broken(index, evidence.log[ended].index, message);
     }
     finding
 }
 
 /// The earliest allowed end of each grant, and the index of the record that implies it.
-type Stands = BTreeMap<u64, (Nanos, usize)>;
+type EarliestEnds = BTreeMap<u64, (Nanos, usize)>;
 
-fn stand(stands: &mut Stands, token: u64, until: Nanos, place: usize) {
-    let known = stands.entry(token).or_insert((until, place));
-    *known = (*known).max((until, place));
+fn raise_end(ends: &mut EarliestEnds, token: u64, until: Nanos, index: usize) {
+    let known = ends.entry(token).or_insert((until, index));
+    *known = (*known).max((until, index));
 }
 
 /// The earliest ends that follow from responses.
-fn promised(evidence: &Evidence<'_>) -> Stands {
-    let mut stands = Stands::new();
+fn promised(evidence: &Evidence<'_>) -> EarliestEnds {
+    let mut ends = EarliestEnds::new();
     for op in &evidence.ops {
         let (Some(token), Some(returned)) = (op.granted(), op.returned()) else { continue };
         let Some(ttl_ms) = op.ttl_ms() else { continue };
         let rates = u128::from(1_000 + evidence.limits.rho_per_mille);
         let least = u64::try_from(u128::from(ttl_ms) * u128::from(MS) * 1_000 / rates).unwrap_or(Nanos::MAX);
-        stand(&mut stands, token, evidence.at(op.invoked).saturating_add(least), returned);
+        raise_end(&mut ends, token, evidence.at(op.invoked).saturating_add(least), returned);
     }
-    stands
+    ends
 }
 
 /// The earliest ends that follow from beliefs.
-fn believed(evidence: &Evidence<'_>) -> Stands {
-    let mut stands = Stands::new();
+fn believed(evidence: &Evidence<'_>) -> EarliestEnds {
+    let mut ends = EarliestEnds::new();
     for belief in &evidence.beliefs {
-        stand(&mut stands, belief.token, belief.to, belief.renewed);
+        raise_end(&mut ends, belief.token, belief.to, belief.renewed);
     }
-    stands
+    ends
 }

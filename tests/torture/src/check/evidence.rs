@@ -20,9 +20,9 @@ pub struct Evidence<'a> {
     /// The beliefs, ordered by their start.
     pub(crate) beliefs: Vec<Belief<'a>>,
     /// The first observation of each change, ordered by revision.
-    pub(crate) log: Vec<Logged<'a>>,
+    pub(crate) log: Vec<LogEntry<'a>>,
     /// The grants of the log, by token.
-    pub(crate) grants: BTreeMap<u64, Life<'a>>,
+    pub(crate) grants: BTreeMap<u64, Lifetime<'a>>,
     /// The changes of each lease, as indexes into `log`.
     pub(crate) leases: BTreeMap<&'a str, Vec<usize>>,
     /// For each returned token: the earliest call that can have won it, and its first response.
@@ -65,14 +65,14 @@ pub(crate) struct Belief<'a> {
 
 /// The first observation of a change.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Logged<'a> {
+pub(crate) struct LogEntry<'a> {
     pub(crate) event: &'a Event,
-    pub(crate) place: usize,
+    pub(crate) index: usize,
 }
 
 /// A grant's start and end, as indexes into the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Life<'a> {
+pub(crate) struct Lifetime<'a> {
     pub(crate) lease: &'a str,
     pub(crate) holder: &'a str,
     pub(crate) confirmed: bool,
@@ -102,8 +102,8 @@ impl<'a> Evidence<'a> {
             gone: BTreeMap::new(),
             recovered: Vec::new(),
         };
-        if let Some(place) = records.windows(2).position(|pair| pair[0].at > pair[1].at) {
-            return Err(Malformed { place: place + 1, why: "it is older than the record before it" });
+        if let Some(index) = records.windows(2).position(|pair| pair[0].at > pair[1].at) {
+            return Err(Malformed { index: index + 1, why: "it is older than the record before it" });
         }
         evidence.read_calls()?;
         evidence.read_beliefs();
@@ -113,8 +113,8 @@ impl<'a> Evidence<'a> {
         Ok(evidence)
     }
 
-    pub(crate) fn at(&self, place: usize) -> Nanos {
-        self.records[place].at
+    pub(crate) fn at(&self, index: usize) -> Nanos {
+        self.records[index].at
     }
 
     /// When the history ends.
@@ -124,7 +124,7 @@ impl<'a> Evidence<'a> {
 
     /// When a change in the log was first seen.
     pub(crate) fn seen_at(&self, in_log: usize) -> Nanos {
-        self.at(self.log[in_log].place)
+        self.at(self.log[in_log].index)
     }
 
     /// The last change of a lease up to a revision, and the first one after it.
@@ -144,32 +144,32 @@ impl<'a> Evidence<'a> {
 
     fn read_calls(&mut self) -> Result<(), Malformed> {
         let mut by_number = BTreeMap::new();
-        for (place, record) in self.records.iter().enumerate() {
+        for (index, record) in self.records.iter().enumerate() {
             match &record.what {
                 What::Invoke(invoke) => {
                     if by_number.insert(invoke.op, self.ops.len()).is_some() {
-                        return Err(Malformed { place, why: "its call number is a duplicate" });
+                        return Err(Malformed { index, why: "its call number is a duplicate" });
                     }
                     if let Call::Release { token } | Call::Transfer { token } | Call::Revoke { token, .. } =
                         invoke.call
                     {
-                        self.given_up.entry(token).or_insert(place);
+                        self.given_up.entry(token).or_insert(index);
                     }
-                    self.ops.push(Op { invoke, invoked: place, answer: None });
+                    self.ops.push(Op { invoke, invoked: index, answer: None });
                 }
                 What::Return(answer) => {
                     let Some(op) = by_number.get(&answer.op) else {
-                        return Err(Malformed { place, why: "it answers a call that was not made" });
+                        return Err(Malformed { index, why: "it answers a call that was not made" });
                     };
                     match &mut self.ops[*op].answer {
-                        Some((_, first)) => self.answered_twice.push((*first, place)),
-                        none => *none = Some((&answer.answer, place)),
+                        Some((_, first)) => self.answered_twice.push((*first, index)),
+                        none => *none = Some((&answer.answer, index)),
                     }
                 }
                 What::Doubt(doubt) if doubt.why != "ended" => {
-                    self.given_up.entry(doubt.token).or_insert(place);
+                    self.given_up.entry(doubt.token).or_insert(index);
                 }
-                What::Gone(gone) => drop(self.gone.insert(&gone.client, place)),
+                What::Gone(gone) => drop(self.gone.insert(&gone.client, index)),
                 What::Recovered(_) => self.recovered.push(record.at),
                 _ => {}
             }
@@ -179,7 +179,7 @@ impl<'a> Evidence<'a> {
 
     fn read_beliefs(&mut self) {
         let mut open: BTreeMap<(&str, &str, u64), Belief<'a>> = BTreeMap::new();
-        for (place, record) in self.records.iter().enumerate() {
+        for (index, record) in self.records.iter().enumerate() {
             match &record.what {
                 What::Believe(news) => {
                     let key = (news.client.as_str(), news.lease.as_str(), news.token);
@@ -189,15 +189,15 @@ impl<'a> Evidence<'a> {
                         token: news.token,
                         from: record.at,
                         to: news.until,
-                        began: place,
-                        renewed: place,
+                        began: index,
+                        renewed: index,
                         doubted: None,
                     };
                     match open.get_mut(&key) {
                         // The belief was renewed before it lapsed.
                         Some(belief) if record.at <= belief.to => {
                             belief.to = belief.to.max(news.until);
-                            belief.renewed = place;
+                            belief.renewed = index;
                         }
                         _ => self.beliefs.extend(open.insert(key, fresh)),
                     }
@@ -206,7 +206,7 @@ impl<'a> Evidence<'a> {
                     let key = (news.client.as_str(), news.lease.as_str(), news.token);
                     if let Some(mut belief) = open.remove(&key) {
                         belief.to = belief.to.min(record.at);
-                        belief.doubted = Some(place);
+                        belief.doubted = Some(index);
                         self.beliefs.push(belief);
                     }
                 }
@@ -218,29 +218,34 @@ impl<'a> Evidence<'a> {
     }
 
     fn read_log(&mut self) {
-        let mut first: BTreeMap<u64, Logged<'a>> = BTreeMap::new();
-        for (place, record) in self.records.iter().enumerate() {
+        let mut first: BTreeMap<u64, LogEntry<'a>> = BTreeMap::new();
+        for (index, record) in self.records.iter().enumerate() {
             if let What::Event(event) = &record.what {
-                first.entry(event.revision).or_insert(Logged { event, place });
+                first.entry(event.revision).or_insert(LogEntry { event, index });
             }
         }
         self.log = first.into_values().collect();
-        for (i, Logged { event, .. }) in self.log.iter().enumerate() {
+        for (i, LogEntry { event, .. }) in self.log.iter().enumerate() {
             self.leases.entry(&event.lease).or_default().push(i);
             match &event.change {
                 Change::Granted { token, holder, confirmed } => {
-                    let life =
-                        Life { lease: &event.lease, holder, confirmed: *confirmed, granted: i, ended: None };
-                    self.grants.entry(*token).or_insert(life);
+                    let grant = Lifetime {
+                        lease: &event.lease,
+                        holder,
+                        confirmed: *confirmed,
+                        granted: i,
+                        ended: None,
+                    };
+                    self.grants.entry(*token).or_insert(grant);
                 }
                 Change::Confirmed { token } => {
-                    if let Some(life) = self.grants.get_mut(token) {
-                        life.confirmed = true;
+                    if let Some(grant) = self.grants.get_mut(token) {
+                        grant.confirmed = true;
                     }
                 }
                 Change::Ended { token, why } => {
-                    if let Some(life) = self.grants.get_mut(token) {
-                        life.ended.get_or_insert((i, why));
+                    if let Some(grant) = self.grants.get_mut(token) {
+                        grant.ended.get_or_insert((i, why));
                     }
                 }
                 Change::Other => {}
@@ -271,7 +276,7 @@ impl<'a> Evidence<'a> {
 
     fn read_ends(&mut self) {
         for op in &self.ops {
-            let holder = |token: &u64| self.grants.get(token).map(|life| life.holder);
+            let holder = |token: &u64| self.grants.get(token).map(|grant| grant.holder);
             match &op.invoke.call {
                 Call::Revoke { token, now: true } => drop(self.cut.insert(*token)),
                 Call::Release { token } if holder(token).is_some_and(|holder| holder != op.invoke.client) => {
@@ -307,7 +312,7 @@ impl Op<'_> {
 
     /// The index of its response.
     pub(crate) fn returned(&self) -> Option<usize> {
-        self.answer.map(|(_, place)| place)
+        self.answer.map(|(_, index)| index)
     }
 
     /// Whether it may win a new grant.
@@ -320,14 +325,14 @@ impl Op<'_> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed {
     /// The index of the invalid record.
-    pub place: usize,
+    pub index: usize,
     /// What is wrong with it.
     pub why: &'static str,
 }
 
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "record {} of the history is invalid: {}", self.place, self.why)
+        write!(f, "record {} of the history is invalid: {}", self.index, self.why)
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) fn exclusive(evidence: &Evidence<'_>) -> Finding {
     // For each lease: the belief that ends last, and the last-ending belief of any other client.
     let mut last: BTreeMap<&str, (Belief<'_>, Option<Belief<'_>>)> = BTreeMap::new();
     for belief in &evidence.beliefs {
-        finding.look();
+        finding.count();
         let Some((longest, other)) = last.get_mut(belief.lease) else {
             last.insert(belief.lease, (*belief, None));
             continue;
@@ -43,9 +43,9 @@ fn judge(evidence: &Evidence<'_>, old: &Belief<'_>, new: &Belief<'_>, finding: &
         return;
     }
     let overlap_us = (old.to.min(new.to) - new.from) / 1_000;
-    let says = format!(
+    let message = format!(
         "{} and {} both believed that they held {}, under tokens {} and {}, for {overlap_us} us",
         old.client, new.client, new.lease, old.token, new.token
     );
-    finding.broken(old.renewed, new.began, says);
+    finding.broken(old.renewed, new.began, message);
 }

@@ -19,20 +19,20 @@ impl FaultPeriods {
     pub(crate) fn read(records: &[Record], settle: Nanos) -> FaultPeriods {
         let mut faults = FaultPeriods::default();
         let mut open: Vec<(u64, Nanos, usize)> = Vec::new();
-        for (place, record) in records.iter().enumerate() {
+        for (index, record) in records.iter().enumerate() {
             let What::Fault(fault) = &record.what else { continue };
             if fault.beyond_rho {
                 faults.beyond_rho.get_or_insert(record.at);
             }
             if fault.on {
-                open.push((fault.fault, record.at, place));
+                open.push((fault.fault, record.at, index));
             } else if let Some(i) = open.iter().position(|(number, ..)| *number == fault.fault) {
                 let (_, from, _) = open.swap_remove(i);
                 faults.spans.push((from, record.at.saturating_add(settle)));
-                faults.last_end = Some((record.at, place));
+                faults.last_end = Some((record.at, index));
             }
         }
-        faults.open = open.iter().map(|(_, _, place)| *place).min();
+        faults.open = open.iter().map(|(_, _, index)| *index).min();
         faults.spans.extend(open.iter().map(|(_, from, _)| (*from, Nanos::MAX)));
         faults.merge();
         faults

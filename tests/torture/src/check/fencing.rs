@@ -26,11 +26,11 @@ fn rising_in_the_log(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut highest: Option<(u64, usize)> = None;
     for logged in &evidence.log {
         let Change::Granted { token, .. } = &logged.event.change else { continue };
-        finding.look();
-        if let Some((high, place)) = highest.filter(|(high, _)| high >= token) {
-            finding.broken(place, logged.place, format!("token {token} was granted after token {high}"));
+        finding.count();
+        if let Some((high, index)) = highest.filter(|(high, _)| high >= token) {
+            finding.broken(index, logged.index, format!("token {token} was granted after token {high}"));
         }
-        highest = Some((*token, logged.place));
+        highest = Some((*token, logged.index));
     }
 }
 
@@ -47,35 +47,35 @@ fn rising_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut answered = by_return.into_iter().peekable();
     let mut highest: Option<(u64, usize)> = None;
     for (invoked, token) in by_invoke {
-        finding.look();
+        finding.count();
         while let Some((returned, earlier)) = answered.next_if(|(returned, _)| *returned < invoked) {
             highest = highest.max(Some((earlier, returned)));
         }
         if let Some((high, returned)) = highest.filter(|(high, _)| *high > token) {
-            let says = format!("token {token} was won by a call made after token {high} was answered");
-            finding.broken(returned, first[&token].1, says);
+            let message = format!("token {token} was won by a call made after token {high} was answered");
+            finding.broken(returned, first[&token].1, message);
         }
     }
 }
 
 fn one_grant_each(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut names: BTreeMap<u64, (&str, &str, usize)> = BTreeMap::new();
-    let mut name = |token: u64, lease, holder, place, finding: &mut Finding| {
-        finding.look();
-        let (known, of, first) = *names.entry(token).or_insert((lease, holder, place));
+    let mut name = |token: u64, lease, holder, index, finding: &mut Finding| {
+        finding.count();
+        let (known, of, first) = *names.entry(token).or_insert((lease, holder, index));
         if (known, of) != (lease, holder) {
-            let says = format!("token {token} names {known} held by {of}, and {lease} held by {holder}");
-            finding.broken(first, place, says);
+            let message = format!("token {token} names {known} held by {of}, and {lease} held by {holder}");
+            finding.broken(first, index, message);
         }
     };
     for logged in &evidence.log {
         if let Change::Granted { token, holder, .. } = &logged.event.change {
-            name(*token, logged.event.lease.as_str(), holder.as_str(), logged.place, finding);
+            name(*token, logged.event.lease.as_str(), holder.as_str(), logged.index, finding);
         }
     }
     for op in &evidence.ops {
-        if let (Some(token), Some(place)) = (op.granted(), op.returned()) {
-            name(token, &op.invoke.lease, &op.invoke.client, place, finding);
+        if let (Some(token), Some(index)) = (op.granted(), op.returned()) {
+            name(token, &op.invoke.lease, &op.invoke.client, index, finding);
         }
     }
     for belief in &evidence.beliefs {
@@ -85,19 +85,19 @@ fn one_grant_each(evidence: &Evidence<'_>, finding: &mut Finding) {
 
 fn fenced(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut highest: BTreeMap<&str, (u64, usize)> = BTreeMap::new();
-    for (place, record) in evidence.records.iter().enumerate() {
+    for (index, record) in evidence.records.iter().enumerate() {
         let What::Fenced(write) = &record.what else { continue };
-        finding.look();
+        finding.count();
         if !write.accepted {
             continue;
         }
-        let (high, first) = highest.entry(&write.lease).or_insert((write.token, place));
+        let (high, first) = highest.entry(&write.lease).or_insert((write.token, index));
         if write.token < *high {
-            let says =
+            let message =
                 format!("the resource of {} accepted token {} after token {high}", write.lease, write.token);
-            finding.broken(*first, place, says);
+            finding.broken(*first, index, message);
         } else {
-            (*high, *first) = (write.token, place);
+            (*high, *first) = (write.token, index);
         }
     }
 }

@@ -20,20 +20,22 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     let last = last_extends(evidence);
     let leaders = leader_changes(evidence);
-    for (token, life) in &evidence.grants {
-        let granted = evidence.seen_at(life.granted);
-        let unconfirmed = Last { at: granted, place: evidence.log[life.granted].place, length: CONFIRM };
-        let Some(last) = last.get(token).copied().or_else(|| (!life.confirmed).then_some(unconfirmed)) else {
+    for (token, grant) in &evidence.grants {
+        let granted = evidence.seen_at(grant.granted);
+        let unconfirmed =
+            LastExtend { at: granted, index: evidence.log[grant.granted].index, length: CONFIRM };
+        let Some(last) = last.get(token).copied().or_else(|| (!grant.confirmed).then_some(unconfirmed))
+        else {
             continue;
         };
-        let ended = match life.ended {
-            Some((i, "expired" | "unconfirmed")) => Some(evidence.log[i].place),
+        let ended = match grant.ended {
+            Some((i, "expired" | "unconfirmed")) => Some(evidence.log[i].index),
             Some(_) => continue,
             None => None,
         };
-        finding.look();
-        let place = ended.unwrap_or(evidence.records.len() - 1);
-        let seen = evidence.at(place);
+        finding.count();
+        let index = ended.unwrap_or(evidence.records.len() - 1);
+        let seen = evidence.at(index);
         // The grant ended while a call that could extend it was still in flight.
         if seen <= last.at {
             continue;
@@ -45,8 +47,8 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
             + evidence.limits.leader_change.saturating_mul(changes as u64);
         if seen > due {
             let late_ms = (seen - due) / MS;
-            let lease = life.lease;
-            let says = match ended {
+            let lease = grant.lease;
+            let message = match ended {
                 Some(_) => {
                     format!("token {token} of {lease} ended {late_ms} ms too late")
                 }
@@ -54,7 +56,7 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
                     "token {token} of {lease} is still live, {late_ms} ms after its latest allowed end"
                 ),
             };
-            finding.broken(last.place, place, says);
+            finding.broken(last.index, index, message);
         }
     }
     finding
@@ -62,13 +64,13 @@ pub(crate) fn late(evidence: &Evidence<'_>) -> Finding {
 
 /// The last record that may have moved a grant's deadline.
 #[derive(Clone, Copy)]
-struct Last {
+struct LastExtend {
     at: Nanos,
-    place: usize,
+    index: usize,
     length: Nanos,
 }
 
-impl Last {
+impl LastExtend {
     fn due(&self, evidence: &Evidence<'_>) -> Nanos {
         let rates = u128::from(1_000 - evidence.limits.rho_per_mille);
         let length = u64::try_from(u128::from(self.length) * 1_000 / rates).unwrap_or(Nanos::MAX);
@@ -76,13 +78,15 @@ impl Last {
     }
 }
 
-fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, Last> {
-    let mut last: BTreeMap<u64, Last> = BTreeMap::new();
-    let mut note = |token: u64, place: usize, at: Nanos, ttl_ms: u64| {
-        let news = Last { at, place, length: ttl_ms.saturating_mul(MS) };
+fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, LastExtend> {
+    let mut last: BTreeMap<u64, LastExtend> = BTreeMap::new();
+    let mut note = |token: u64, index: usize, at: Nanos, ttl_ms: u64| {
+        let news = LastExtend { at, index, length: ttl_ms.saturating_mul(MS) };
         let known = last.entry(token).or_insert(news);
-        *known =
-            Last { length: known.length.max(news.length), ..if news.at >= known.at { news } else { *known } };
+        *known = LastExtend {
+            length: known.length.max(news.length),
+            ..if news.at >= known.at { news } else { *known }
+        };
     };
     for op in &evidence.ops {
         let token = match op.invoke.call {
@@ -91,18 +95,18 @@ fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, Last> {
         };
         let (Some(token), Some(ttl_ms)) = (token, op.ttl_ms()) else { continue };
         // A call without a response may take effect at any later time.
-        let (place, at) = op.returned().map_or((op.invoked, Nanos::MAX), |place| (place, evidence.at(place)));
-        note(token, place, at, ttl_ms);
+        let (index, at) = op.returned().map_or((op.invoked, Nanos::MAX), |index| (index, evidence.at(index)));
+        note(token, index, at, ttl_ms);
     }
     let mut kept = BTreeSet::new();
-    for (place, record) in evidence.records.iter().enumerate() {
+    for (index, record) in evidence.records.iter().enumerate() {
         match &record.what {
             // The session may extend the grant for as long as the belief lasts.
             What::Believe(news) if news.kept => {
                 kept.insert(news.token);
-                note(news.token, place, record.at.max(news.until), news.ttl_ms);
+                note(news.token, index, record.at.max(news.until), news.ttl_ms);
             }
-            What::Doubt(doubt) if kept.contains(&doubt.token) => note(doubt.token, place, record.at, 0),
+            What::Doubt(doubt) if kept.contains(&doubt.token) => note(doubt.token, index, record.at, 0),
             _ => {}
         }
     }

@@ -1,6 +1,6 @@
 //! H6, linearizable.
 
-use super::evidence::Logged;
+use super::evidence::LogEntry;
 use super::{Evidence, Finding};
 use crate::history::{Answer, Call, Change, Nanos};
 
@@ -25,18 +25,18 @@ pub(crate) fn linear(evidence: &Evidence<'_>) -> Finding {
 fn follows_the_model(evidence: &Evidence<'_>, finding: &mut Finding) {
     for (lease, changes) in &evidence.leases {
         let mut held: Option<(u64, usize)> = None;
-        for Logged { event, place } in changes.iter().map(|i| evidence.log[*i]) {
-            finding.look();
-            let before = held.map_or(place, |(_, place)| place);
+        for LogEntry { event, index } in changes.iter().map(|i| evidence.log[*i]) {
+            finding.count();
+            let before = held.map_or(index, |(_, index)| index);
             match (&event.change, held) {
-                (Change::Granted { token, .. }, None) => held = Some((*token, place)),
+                (Change::Granted { token, .. }, None) => held = Some((*token, index)),
                 (Change::Granted { token, .. }, Some((old, _))) => {
                     finding.broken(
                         before,
-                        place,
+                        index,
                         format!("{lease} was granted as {token} while {old} held it"),
                     );
-                    held = Some((*token, place));
+                    held = Some((*token, index));
                 }
                 (Change::Ended { token, .. }, Some((old, _))) if old == *token => held = None,
                 (Change::Confirmed { token }, Some((old, _))) if old == *token => {}
@@ -46,7 +46,7 @@ fn follows_the_model(evidence: &Evidence<'_>, finding: &mut Finding) {
                 {
                     finding.broken(
                         before,
-                        place,
+                        index,
                         format!("{lease}: token {token} changed while it did not hold it"),
                     );
                 }
@@ -78,34 +78,34 @@ impl Bounds {
 }
 
 fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
-    let seen = evidence.log.iter().map(|logged| (evidence.at(logged.place), logged.place)).collect();
+    let seen = evidence.log.iter().map(|logged| (evidence.at(logged.index), logged.index)).collect();
     let mut bounds = Bounds { earliest: vec![(0, 0); evidence.log.len()], latest: seen };
     winners(evidence, &mut bounds);
     for op in &evidence.ops {
-        let Some((answer, place)) = op.answer else { continue };
-        finding.look();
-        let (left, came) = ((evidence.at(op.invoked), op.invoked), (evidence.at(place), place));
+        let Some((answer, index)) = op.answer else { continue };
+        finding.count();
+        let (sent, received) = ((evidence.at(op.invoked), op.invoked), (evidence.at(index), index));
         match (answer, &op.invoke.call) {
             (Answer::Granted { token }, _) | (Answer::Seen { token: Some(token), .. }, _) => {
-                lived(evidence, &mut bounds, *token, left, came);
+                lived(evidence, &mut bounds, *token, sent, received);
             }
             (Answer::Refused { code, token: Some(token) }, _) if code == "held" => {
-                lived(evidence, &mut bounds, *token, left, came);
+                lived(evidence, &mut bounds, *token, sent, received);
             }
             (Answer::Refused { code, .. }, Call::Extend { token, .. } | Call::Release { token })
                 if code == "lost" || code == "stale_token" =>
             {
-                if let Some((ended, _)) = evidence.grants.get(token).and_then(|life| life.ended) {
-                    bounds.no_later(ended, came);
+                if let Some((ended, _)) = evidence.grants.get(token).and_then(|grant| grant.ended) {
+                    bounds.no_later(ended, received);
                 }
             }
             (Answer::Done, Call::Release { token } | Call::Transfer { token }) => {
-                if let Some((ended, _)) = evidence.grants.get(token).and_then(|life| life.ended) {
-                    bounds.no_later(ended, came);
+                if let Some((ended, _)) = evidence.grants.get(token).and_then(|grant| grant.ended) {
+                    bounds.no_later(ended, received);
                 }
             }
             (Answer::Seen { token: None, revision }, _) => {
-                free(evidence, &mut bounds, &op.invoke.lease, *revision, left, came, finding);
+                free(evidence, &mut bounds, &op.invoke.lease, *revision, sent, received, finding);
             }
             _ => {}
         }
@@ -115,61 +115,62 @@ fn agrees_in_time(evidence: &Evidence<'_>, finding: &mut Finding) {
 
 /// A grant cannot start before its call was sent, or be given up before that was requested.
 fn winners(evidence: &Evidence<'_>, bounds: &mut Bounds) {
-    for (token, life) in &evidence.grants {
+    for (token, grant) in &evidence.grants {
         if let Some((invoked, _)) = evidence.won.get(token) {
-            bounds.no_earlier(life.granted, (evidence.at(*invoked), *invoked));
+            bounds.no_earlier(grant.granted, (evidence.at(*invoked), *invoked));
         }
-        let by_hand = life.ended.filter(|(_, why)| matches!(*why, "released" | "transferred" | "revoked"));
+        let by_hand = grant.ended.filter(|(_, why)| matches!(*why, "released" | "transferred" | "revoked"));
         if let (Some((ended, _)), Some(asked)) = (by_hand, evidence.given_up.get(token)) {
             bounds.no_earlier(ended, (evidence.at(*asked), *asked));
         }
     }
 }
 
-/// Records that the grant was live at some time between `left` and `came`.
-fn lived(evidence: &Evidence<'_>, bounds: &mut Bounds, token: u64, left: Moment, came: Moment) {
-    let Some(life) = evidence.grants.get(&token) else { return };
-    bounds.no_later(life.granted, came);
-    if let Some((ended, _)) = life.ended {
-        bounds.no_earlier(ended, left);
+/// Records that the grant was live at some time between `sent` and `received`.
+fn lived(evidence: &Evidence<'_>, bounds: &mut Bounds, token: u64, sent: Moment, received: Moment) {
+    let Some(grant) = evidence.grants.get(&token) else { return };
+    bounds.no_later(grant.granted, received);
+    if let Some((ended, _)) = grant.ended {
+        bounds.no_earlier(ended, sent);
     }
 }
 
-/// Records that the lease was free at `revision`, at some time between `left` and `came`.
+/// Records that the lease was free at `revision`, at some time between `sent` and `received`.
 fn free(
     evidence: &Evidence<'_>,
     bounds: &mut Bounds,
     lease: &str,
     revision: u64,
-    left: Moment,
-    came: Moment,
+    sent: Moment,
+    received: Moment,
     finding: &mut Finding,
 ) {
     let (before, after) = evidence.around(lease, revision);
     if let Some(before) = before {
-        bounds.no_later(before, came);
+        bounds.no_later(before, received);
         if let Some(held) = evidence.held_after(before) {
-            let says = format!("{lease} was reported free at revision {revision}, but token {held} held it");
-            finding.broken(evidence.log[before].place, came.1, says);
+            let message =
+                format!("{lease} was reported free at revision {revision}, but token {held} held it");
+            finding.broken(evidence.log[before].index, received.1, message);
         }
     }
     if let Some(after) = after {
-        bounds.no_earlier(after, left);
+        bounds.no_earlier(after, sent);
     }
 }
 
 fn compare(bounds: &Bounds, finding: &mut Finding) {
     let mut earliest = (0, 0);
     for (from, until) in bounds.earliest.iter().zip(&bounds.latest) {
-        finding.look();
+        finding.count();
         earliest = earliest.max(*from);
         if earliest.0 > until.0 {
             let gap_us = (earliest.0 - until.0) / 1_000;
-            let says = format!(
+            let message = format!(
                 "the order of the log contradicts the real-time order of these two records, by \
                  {gap_us} us"
             );
-            finding.broken(earliest.1, until.1, says);
+            finding.broken(earliest.1, until.1, message);
         }
     }
 }

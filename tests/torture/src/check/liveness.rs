@@ -16,8 +16,8 @@ pub(crate) fn liveness(evidence: &Evidence<'_>) -> Finding {
     let mut finding = Finding::default();
     if let Some(open) = evidence.faults.open() {
         finding.broken(open, evidence.records.len() - 1, "a fault was never healed".to_owned());
-    } else if let Some((_, place)) = evidence.faults.last_end() {
-        healed(evidence, place, &mut finding);
+    } else if let Some((_, index)) = evidence.faults.last_end() {
+        healed(evidence, index, &mut finding);
     }
     kept(evidence, &mut finding);
     finding
@@ -43,19 +43,19 @@ fn healed(evidence: &Evidence<'_>, lifted: usize, finding: &mut Finding) {
     let last = evidence.records.len() - 1;
     let seconds = evidence.limits.heal / SECOND;
     for member in members(evidence) {
-        finding.look();
+        finding.count();
         if !well.contains(&member) {
-            let says = format!(
+            let message = format!(
                 "member {member} was not ready and at revision {wanted} within {seconds} s of the last fault"
             );
-            finding.broken(lifted, last, says);
+            finding.broken(lifted, last, message);
         }
         if !probes.get(&member).is_some_and(|done| done.0 && done.1) {
-            let says = format!(
+            let message = format!(
                 "no claim and release through member {member} succeeded within {seconds} s of the \
                  last fault"
             );
-            finding.broken(lifted, last, says);
+            finding.broken(lifted, last, message);
         }
     }
 }
@@ -74,7 +74,7 @@ fn members(evidence: &Evidence<'_>) -> BTreeSet<u64> {
 fn probes(evidence: &Evidence<'_>, lifted: usize, by: u64) -> BTreeMap<u64, (bool, bool)> {
     let mut done: BTreeMap<u64, (bool, bool)> = BTreeMap::new();
     let in_time =
-        |op: &&Op<'_>| op.invoked > lifted && op.returned().is_some_and(|place| evidence.at(place) <= by);
+        |op: &&Op<'_>| op.invoked > lifted && op.returned().is_some_and(|index| evidence.at(index) <= by);
     for op in evidence.ops.iter().filter(in_time) {
         let Some(member) = op.invoke.through else { continue };
         let of = done.entry(member).or_default();
@@ -103,17 +103,17 @@ fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
             _ => belief.to >= evidence.end(),
         };
         let calm = !evidence.faults.within(evidence.at(belief.renewed), belief.to.min(evidence.end()));
-        finding.look();
+        finding.count();
         if !given_up && calm && !evidence.cut.contains(&belief.token) && !revoked(evidence, belief.token) {
-            let says = format!(
+            let message = format!(
                 "{} lost {} although it kept extending it and there was no fault",
                 belief.client, belief.lease
             );
-            finding.broken(belief.renewed, end, says);
+            finding.broken(belief.renewed, end, message);
         }
     }
 }
 
 fn revoked(evidence: &Evidence<'_>, token: u64) -> bool {
-    evidence.grants.get(&token).and_then(|life| life.ended).is_some_and(|(_, why)| why == "revoked")
+    evidence.grants.get(&token).and_then(|grant| grant.ended).is_some_and(|(_, why)| why == "revoked")
 }

@@ -54,7 +54,7 @@ pub struct Limits {
     /// The additional allowance for each leader change.
     pub leader_change: Nanos,
     /// The limit on the 99.9th percentile of the delay in notifying a waiter.
-    pub told: Nanos,
+    pub notified: Nanos,
     /// How soon after the last fault the cluster must have recovered.
     pub heal: Nanos,
 }
@@ -67,7 +67,7 @@ impl Default for Limits {
             settle: 5 * SECOND,
             late: 500 * MS,
             leader_change: 2 * SECOND,
-            told: 250 * MS,
+            notified: 250 * MS,
             heal: 30 * SECOND,
         }
     }
@@ -106,7 +106,7 @@ impl fmt::Display for Rule {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// A description of the violation.
-    pub says: String,
+    pub message: String,
     /// The index of the first record.
     pub first: usize,
     /// The index of the record that contradicts it.
@@ -117,7 +117,7 @@ pub struct Violation {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Finding {
     /// The number of facts checked.
-    pub looked_at: usize,
+    pub checked: usize,
     /// The first violation, if any.
     pub broken: Option<Violation>,
     /// The number of contradictions that an exception excuses.
@@ -126,13 +126,13 @@ pub struct Finding {
 
 impl Finding {
     /// Counts a checked fact.
-    pub(crate) fn look(&mut self) {
-        self.looked_at += 1;
+    pub(crate) fn count(&mut self) {
+        self.checked += 1;
     }
 
     /// Records a violation, unless there already is one.
-    pub(crate) fn broken(&mut self, first: usize, second: usize, says: String) {
-        self.broken.get_or_insert(Violation { says, first, second });
+    pub(crate) fn broken(&mut self, first: usize, second: usize, message: String) {
+        self.broken.get_or_insert(Violation { message, first, second });
     }
 }
 
@@ -152,12 +152,12 @@ impl Verdict {
     /// Whether no rule was violated and at least one fact was checked. A single rule may have
     /// checked nothing, because not every run has waiters or faults.
     pub fn is_clean(&self) -> bool {
-        let looked = self.findings.iter().any(|(_, finding)| finding.looked_at > 0);
+        let looked = self.findings.iter().any(|(_, finding)| finding.checked > 0);
         looked && self.broken().next().is_none()
     }
 }
 
-type Look = fn(&Evidence<'_>) -> Finding;
+type RuleCheck = fn(&Evidence<'_>) -> Finding;
 
 /// Sorts the records of all processes by time, as [`check`] requires.
 pub fn order(records: &mut [Record]) {
@@ -170,7 +170,7 @@ pub fn order(records: &mut [Record]) {
 /// The history is malformed, for example by a response without a call.
 pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, Malformed> {
     let evidence = Evidence::new(records, limits)?;
-    let rules: [(Rule, Look); 8] = [
+    let rules: [(Rule, RuleCheck); 8] = [
         (Rule::H1Exclusive, exclusive::exclusive),
         (Rule::H2Fencing, fencing::fencing),
         (Rule::H3Durable, durable::durable),
@@ -180,5 +180,5 @@ pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, Malformed> {
         (Rule::H7Waiters, waiters::waiters),
         (Rule::H8Liveness, liveness::liveness),
     ];
-    Ok(Verdict { findings: rules.into_iter().map(|(rule, look)| (rule, look(&evidence))).collect() })
+    Ok(Verdict { findings: rules.into_iter().map(|(rule, check)| (rule, check(&evidence))).collect() })
 }

@@ -24,10 +24,10 @@ impl fmt::Display for Report<'_> {
             let word = match finding {
                 Finding { broken: Some(_), .. } => "BROKEN",
                 // A rule that checked nothing proves nothing.
-                Finding { looked_at: 0, .. } => "nothing",
+                Finding { checked: 0, .. } => "nothing",
                 _ => "kept",
             };
-            write!(f, "{:<12} {word:<7} {} checked", rule.to_string(), finding.looked_at)?;
+            write!(f, "{:<12} {word:<7} {} checked", rule.to_string(), finding.checked)?;
             if finding.excused > 0 {
                 write!(f, ", {} excused", finding.excused)?;
             }
@@ -36,7 +36,7 @@ impl fmt::Display for Report<'_> {
         let first = self.verdict.broken().min_by_key(|(_, violation)| violation.second);
         match first {
             Some((rule, violation)) => {
-                writeln!(f, "\nfirst: {rule}: {}", violation.says)?;
+                writeln!(f, "\nfirst: {rule}: {}", violation.message)?;
                 self.window(f, violation)
             }
             None => Ok(()),
@@ -50,19 +50,19 @@ impl<'a> Report<'a> {
         let from = self.records.first().map_or(0, |record| record.at);
         let leases = self.leases();
         let lease = leases[violation.second].or(leases[violation.first]);
-        let near = |place: &usize| {
-            let what = &self.records[*place].what;
-            matches!(what, What::Fault(_) | What::Leader(_)) || (lease.is_some() && leases[*place] == lease)
+        let near = |index: &usize| {
+            let what = &self.records[*index].what;
+            matches!(what, What::Fault(_) | What::Leader(_)) || (lease.is_some() && leases[*index] == lease)
         };
         let mut shown = BTreeSet::new();
-        for place in [violation.first, violation.second] {
-            shown.extend((0..place).rev().filter(near).take(AROUND));
-            shown.insert(place);
-            shown.extend((place + 1..self.records.len()).filter(near).take(AROUND));
+        for index in [violation.first, violation.second] {
+            shown.extend((0..index).rev().filter(near).take(AROUND));
+            shown.insert(index);
+            shown.extend((index + 1..self.records.len()).filter(near).take(AROUND));
         }
-        for place in shown {
-            let mark = if place == violation.first || place == violation.second { '>' } else { ' ' };
-            writeln!(f, "{mark} {}", Line { from, place, record: &self.records[place] })?;
+        for index in shown {
+            let mark = if index == violation.first || index == violation.second { '>' } else { ' ' };
+            writeln!(f, "{mark} {}", RecordLine { from, index, record: &self.records[index] })?;
         }
         Ok(())
     }
@@ -89,16 +89,16 @@ impl<'a> Report<'a> {
     }
 }
 
-struct Line<'a> {
+struct RecordLine<'a> {
     from: Nanos,
-    place: usize,
+    index: usize,
     record: &'a Record,
 }
 
-impl fmt::Display for Line<'_> {
+impl fmt::Display for RecordLine<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let us = self.record.at.saturating_sub(self.from) / 1_000;
         let what = serde_json::to_string(&self.record.what).map_err(|_| fmt::Error)?;
-        write!(f, "{:>6} {:>4}.{:06}s {what}", self.place, us / 1_000_000, us % 1_000_000)
+        write!(f, "{:>6} {:>4}.{:06}s {what}", self.index, us / 1_000_000, us % 1_000_000)
     }
 }

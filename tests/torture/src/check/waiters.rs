@@ -23,11 +23,11 @@ pub(crate) fn waiters(evidence: &Evidence<'_>) -> Finding {
     let mut delays = Vec::new();
     for op in &evidence.ops {
         let Call::Wait { after, timeout_ms } = op.invoke.call else { continue };
-        finding.look();
+        finding.count();
         match op.answer {
-            Some((Answer::Free { revision }, place)) => {
-                told(evidence, op, after, *revision, place, &mut finding);
-                delays.extend(delay(evidence, op, *revision, place));
+            Some((Answer::Free { revision }, index)) => {
+                notified(evidence, op, after, *revision, index, &mut finding);
+                delays.extend(delay(evidence, op, *revision, index));
             }
             Some(_) => {}
             None => unended(evidence, op, timeout_ms, &mut finding),
@@ -37,64 +37,65 @@ pub(crate) fn waiters(evidence: &Evidence<'_>) -> Finding {
     finding
 }
 
-fn told(
+fn notified(
     evidence: &Evidence<'_>,
     op: &Op<'_>,
     wanted: Option<u64>,
     revision: u64,
-    place: usize,
+    index: usize,
     finding: &mut Finding,
 ) {
     let lease = &op.invoke.lease;
     if let Some(wanted) = wanted.filter(|wanted| *wanted > revision) {
-        let says =
+        let message =
             format!("a wait for {lease} after revision {wanted} was answered from revision {revision}");
-        finding.broken(op.invoked, place, says);
+        finding.broken(op.invoked, index, message);
     }
     let (before, after) = evidence.around(lease, revision);
     if let Some((before, held)) = before.and_then(|before| Some((before, evidence.held_after(before)?))) {
-        let says = format!("a wait reported {lease} free at revision {revision}, but token {held} held it");
-        finding.broken(evidence.log[before].place, place, says);
+        let message =
+            format!("a wait reported {lease} free at revision {revision}, but token {held} held it");
+        finding.broken(evidence.log[before].index, index, message);
     }
     // A wait with a revision asks whether the lease has been free since then, so a lagging member
     // may answer it.
     let after = after.filter(|_| wanted.is_none());
     if let Some(after) = after.filter(|after| evidence.seen_at(*after) < evidence.at(op.invoked)) {
-        let says =
+        let message =
             format!("a wait reported {lease} free at revision {revision}, which was stale before the call");
-        finding.broken(evidence.log[after].place, place, says);
+        finding.broken(evidence.log[after].index, index, message);
     }
 }
 
 /// The delay from freeing the lease to notifying the waiter, if it had to wait and no fault
 /// interfered.
-fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, place: usize) -> Option<(Nanos, usize, usize)> {
-    let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].place;
-    let (asked, seen, told) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(place));
-    let calm = !evidence.faults.within(asked.min(seen), told);
-    (calm && asked < seen).then(|| (told.saturating_sub(seen), freed, place))
+fn delay(evidence: &Evidence<'_>, op: &Op<'_>, revision: u64, index: usize) -> Option<(Nanos, usize, usize)> {
+    let freed = evidence.log[evidence.around(&op.invoke.lease, revision).0?].index;
+    let (asked, seen, notified) = (evidence.at(op.invoked), evidence.at(freed), evidence.at(index));
+    let calm = !evidence.faults.within(asked.min(seen), notified);
+    (calm && asked < seen).then(|| (notified.saturating_sub(seen), freed, index))
 }
 
 fn unended(evidence: &Evidence<'_>, op: &Op<'_>, timeout_ms: u64, finding: &mut Finding) {
     let ends = evidence.at(op.invoked) + timeout_ms.saturating_mul(MS) + SLACK;
     if ends < evidence.end() && !evidence.gone.contains_key(op.invoke.client.as_str()) {
         let lease = &op.invoke.lease;
-        let says = format!("a wait for {lease} with a timeout of {timeout_ms} ms never ended");
-        finding.broken(op.invoked, evidence.records.len() - 1, says);
+        let message = format!("a wait for {lease} with a timeout of {timeout_ms} ms never ended");
+        finding.broken(op.invoked, evidence.records.len() - 1, message);
     }
 }
 
 fn in_time(evidence: &Evidence<'_>, mut delays: Vec<(Nanos, usize, usize)>, finding: &mut Finding) {
     delays.sort_unstable();
     let allowed = delays.len() / OF;
-    let Some((delay, freed, told)) = delays.iter().rev().nth(allowed) else { return };
-    if *delay > evidence.limits.told {
-        let (delay_ms, limit_ms) = (delay / MS, evidence.limits.told / MS);
+    let Some((delay, freed, notified)) = delays.iter().rev().nth(allowed) else { return };
+    if *delay > evidence.limits.notified {
+        let (delay_ms, limit_ms) = (delay / MS, evidence.limits.notified / MS);
         let waits = delays.len();
-        let says = format!(
+        let message = format!(
             "more than one in {OF} of {waits} waiters were notified late: this one after {delay_ms} \
              ms; the limit is {limit_ms} ms"
         );
-        finding.broken(*freed, *told, says);
+        finding.broken(*freed, *notified, message);
     }
 }

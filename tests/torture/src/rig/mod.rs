@@ -102,7 +102,7 @@ pub(crate) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 /// The contract's limits, with looser latencies because one machine runs everything.
 fn limits() -> Limits {
     let default = Limits::default();
-    Limits { late: 4 * default.late, told: 8 * default.told, ..default }
+    Limits { late: 4 * default.late, notified: 8 * default.notified, ..default }
 }
 
 /// Performs a run and prints its progress.

@@ -2,7 +2,7 @@
 
 use torture::check::Rule;
 
-use crate::story::{bad, excused, finding, good, judge};
+use crate::script::{bad, excused, finding, good, judge};
 
 /// A complete history of two consecutive holders.
 const HANDED_ON: &str = "
@@ -29,24 +29,24 @@ fn consecutive_holders_satisfy_all_rules() {
 
 #[test]
 fn h1_two_clients_that_believe_at_once() {
-    let story = "
+    let script = "
         6    c1 believes a 7 until 980 ttl 1000
         940  c2 believes a 8 until 1900 ttl 1000
         1500 c2 doubts a 8 released
     ";
-    bad(Rule::H1Exclusive, story, 6, 940);
+    bad(Rule::H1Exclusive, script, 6, 940);
 }
 
 #[test]
 fn h1_long_belief_is_not_hidden_by_shorter_ones() {
-    let story = "
+    let script = "
         6    c1 believes a 7 until 9000 ttl 10000
         40   c1 believes a 8 until 100 ttl 1000
         200  c2 believes b 9 until 300 ttl 1000
         8000 c2 believes a 10 until 8500 ttl 1000
         8400 c2 doubts a 10 released
     ";
-    bad(Rule::H1Exclusive, story, 6, 8000);
+    bad(Rule::H1Exclusive, script, 6, 8000);
 }
 
 #[test]
@@ -82,14 +82,14 @@ fn h1_excuses_immediate_revoke_restore_and_wild_clock() {
         "900 recovered restore",
         "900 fault 1 clock on beyond\n 901 fault 1 clock off",
     ] {
-        let story = format!(
+        let script = format!(
             "
             6    c1 believes a 7 until 980 ttl 1000
             {cause}
             940  c2 believes a 8 until 1900 ttl 1000
             "
         );
-        let (_, verdict) = judge(&story);
+        let (_, verdict) = judge(&script);
         let h1 = finding(&verdict, Rule::H1Exclusive);
         assert_eq!((h1.broken.is_none(), h1.excused), (true, 1), "{cause}");
     }
@@ -97,22 +97,22 @@ fn h1_excuses_immediate_revoke_restore_and_wild_clock() {
 
 #[test]
 fn h2_a_token_that_does_not_rise_in_the_log() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         1000 m1 sees 2 a ended 7 expired
         1013 m1 sees 3 a granted 6 c2
         1020 m1 sees 4 a ended 6 released
     ";
-    bad(Rule::H2Fencing, story, 3, 1013);
+    bad(Rule::H2Fencing, script, 3, 1013);
 }
 
 #[test]
 fn h2_token_lower_than_an_earlier_response() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 9 @5
         10   c2 claim b 1000 -> granted 8 @15
     ";
-    bad(Rule::H2Fencing, story, 5, 15);
+    bad(Rule::H2Fencing, script, 5, 15);
     good(
         Rule::H2Fencing,
         "
@@ -125,22 +125,22 @@ fn h2_token_lower_than_an_earlier_response() {
 
 #[test]
 fn h2_a_token_that_names_two_holders() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         10   c2 believes b 7 until 900 ttl 1000
         20   c2 doubts b 7 released
     ";
-    bad(Rule::H2Fencing, story, 5, 10);
+    bad(Rule::H2Fencing, script, 5, 10);
 }
 
 #[test]
 fn h2_resource_accepts_an_older_token() {
-    let story = "
+    let script = "
         10   c1 writes a 7 accepted
         20   c2 writes a 8 accepted
         30   c1 writes a 7 accepted
     ";
-    bad(Rule::H2Fencing, story, 20, 30);
+    bad(Rule::H2Fencing, script, 20, 30);
     good(
         Rule::H2Fencing,
         "
@@ -154,24 +154,24 @@ fn h2_resource_accepts_an_older_token() {
 
 #[test]
 fn h4_a_grant_that_ends_while_its_holder_believes() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         300  c1 believes a 7 until 1280 ttl 1000
         1100 m1 sees 2 a ended 7 expired
     ";
-    bad(Rule::H4Early, story, 300, 1100);
+    bad(Rule::H4Early, script, 300, 1100);
 }
 
 #[test]
 fn h4_grant_ends_before_its_extended_deadline() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         500  c1 extend a 7 1000 -> granted 7 @505
         1400 m1 sees 2 a ended 7 expired
     ";
-    bad(Rule::H4Early, story, 505, 1400);
+    bad(Rule::H4Early, script, 505, 1400);
     good(
         Rule::H4Early,
         "
@@ -226,12 +226,12 @@ fn h4_immediate_revoke_is_excused() {
 
 #[test]
 fn h5_grant_expires_too_late() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         1600 m1 sees 2 a ended 7 expired
     ";
-    bad(Rule::H5Late, story, 5, 1600);
+    bad(Rule::H5Late, script, 5, 1600);
     good(
         Rule::H5Late,
         "
@@ -244,12 +244,12 @@ fn h5_grant_expires_too_late() {
 
 #[test]
 fn h5_a_grant_that_never_ends() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         1700 m1 is ready at 1
     ";
-    bad(Rule::H5Late, story, 5, 1700);
+    bad(Rule::H5Late, script, 5, 1700);
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn h5_leader_changes_faults_and_renewals_extend_the_bound() {
         "500 fault 1 stop on\n 800 fault 1 stop off",
         "900 c1 believes a 7 until 1880 ttl 1000 kept",
     ] {
-        let story = format!(
+        let script = format!(
             "
             0    c1 claim a 1000 -> granted 7 @5
             3    m1 sees 1 a granted 7 c1
@@ -268,19 +268,19 @@ fn h5_leader_changes_faults_and_renewals_extend_the_bound() {
             3000 m1 is ready at 2
         "
         );
-        let (_, verdict) = judge(&story);
+        let (_, verdict) = judge(&script);
         let h5 = finding(&verdict, Rule::H5Late);
-        assert_eq!((h5.broken.is_none(), h5.looked_at), (true, 1), "{cause}: {h5:?}");
+        assert_eq!((h5.broken.is_none(), h5.checked), (true, 1), "{cause}: {h5:?}");
     }
 }
 
 #[test]
 fn h5_unconfirmed_grant_must_end_soon() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1 unconfirmed
         4000 m1 sees 2 a ended 7 unconfirmed
     ";
-    bad(Rule::H5Late, story, 3, 4000);
+    bad(Rule::H5Late, script, 3, 4000);
 }
 
 #[test]

@@ -2,16 +2,16 @@
 
 use torture::check::Rule;
 
-use crate::story::{bad, good, judge};
+use crate::script::{bad, good, judge};
 
 #[test]
 fn h3_acknowledged_grant_is_missing_from_the_log() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         10   c2 claim b 1000 -> granted 8 @15
         13   m1 sees 2 b granted 8 c2
     ";
-    bad(Rule::H3Durable, story, 5, 13);
+    bad(Rule::H3Durable, script, 5, 13);
     good(
         Rule::H3Durable,
         "
@@ -27,46 +27,46 @@ fn h3_acknowledged_grant_is_missing_from_the_log() {
 
 #[test]
 fn h3_acknowledged_release_has_no_effect() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         10   c1 release a 7 -> done @15
         20   c2 claim b 1000 -> granted 8 @25
         23   m1 sees 2 b granted 8 c2
     ";
-    bad(Rule::H3Durable, story, 15, 3);
+    bad(Rule::H3Durable, script, 15, 3);
 }
 
 #[test]
 fn h3_members_that_show_different_logs() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         5    m2 sees 1 a granted 7 c2
     ";
-    bad(Rule::H3Durable, story, 3, 5);
+    bad(Rule::H3Durable, script, 3, 5);
 }
 
 #[test]
 fn h3_watch_repeats_a_revision() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         5    m1 sees 2 a ended 7 released
         6    m1 sees 2 a ended 7 released
     ";
-    bad(Rule::H3Durable, story, 5, 6);
+    bad(Rule::H3Durable, script, 5, 6);
 }
 
 #[test]
 fn h3_a_refusal_that_had_an_effect() {
     for answer in ["refused held", "unavailable"] {
-        let story = format!(
+        let script = format!(
             "
             0    c1 claim a 1000 -> {answer} @5
             3    m1 sees 1 a granted 7 c1
             90   m1 sees 2 a ended 7 released
         "
         );
-        bad(Rule::H3Durable, &story, 5, 3);
+        bad(Rule::H3Durable, &script, 5, 3);
     }
     good(
         Rule::H3Durable,
@@ -80,39 +80,39 @@ fn h3_a_refusal_that_had_an_effect() {
 
 #[test]
 fn h3_an_unknown_call_that_took_effect_twice() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> unknown @5
         3    m1 sees 1 a granted 7 c1
         90   m1 sees 2 a ended 7 released
         95   m1 sees 3 a granted 8 c1
         99   m1 sees 4 a ended 8 released
     ";
-    bad(Rule::H3Durable, story, 5, 95);
+    bad(Rule::H3Durable, script, 5, 95);
     // An acquire keeps waiting if its grant ends before the caller learns of it.
-    good(Rule::H3Durable, &story.replace("claim", "acquire"));
+    good(Rule::H3Durable, &script.replace("claim", "acquire"));
 }
 
 #[test]
 fn h6_a_lease_that_is_granted_while_it_is_held() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         50   m1 sees 2 a granted 8 c2
         60   m1 sees 3 a ended 8 released
     ";
-    bad(Rule::H6Linear, story, 3, 50);
+    bad(Rule::H6Linear, script, 3, 50);
 }
 
 #[test]
 fn h6_stale_read() {
     // c1's release was answered at 20, and c2 sees its grant at 30.
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         3    m1 sees 1 a granted 7 c1
         10   c1 release a 7 -> done @20
         30   c2 get a -> seen 7 1 @35
         40   m1 sees 2 a ended 7 released
     ";
-    bad(Rule::H6Linear, story, 30, 20);
+    bad(Rule::H6Linear, script, 30, 20);
     good(
         Rule::H6Linear,
         "
@@ -127,34 +127,34 @@ fn h6_stale_read() {
 
 #[test]
 fn h6_lease_reads_free_after_an_acknowledged_claim() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 7 @5
         30   c2 get a -> seen free 0 @35
         40   m1 sees 1 a granted 7 c1
         50   c1 release a 7 -> done @65
         60   m1 sees 2 a ended 7 released
     ";
-    bad(Rule::H6Linear, story, 30, 5);
-    good(Rule::H6Linear, &story.replace("30   c2", "4    c2"));
+    bad(Rule::H6Linear, script, 30, 5);
+    good(Rule::H6Linear, &script.replace("30   c2", "4    c2"));
 }
 
 #[test]
 fn h6_a_refusal_by_a_grant_that_had_ended() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         20   m1 sees 2 a ended 7 released
         30   c2 claim a 1000 -> refused held 7 @35
         40   m1 sees 3 a granted 8 c3
         60   m1 sees 4 a ended 8 released
     ";
-    bad(Rule::H6Linear, story, 30, 20);
-    good(Rule::H6Linear, &story.replace("held 7", "held 8"));
+    bad(Rule::H6Linear, script, 30, 20);
+    good(Rule::H6Linear, &script.replace("held 7", "held 8"));
 }
 
 #[test]
 fn h6_log_order_contradicts_call_order() {
     // The log has b before a, but a was granted before b was requested.
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> granted 8 @5
         10   c2 claim b 1000 -> granted 9 @15
         20   m1 sees 1 b granted 9 c2
@@ -164,7 +164,7 @@ fn h6_log_order_contradicts_call_order() {
         60   m1 sees 3 a ended 8 released
         60   m1 sees 4 b ended 9 released
     ";
-    let (_, verdict) = judge(story);
+    let (_, verdict) = judge(script);
     let broken: Vec<_> = verdict.broken().map(|(rule, _)| rule).collect();
     // The tokens do not rise in the log either.
     assert_eq!(broken, [Rule::H2Fencing, Rule::H6Linear]);
@@ -172,22 +172,22 @@ fn h6_log_order_contradicts_call_order() {
 
 #[test]
 fn h6_claim_may_return_the_grant_of_an_unknown_call() {
-    let story = "
+    let script = "
         0    c1 claim a 1000 -> unknown @20
         10   m1 sees 1 a granted 7 c1
         12   c2 claim b 1000 -> granted 8 @15
         13   m1 sees 2 b granted 8 c2
         30   c1 claim a 1000 -> granted 7 @35
     ";
-    good(Rule::H6Linear, story);
-    good(Rule::H2Fencing, story);
-    let (_, verdict) = judge(&story.replace("unknown", "refused held"));
+    good(Rule::H6Linear, script);
+    good(Rule::H2Fencing, script);
+    let (_, verdict) = judge(&script.replace("unknown", "refused held"));
     assert!(verdict.broken().count() >= 2, "a call that was refused won nothing");
 }
 
 #[test]
 fn h6_claim_may_return_the_grant_of_a_timed_out_acquire() {
-    let story = "
+    let script = "
         0    c1 acquire a 1000 -> refused still_held @20
         21   m1 sees 1 a granted 7 c1 unconfirmed
         22   c2 claim b 1000 -> granted 8 @25
@@ -195,8 +195,8 @@ fn h6_claim_may_return_the_grant_of_a_timed_out_acquire() {
         30   c1 claim a 1000 -> granted 7 @35
         33   m1 sees 3 a confirmed 7
     ";
-    good(Rule::H6Linear, story);
-    good(Rule::H2Fencing, story);
+    good(Rule::H6Linear, script);
+    good(Rule::H2Fencing, script);
 }
 
 /// A history with a correct wait.
@@ -218,21 +218,21 @@ fn h7_notification_while_the_lease_is_held() {
 
 #[test]
 fn h7_response_older_than_the_requested_revision() {
-    let story = WAITED.replace("3000 1", "3000 4");
-    bad(Rule::H7Waiters, &story, 10, 905);
+    let script = WAITED.replace("3000 1", "3000 4");
+    bad(Rule::H7Waiters, &script, 10, 905);
 }
 
 #[test]
 fn h7_response_from_a_stale_state() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         20   m1 sees 2 a ended 7 released
         30   m1 sees 3 a granted 8 c1
         40   c2 wait a 3000 -> free 2 @45
         50   m1 sees 4 a ended 8 released
     ";
-    bad(Rule::H7Waiters, story, 30, 45);
-    good(Rule::H7Waiters, &story.replace("3000 ->", "3000 1 ->"));
+    bad(Rule::H7Waiters, script, 30, 45);
+    good(Rule::H7Waiters, &script.replace("3000 ->", "3000 1 ->"));
 }
 
 #[test]
@@ -246,12 +246,12 @@ fn h7_late_notification_without_a_fault() {
 
 #[test]
 fn h7_wait_never_ends() {
-    let story = "
+    let script = "
         3    m1 sees 1 a granted 7 c1
         10   c2 wait a 3000
         900  m1 sees 2 a ended 7 released
         9000 m1 leads 1
     ";
-    bad(Rule::H7Waiters, story, 10, 9000);
-    good(Rule::H7Waiters, &format!("{story}\n 1000 c2 gone"));
+    bad(Rule::H7Waiters, script, 10, 9000);
+    good(Rule::H7Waiters, &format!("{script}\n 1000 c2 gone"));
 }

@@ -2,7 +2,7 @@
 
 use torture::check::Rule;
 
-use crate::story::{bad, good};
+use crate::script::{bad, good};
 
 const HEALED: &str = "
     0     m1 sees 1 a granted 7 c1
@@ -45,17 +45,17 @@ fn h8_fault_is_never_healed() {
 
 #[test]
 fn h8_holder_loses_its_lease_without_a_fault() {
-    let story = "
+    let script = "
         0     c1 believes a 7 until 2900 ttl 3000 kept
         1000  c1 believes a 7 until 3900 ttl 3000 kept
         3900  c1 doubts a 7 expired
     ";
-    bad(Rule::H8Liveness, story, 1000, 3900);
-    good(Rule::H8Liveness, &story.replace("expired", "released"));
+    bad(Rule::H8Liveness, script, 1000, 3900);
+    good(Rule::H8Liveness, &script.replace("expired", "released"));
     // There is no guarantee if the ttl leaves less than two seconds for the next extend.
     good(
         Rule::H8Liveness,
-        &format!("{story}\n 0 c2 believes b 8 until 2900 ttl 3000 kept\n 10 c2 doubts b 8 released")
+        &format!("{script}\n 0 c2 believes b 8 until 2900 ttl 3000 kept\n 10 c2 doubts b 8 released")
             .replace("a 7 until 2900 ttl 3000", "a 7 until 2900 ttl 2000")
             .replace("a 7 until 3900 ttl 3000", "a 7 until 3900 ttl 2000"),
     );

@@ -5,4 +5,4 @@ mod beliefs;
 mod calls;
 mod clusters;
 mod naive;
-mod story;
+mod script;

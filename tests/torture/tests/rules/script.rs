@@ -16,36 +16,36 @@ use torture::history::*;
 const MS: Nanos = 1_000_000;
 
 /// Parses a script and applies all rules.
-pub(crate) fn judge(story: &str) -> (Vec<Record>, Verdict) {
+pub(crate) fn judge(script: &str) -> (Vec<Record>, Verdict) {
     let mut records: Vec<Record> =
-        story.lines().filter(|line| !line.trim().is_empty()).flat_map(line).collect();
+        script.lines().filter(|line| !line.trim().is_empty()).flat_map(line).collect();
     order(&mut records);
     let verdict = check(&records, Limits::default()).unwrap_or_else(|malformed| panic!("{malformed}"));
     (records, verdict)
 }
 
 /// Asserts that the script is clean and that `rule` checked something.
-pub(crate) fn good(rule: Rule, story: &str) {
-    let (records, verdict) = judge(story);
+pub(crate) fn good(rule: Rule, script: &str) {
+    let (records, verdict) = judge(script);
     assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
-    assert!(finding(&verdict, rule).looked_at > 0, "{rule} checked nothing");
+    assert!(finding(&verdict, rule).checked > 0, "{rule} checked nothing");
 }
 
 /// Asserts that the script violates only `rule`, with the records at these two times.
-pub(crate) fn bad(rule: Rule, story: &str, first_ms: u64, second_ms: u64) {
-    let (records, verdict) = judge(story);
+pub(crate) fn bad(rule: Rule, script: &str, first_ms: u64, second_ms: u64) {
+    let (records, verdict) = judge(script);
     let report = Report { verdict: &verdict, records: &records }.to_string();
     let broken: Vec<_> = verdict.broken().collect();
     let [(found, violation)] = broken[..] else { panic!("{rule} alone should be broken:\n{report}") };
     assert_eq!(found, rule, "{report}");
     let at = (records[violation.first].at / MS, records[violation.second].at / MS);
     assert_eq!(at, (first_ms, second_ms), "{report}");
-    assert!(report.contains(&violation.says) && report.contains("BROKEN"), "{report}");
+    assert!(report.contains(&violation.message) && report.contains("BROKEN"), "{report}");
 }
 
 /// Asserts that the script is clean because of an exception of `rule`.
-pub(crate) fn excused(rule: Rule, story: &str) {
-    let (records, verdict) = judge(story);
+pub(crate) fn excused(rule: Rule, script: &str) {
+    let (records, verdict) = judge(script);
     assert!(verdict.is_clean(), "{}", Report { verdict: &verdict, records: &records });
     assert!(finding(&verdict, rule).excused > 0, "{rule} excused nothing");
 }
@@ -175,8 +175,8 @@ fn number(word: &str) -> u64 {
 
 #[test]
 fn empty_history_is_not_clean() {
-    for story in ["", "500 fault 1 kill on"] {
-        let (records, verdict) = judge(story);
+    for script in ["", "500 fault 1 kill on"] {
+        let (records, verdict) = judge(script);
         let report = Report { verdict: &verdict, records: &records }.to_string();
         assert!(!verdict.is_clean(), "{report}");
         assert!(report.contains("nothing") && !report.contains("kept"), "{report}");
