@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, MS};
-use crate::history::{Answer, Call, Change, What};
+use crate::history::{Answer, Call, Change, Fact};
 
 /// **H3.** All members show the same log, with each change once and in order. An acknowledged call
 /// appears in it exactly once. A refused or unavailable call has no effect. A call with an unknown
@@ -24,10 +24,10 @@ fn one_log(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut by_revision: BTreeMap<u64, usize> = BTreeMap::new();
     let mut last: BTreeMap<(u64, u64), (u64, usize)> = BTreeMap::new();
     for (index, record) in evidence.records.iter().enumerate() {
-        let What::Event(event) = &record.what else { continue };
+        let Fact::Event(event) = &record.what else { continue };
         finding.count();
         let first = *by_revision.entry(event.revision).or_insert(index);
-        let What::Event(shown) = &evidence.records[first].what else { continue };
+        let Fact::Event(shown) = &evidence.records[first].what else { continue };
         if (&shown.lease, &shown.change) != (&event.lease, &event.change) {
             let message = format!(
                 "revision {} differs between member {} and member {}",

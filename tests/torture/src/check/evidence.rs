@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::Limits;
 use super::fault_periods::FaultPeriods;
-use crate::history::{Answer, Call, Change, Event, Invoke, Nanos, Record, What};
+use crate::history::{Answer, Call, Change, Event, Fact, Invoke, Nanos, Record};
 
 /// The input of the rules. A `usize` is an index into `records`, unless documented otherwise.
 #[derive(Debug)]
@@ -146,7 +146,7 @@ impl<'a> Evidence<'a> {
         let mut by_number = BTreeMap::new();
         for (index, record) in self.records.iter().enumerate() {
             match &record.what {
-                What::Invoke(invoke) => {
+                Fact::Invoke(invoke) => {
                     if by_number.insert(invoke.op, self.ops.len()).is_some() {
                         return Err(Malformed { index, why: "its call number is a duplicate" });
                     }
@@ -157,7 +157,7 @@ impl<'a> Evidence<'a> {
                     }
                     self.ops.push(Op { invoke, invoked: index, answer: None });
                 }
-                What::Return(answer) => {
+                Fact::Return(answer) => {
                     let Some(op) = by_number.get(&answer.op) else {
                         return Err(Malformed { index, why: "it answers a call that was not made" });
                     };
@@ -166,11 +166,11 @@ impl<'a> Evidence<'a> {
                         none => *none = Some((&answer.answer, index)),
                     }
                 }
-                What::Doubt(doubt) if doubt.why != "ended" => {
+                Fact::Doubt(doubt) if doubt.why != "ended" => {
                     self.given_up.entry(doubt.token).or_insert(index);
                 }
-                What::Gone(gone) => drop(self.gone.insert(&gone.client, index)),
-                What::Recovered(_) => self.recovered.push(record.at),
+                Fact::Gone(gone) => drop(self.gone.insert(&gone.client, index)),
+                Fact::Recovered(_) => self.recovered.push(record.at),
                 _ => {}
             }
         }
@@ -181,7 +181,7 @@ impl<'a> Evidence<'a> {
         let mut open: BTreeMap<(&str, &str, u64), Belief<'a>> = BTreeMap::new();
         for (index, record) in self.records.iter().enumerate() {
             match &record.what {
-                What::Believe(news) => {
+                Fact::Believe(news) => {
                     let key = (news.client.as_str(), news.lease.as_str(), news.token);
                     let fresh = Belief {
                         client: &news.client,
@@ -202,7 +202,7 @@ impl<'a> Evidence<'a> {
                         _ => self.beliefs.extend(open.insert(key, fresh)),
                     }
                 }
-                What::Doubt(news) => {
+                Fact::Doubt(news) => {
                     let key = (news.client.as_str(), news.lease.as_str(), news.token);
                     if let Some(mut belief) = open.remove(&key) {
                         belief.to = belief.to.min(record.at);
@@ -220,7 +220,7 @@ impl<'a> Evidence<'a> {
     fn read_log(&mut self) {
         let mut first: BTreeMap<u64, LogEntry<'a>> = BTreeMap::new();
         for (index, record) in self.records.iter().enumerate() {
-            if let What::Event(event) = &record.what {
+            if let Fact::Event(event) = &record.what {
                 first.entry(event.revision).or_insert(LogEntry { event, index });
             }
         }

@@ -1,6 +1,6 @@
 //! The fault periods of a history. A period covers a fault and the time its effects need to settle.
 
-use crate::history::{Nanos, Record, What};
+use crate::history::{Fact, Nanos, Record};
 
 /// Disjoint fault periods, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +20,7 @@ impl FaultPeriods {
         let mut faults = FaultPeriods::default();
         let mut open: Vec<(u64, Nanos, usize)> = Vec::new();
         for (index, record) in records.iter().enumerate() {
-            let What::Fault(fault) = &record.what else { continue };
+            let Fact::Fault(fault) = &record.what else { continue };
             if fault.beyond_rho {
                 faults.beyond_rho.get_or_insert(record.at);
             }
@@ -89,7 +89,7 @@ mod tests {
 
     fn record(at: Nanos, fault: u64, on: bool) -> Record {
         let (kind, target) = ("kill".to_owned(), "member 1".to_owned());
-        Record { at, what: What::Fault(Fault { fault, kind, target, on, beyond_rho: false }) }
+        Record { at, what: Fact::Fault(Fault { fault, kind, target, on, beyond_rho: false }) }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Evidence, Finding};
-use crate::history::{Change, What};
+use crate::history::{Change, Fact};
 
 /// **H2.** Tokens are valid fencing tokens:
 /// 1. They increase with every grant, across the cluster and across restarts and restores.
@@ -86,7 +86,7 @@ fn one_grant_each(evidence: &Evidence<'_>, finding: &mut Finding) {
 fn fenced(evidence: &Evidence<'_>, finding: &mut Finding) {
     let mut highest: BTreeMap<&str, (u64, usize)> = BTreeMap::new();
     for (index, record) in evidence.records.iter().enumerate() {
-        let What::Fenced(write) = &record.what else { continue };
+        let Fact::Fenced(write) = &record.what else { continue };
         finding.count();
         if !write.accepted {
             continue;

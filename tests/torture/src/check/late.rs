@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, MS};
-use crate::history::{Call, Nanos, What};
+use crate::history::{Call, Fact, Nanos};
 
 /// The longest time that a waiter has to confirm its grant.
 const CONFIRM: Nanos = 2_000 * MS;
@@ -102,11 +102,11 @@ fn last_extends(evidence: &Evidence<'_>) -> BTreeMap<u64, LastExtend> {
     for (index, record) in evidence.records.iter().enumerate() {
         match &record.what {
             // The session may extend the grant for as long as the belief lasts.
-            What::Believe(news) if news.kept => {
+            Fact::Believe(news) if news.kept => {
                 kept.insert(news.token);
                 note(news.token, index, record.at.max(news.until), news.ttl_ms);
             }
-            What::Doubt(doubt) if kept.contains(&doubt.token) => note(doubt.token, index, record.at, 0),
+            Fact::Doubt(doubt) if kept.contains(&doubt.token) => note(doubt.token, index, record.at, 0),
             _ => {}
         }
     }
@@ -118,7 +118,7 @@ fn leader_changes(evidence: &Evidence<'_>) -> Vec<Nanos> {
     let mut changes = Vec::new();
     let mut latest = None;
     for record in evidence.records {
-        let What::Leader(leader) = &record.what else { continue };
+        let Fact::Leader(leader) = &record.what else { continue };
         if latest.is_some_and(|term| leader.term > term) {
             changes.push(record.at);
         }

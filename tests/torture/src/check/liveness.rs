@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::Op;
 use super::{Evidence, Finding, MS, SECOND};
-use crate::history::{Answer, Call, What};
+use crate::history::{Answer, Call, Fact};
 
 /// **H8.** Soon after the last fault, every member is ready, has caught up, and can serve a claim
 /// and its release. Outside fault periods, a session that has two seconds for its next extend never
@@ -28,14 +28,14 @@ fn healed(evidence: &Evidence<'_>, lifted: usize, finding: &mut Finding) {
     let by = from.saturating_add(evidence.limits.heal);
     let before = evidence.records[..lifted].iter();
     let wanted = before.filter_map(|record| match &record.what {
-        What::Event(event) => Some(event.revision),
+        Fact::Event(event) => Some(event.revision),
         _ => None,
     });
     let wanted = wanted.max().unwrap_or(0);
     let in_time = evidence.records[lifted..].iter().take_while(|record| record.at <= by);
     let well: BTreeSet<u64> = in_time
         .filter_map(|record| match &record.what {
-            What::Member(state) if state.ready && state.revision >= wanted => Some(state.member),
+            Fact::Member(state) if state.ready && state.revision >= wanted => Some(state.member),
             _ => None,
         })
         .collect();
@@ -62,9 +62,9 @@ fn healed(evidence: &Evidence<'_>, lifted: usize, finding: &mut Finding) {
 
 fn members(evidence: &Evidence<'_>) -> BTreeSet<u64> {
     let named = evidence.records.iter().filter_map(|record| match &record.what {
-        What::Event(event) => Some(event.member),
-        What::Member(member) => Some(member.member),
-        What::Invoke(invoke) => invoke.through,
+        Fact::Event(event) => Some(event.member),
+        Fact::Member(member) => Some(member.member),
+        Fact::Invoke(invoke) => invoke.through,
         _ => None,
     });
     named.collect()
@@ -92,14 +92,14 @@ const ENOUGH: u64 = 2 * SECOND;
 
 fn kept(evidence: &Evidence<'_>, finding: &mut Finding) {
     for belief in &evidence.beliefs {
-        let What::Believe(news) = &evidence.records[belief.renewed].what else { continue };
+        let Fact::Believe(news) = &evidence.records[belief.renewed].what else { continue };
         let enough = news.ttl_ms.saturating_mul(MS) * 2 / 3 >= ENOUGH;
         if !news.kept || !enough || evidence.gone.contains_key(belief.client) {
             continue;
         }
         let end = belief.doubted.unwrap_or(belief.renewed);
         let given_up = match &evidence.records[end].what {
-            What::Doubt(doubt) => doubt.why == "released",
+            Fact::Doubt(doubt) => doubt.why == "released",
             _ => belief.to >= evidence.end(),
         };
         let calm = !evidence.faults.within(evidence.at(belief.renewed), belief.to.min(evidence.end()));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::{Finding, Verdict, Violation};
-use crate::history::{Nanos, Record, What};
+use crate::history::{Fact, Nanos, Record};
 
 /// The number of records shown before and after each of the two conflicting records.
 const AROUND: usize = 6;
@@ -52,7 +52,7 @@ impl<'a> Report<'a> {
         let lease = leases[violation.second].or(leases[violation.first]);
         let near = |index: &usize| {
             let what = &self.records[*index].what;
-            matches!(what, What::Fault(_) | What::Leader(_)) || (lease.is_some() && leases[*index] == lease)
+            matches!(what, Fact::Fault(_) | Fact::Leader(_)) || (lease.is_some() && leases[*index] == lease)
         };
         let mut shown = BTreeSet::new();
         for index in [violation.first, violation.second] {
@@ -72,15 +72,15 @@ impl<'a> Report<'a> {
         let mut calls: BTreeMap<u64, &'a str> = BTreeMap::new();
         let lease_of = |record: &'a Record| {
             let lease: &'a str = match &record.what {
-                What::Invoke(invoke) => {
+                Fact::Invoke(invoke) => {
                     calls.insert(invoke.op, &invoke.lease);
                     &invoke.lease
                 }
-                What::Return(answer) => calls.get(&answer.op)?,
-                What::Believe(believe) => &believe.lease,
-                What::Doubt(doubt) => &doubt.lease,
-                What::Event(event) => &event.lease,
-                What::Fenced(fenced) => &fenced.lease,
+                Fact::Return(answer) => calls.get(&answer.op)?,
+                Fact::Believe(believe) => &believe.lease,
+                Fact::Doubt(doubt) => &doubt.lease,
+                Fact::Event(event) => &event.lease,
+                Fact::Fenced(fenced) => &fenced.lease,
                 _ => return None,
             };
             Some(lease)

@@ -61,7 +61,7 @@ impl std::error::Error for BadLine {}
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Answer, Believe, Call, Change, Event, Fault, Invoke, Return, What};
+    use super::super::{Answer, BeliefUpdate, Call, Change, Event, Fact, Fault, Invoke, Return};
     use super::*;
 
     fn samples() -> Vec<Record> {
@@ -70,17 +70,18 @@ mod tests {
         let invoke =
             Invoke { op: u64::MAX, client: client.clone(), lease: lease.clone(), through: None, call };
         let answer = Answer::Refused { code: "held".to_owned(), token: Some(u64::MAX) };
-        let believe = Believe { client, lease: lease.clone(), token: 7, until: 9, ttl_ms: 1_000, kept: true };
+        let believe =
+            BeliefUpdate { client, lease: lease.clone(), token: 7, until: 9, ttl_ms: 1_000, kept: true };
         let change = Change::Ended { token: 7, why: "expired".to_owned() };
         let (kind, target) = ("kill".to_owned(), "member 2".to_owned());
-        let whats = [
-            What::Invoke(invoke),
-            What::Return(Return { op: u64::MAX, answer }),
-            What::Believe(believe),
-            What::Event(Event { member: 1, watch: 1, revision: 3, lease, change }),
-            What::Fault(Fault { fault: 1, kind, target, on: true, beyond_rho: false }),
+        let facts = [
+            Fact::Invoke(invoke),
+            Fact::Return(Return { op: u64::MAX, answer }),
+            Fact::Believe(believe),
+            Fact::Event(Event { member: 1, watch: 1, revision: 3, lease, change }),
+            Fact::Fault(Fault { fault: 1, kind, target, on: true, beyond_rho: false }),
         ];
-        whats.into_iter().zip(1..).map(|(what, at)| Record { at, what }).collect()
+        facts.into_iter().zip(1..).map(|(what, at)| Record { at, what }).collect()
     }
 
     #[test]

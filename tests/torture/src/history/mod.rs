@@ -36,27 +36,27 @@ pub struct Record {
     pub at: Nanos,
     /// Its contents.
     #[serde(flatten)]
-    pub what: What,
+    pub what: Fact,
 }
 
 /// The kinds of record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum Fact {
     /// A client makes a call.
     Invoke(Invoke),
     /// A client receives a call's outcome.
     Return(Return),
     /// A client starts or renews its belief that it holds a lease.
-    Believe(Believe),
+    Believe(BeliefUpdate),
     /// A client's belief ends before its last recorded `until`.
     Doubt(Doubt),
     /// A client's process has ended. Its open calls get no response.
-    Gone(Gone),
+    Gone(ClientExit),
     /// A watch saw a change.
     Event(Event),
     /// A client wrote to a fenced resource.
-    Fenced(Fenced),
+    Fenced(FencedWrite),
     /// A member leads.
     Leader(Leader),
     /// A member's state.
@@ -64,7 +64,7 @@ pub enum What {
     /// A fault begins or ends.
     Fault(Fault),
     /// An operator recovered the cluster manually, which may lose grants.
-    Recovered(Recovered),
+    Recovered(Recovery),
 }
 
 /// The start of a call.
@@ -185,7 +185,7 @@ pub enum Answer {
 
 /// From the record's time on, a client believes that it holds a lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Believe {
+pub struct BeliefUpdate {
     /// The client.
     pub client: String,
     /// The lease.
@@ -216,7 +216,7 @@ pub struct Doubt {
 
 /// The end of a client's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Gone {
+pub struct ClientExit {
     /// The client.
     pub client: String,
 }
@@ -267,7 +267,7 @@ pub enum Change {
 
 /// A write to a resource that checks fencing tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fenced {
+pub struct FencedWrite {
     /// The writer.
     pub client: String,
     /// The lease that protects the resource.
@@ -316,7 +316,7 @@ pub struct Fault {
 
 /// A manual recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recovered {
+pub struct Recovery {
     /// Its kind: `restore`, `sole_survivor` or `torn_tail`.
     pub how: String,
 }

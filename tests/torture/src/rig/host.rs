@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use torture::history::{Fault, Nanos, What};
+use torture::history::{Fact, Fault, Nanos};
 
 use crate::clock;
 use crate::recorder::Recorder;
@@ -61,7 +61,7 @@ fn watch(file: &File, recorder: &Recorder, stop: &AtomicBool) {
             for (at, on) in [(from, true), (to, false)] {
                 let (kind, target) = ("stood-still".to_owned(), "the machine".to_owned());
                 let fault = Fault { fault: FAULTS_FROM + times, kind, target, on, beyond_rho: false };
-                recorder.note_at(at, What::Fault(fault));
+                recorder.note_at(at, Fact::Fault(fault));
             }
             times += 1;
             stood += to - from;

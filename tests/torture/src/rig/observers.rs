@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use torture::history::{Answer, Call, Change, Event, Leader, Member, What};
+use torture::history::{Answer, Call, Change, Event, Fact, Leader, Member};
 
 use super::net::address;
 use crate::answer;
@@ -186,7 +186,7 @@ impl Observer {
             _ => Change::Other,
         };
         let (member, revision, lease) = (self.member, event.revision, event.name);
-        self.recorder.note(What::Event(Event { member, watch: 1, revision, lease, change }));
+        self.recorder.note(Fact::Event(Event { member, watch: 1, revision, lease, change }));
         self.seen.note(member, |look| look.revision = revision);
     }
 
@@ -200,7 +200,7 @@ impl Observer {
                     let look = self.seen.note(self.member, |look| look.ready = told.is_some());
                     if (look.ready, look.revision) != (known.ready, known.revision) {
                         let (ready, revision) = (look.ready, look.revision);
-                        self.recorder.note(What::Member(Member { member: self.member, ready, revision }));
+                        self.recorder.note(Fact::Member(Member { member: self.member, ready, revision }));
                         known = look;
                     }
                     if let Some(Ready { leads: true, term }) = told {
@@ -218,7 +218,7 @@ impl Observer {
         if self.seen.term.fetch_max(term, Ordering::AcqRel) < term {
             self.seen.leader.store(self.member, Ordering::Release);
             self.seen.leaders.fetch_add(1, Ordering::AcqRel);
-            self.recorder.note(What::Leader(Leader { member: self.member, term }));
+            self.recorder.note(Fact::Leader(Leader { member: self.member, term }));
         }
     }
 

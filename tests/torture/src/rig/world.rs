@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use torture::history::{Gone, What};
+use torture::history::{ClientExit, Fact};
 
 use super::Trouble;
 use super::clients::{Clients, Crowd};
@@ -102,7 +102,7 @@ impl World {
     pub(crate) fn crash(&mut self, number: u64) -> Result<(), Trouble> {
         self.clients_of(number)?.kill()?;
         self.clients.retain(|clients| clients.number != number);
-        Clients::names(number).for_each(|client| self.recorder.note(What::Gone(Gone { client })));
+        Clients::names(number).for_each(|client| self.recorder.note(Fact::Gone(ClientExit { client })));
         self.start_clients(Crowd::MIXED)
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use client::{Clock, Grant};
 
-use torture::history::{Believe, Doubt, Nanos, What};
+use torture::history::{BeliefUpdate, Doubt, Fact, Nanos};
 
 use crate::clock;
 use crate::recorder::Recorder;
@@ -114,12 +114,19 @@ impl Board {
         }
         let ttl_ms = u64::try_from(entry.grant.ttl().as_millis()).unwrap_or(u64::MAX);
         let (client, lease, token) = (entry.client.clone(), entry.lease.clone(), entry.grant.token());
-        self.recorder.note(What::Believe(Believe { client, lease, token, until, ttl_ms, kept: entry.kept }));
+        self.recorder.note(Fact::Believe(BeliefUpdate {
+            client,
+            lease,
+            token,
+            until,
+            ttl_ms,
+            kept: entry.kept,
+        }));
     }
 
     fn doubt(&self, entry: &Entry, at: Nanos, why: &str) {
         let (client, lease, token) = (entry.client.clone(), entry.lease.clone(), entry.grant.token());
-        self.recorder.note_at(at, What::Doubt(Doubt { client, lease, token, why: why.to_owned() }));
+        self.recorder.note_at(at, Fact::Doubt(Doubt { client, lease, token, why: why.to_owned() }));
     }
 
     fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {

@@ -61,7 +61,7 @@ fn line(line: &str) -> Vec<Record> {
     let at = number(words[0]) * MS;
     let what = match words[1..] {
         [client, "believes", lease, token, "until", until, "ttl", ttl, ref kept @ ..] => {
-            What::Believe(Believe {
+            Fact::Believe(BeliefUpdate {
                 client: client.into(),
                 lease: lease.into(),
                 token: number(token),
@@ -70,40 +70,40 @@ fn line(line: &str) -> Vec<Record> {
                 kept: !kept.is_empty(),
             })
         }
-        [client, "doubts", lease, token, why] => What::Doubt(Doubt {
+        [client, "doubts", lease, token, why] => Fact::Doubt(Doubt {
             client: client.into(),
             lease: lease.into(),
             token: number(token),
             why: why.into(),
         }),
-        [client, "gone"] => What::Gone(Gone { client: client.into() }),
-        [member, "sees", revision, lease, ref change @ ..] => What::Event(Event {
+        [client, "gone"] => Fact::Gone(ClientExit { client: client.into() }),
+        [member, "sees", revision, lease, ref change @ ..] => Fact::Event(Event {
             member: number(&member[1..]),
             watch: 1,
             revision: number(revision),
             lease: lease.into(),
             change: change_of(change),
         }),
-        [client, "writes", lease, token, how] => What::Fenced(Fenced {
+        [client, "writes", lease, token, how] => Fact::Fenced(FencedWrite {
             client: client.into(),
             lease: lease.into(),
             token: number(token),
             accepted: how == "accepted",
         }),
-        [member, "leads", term] => What::Leader(Leader { member: number(&member[1..]), term: number(term) }),
-        [member, "is", how, "at", revision] => What::Member(Member {
+        [member, "leads", term] => Fact::Leader(Leader { member: number(&member[1..]), term: number(term) }),
+        [member, "is", how, "at", revision] => Fact::Member(Member {
             member: number(&member[1..]),
             ready: how == "ready",
             revision: number(revision),
         }),
-        ["fault", fault, kind, on, ref beyond @ ..] => What::Fault(Fault {
+        ["fault", fault, kind, on, ref beyond @ ..] => Fact::Fault(Fault {
             fault: number(fault),
             kind: kind.into(),
             target: "m1".into(),
             on: on == "on",
             beyond_rho: !beyond.is_empty(),
         }),
-        ["recovered", how] => What::Recovered(Recovered { how: how.into() }),
+        ["recovered", how] => Fact::Recovered(Recovery { how: how.into() }),
         _ => return call(at, &words),
     };
     vec![Record { at, what }]
@@ -132,11 +132,11 @@ fn call(at: Nanos, words: &[&str]) -> Vec<Record> {
         ["get", _] => Call::Get,
         _ => panic!("no such call: {asked:?}"),
     };
-    let what = What::Invoke(Invoke { op, client: client.into(), lease, through, call });
+    let what = Fact::Invoke(Invoke { op, client: client.into(), lease, through, call });
     let mut records = vec![Record { at, what }];
     if let [_, answer @ .., came] = told {
         let at = number(&came[1..]) * MS;
-        records.push(Record { at, what: What::Return(Return { op, answer: answer_of(answer) }) });
+        records.push(Record { at, what: Fact::Return(Return { op, answer: answer_of(answer) }) });
     }
     records
 }

@@ -7,7 +7,7 @@ mod process;
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use torture::history::{Fault, What};
+use torture::history::{Fact, Fault};
 
 use super::Trouble;
 use super::schedule::{Aim, Kind, Stroke};
@@ -62,7 +62,7 @@ impl World {
     fn mark(&self, struck: &Struck, on: bool) {
         let (kind, target) = (struck.stroke.kind.word().to_owned(), struck.target.clone());
         let beyond_rho = struck.stroke.kind == Kind::WildClock;
-        self.recorder.note(What::Fault(Fault { fault: struck.number, kind, target, on, beyond_rho }));
+        self.recorder.note(Fact::Fault(Fault { fault: struck.number, kind, target, on, beyond_rho }));
     }
 
     /// Chooses the members or client processes that a fault affects.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use torture::history::{Answer, Call, Change, Nanos, Record, What};
+use torture::history::{Answer, Call, Change, Fact, Nanos, Record};
 
 /// A completed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,10 +32,10 @@ pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
     let mut answered = Vec::new();
     for record in records {
         match &record.what {
-            What::Invoke(invoke) if invoke.client.starts_with('x') => {
+            Fact::Invoke(invoke) if invoke.client.starts_with('x') => {
                 open.insert(invoke.op, (record.at, invoke));
             }
-            What::Return(answer) => {
+            Fact::Return(answer) => {
                 let Some((invoked, invoke)) = open.remove(&answer.op) else { continue };
                 answered.push(Answered {
                     invoked,
@@ -74,7 +74,7 @@ pub(super) fn kept(records: &[Record]) -> Kept {
     let mut ended: BTreeMap<u64, (Nanos, &str)> = BTreeMap::new();
     for record in records {
         match &record.what {
-            What::Believe(believe) if believe.client.starts_with('k') => {
+            Fact::Believe(believe) if believe.client.starts_with('k') => {
                 holders.insert(believe.token, &believe.client);
                 if let Some(since) = lapsed.remove(believe.client.as_str()) {
                     let lapse = record.at.saturating_sub(since);
@@ -83,12 +83,12 @@ pub(super) fn kept(records: &[Record]) -> Kept {
                     kept.by_target.entry(target.to_owned()).or_default().push(who);
                 }
             }
-            What::Doubt(doubt) if doubt.client.starts_with('k') && doubt.why == "expired" => {
+            Fact::Doubt(doubt) if doubt.client.starts_with('k') && doubt.why == "expired" => {
                 kept.lapses += 1;
                 lapsed.insert(&doubt.client, record.at);
             }
-            What::Fault(fault) if fault.on => target = &fault.target,
-            What::Event(event) => {
+            Fact::Fault(fault) if fault.on => target = &fault.target,
+            Fact::Event(event) => {
                 if let Change::Ended { token, why } = &event.change {
                     ended.entry(*token).or_insert((record.at, why));
                 }
@@ -116,17 +116,17 @@ pub(super) fn spread(mut values: Vec<f64>) -> Option<(f64, f64, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use torture::history::{Believe, Doubt, Event, Invoke, Return};
+    use torture::history::{BeliefUpdate, Doubt, Event, Invoke, Return};
 
     use super::*;
 
-    fn at(at: Nanos, what: What) -> Record {
+    fn at(at: Nanos, what: Fact) -> Record {
         Record { at, what }
     }
 
-    fn believe(token: u64) -> What {
+    fn believe(token: u64) -> Fact {
         let (client, lease) = ("k1-0".to_owned(), "k1-0".to_owned());
-        What::Believe(Believe { client, lease, token, until: 0, ttl_ms: 3_000, kept: true })
+        Fact::Believe(BeliefUpdate { client, lease, token, until: 0, ttl_ms: 3_000, kept: true })
     }
 
     #[test]
@@ -135,10 +135,10 @@ mod tests {
         let doubt = Doubt { client: "k1-0".to_owned(), lease: "k1-0".to_owned(), token: 1, why: why.clone() };
         let change = Change::Ended { token: 1, why };
         let event = Event { member: 1, watch: 1, revision: 1, lease: "k1-0".to_owned(), change };
-        let lapse = [at(1, believe(1)), at(5, What::Doubt(doubt)), at(9, believe(1))];
+        let lapse = [at(1, believe(1)), at(5, Fact::Doubt(doubt)), at(9, believe(1))];
         let seen = kept(&lapse);
         assert_eq!((seen.kept, seen.lost.len(), seen.lapses, seen.longest_lapse), (1, 0, 1, 4));
-        let seen = kept(&[&lapse[..], &[at(12, What::Event(event))]].concat());
+        let seen = kept(&[&lapse[..], &[at(12, Fact::Event(event))]].concat());
         assert_eq!(seen.lost, ["k1-0 lost token 1 at 0.000 s: expired"]);
     }
 
@@ -149,7 +149,7 @@ mod tests {
         let invoke = Invoke { op: 7, client, lease, through: Some(2), call };
         let answer = Answer::Granted { token: 4 };
         let records =
-            [at(1_000_000, What::Invoke(invoke)), at(3_500_000, What::Return(Return { op: 7, answer }))];
+            [at(1_000_000, Fact::Invoke(invoke)), at(3_500_000, Fact::Return(Return { op: 7, answer }))];
         let answered = through_one(&records);
         assert_eq!((answered[0].through, answered[0].took(), answered[0].is_acknowledged()), (2, 2.5, true));
         assert_eq!(spread(answered.iter().map(Answered::took).collect()), Some((2.5, 2.5, 2.5)));

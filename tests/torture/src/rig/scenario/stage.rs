@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use torture::history::{self, What};
+use torture::history::{self, Fact};
 
 use crate::rig::command::run;
 use crate::rig::doors::Doors;
@@ -52,7 +52,7 @@ impl Stage {
     fn mark(&self, lasting: &Lasting, on: bool) {
         let (kind, target) = (lasting.kind.to_owned(), lasting.target.clone());
         let fault = history::Fault { fault: lasting.number, kind, target, on, beyond_rho: false };
-        self.world.recorder.note(What::Fault(fault));
+        self.world.recorder.note(Fact::Fault(fault));
     }
 
     pub(super) fn rest(&self, length: Duration) -> Result<(), Trouble> {
