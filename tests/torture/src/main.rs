@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
-use rig::{Cuts, Ended, Kind, Length, Run, Scenario};
+use rig::{Cuts, Kind, Length, Run, RunOutcome, Scenario};
 
 /// The rig itself failed.
 pub(crate) const EXIT_RIG: i32 = 3;
@@ -32,7 +32,7 @@ pub(crate) const EXIT_RIG: i32 = 3;
 #[command(name = "torture", args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
-    other: Option<Other>,
+    other: Option<Command>,
     /// How long to inject faults.
     #[arg(long, value_name = "N", default_value_t = 60, conflicts_with_all = ["hours", "each"])]
     seconds: u64,
@@ -66,7 +66,7 @@ struct Cli {
 }
 
 #[derive(Debug, Subcommand)]
-enum Other {
+enum Command {
     /// Check a saved history. Concatenate its files with `cat` first.
     Check {
         /// The history.
@@ -85,19 +85,19 @@ enum Other {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let ended = match &cli.other {
-        Some(Other::Check { file }) => rig::judge_file(file),
-        Some(Other::Cuts(cuts)) => listen_for_signals()
-            .map_err(rig::Trouble::from)
+        Some(Command::Check { file }) => rig::judge_file(file),
+        Some(Command::Cuts(cuts)) => listen_for_signals()
+            .map_err(rig::RunError::from)
             .and_then(|()| rig::run_cuts(cuts, &program(cuts.tenure.as_ref())?)),
-        Some(Other::Nemeses) => {
+        Some(Command::Nemeses) => {
             Kind::ALL.iter().for_each(|kind| println!("{:<12} {}", kind.word(), kind.doc()));
-            Ok(Ended::Clean)
+            Ok(RunOutcome::Clean)
         }
-        Some(Other::Scenarios) => {
+        Some(Command::Scenarios) => {
             Scenario::ALL.iter().for_each(|(_, word, doc)| println!("{word:<15} {doc}"));
-            Ok(Ended::Clean)
+            Ok(RunOutcome::Clean)
         }
-        Some(Other::Workload(workload)) => {
+        Some(Command::Workload(workload)) => {
             return match workload::run(workload) {
                 Ok(()) => ExitCode::SUCCESS,
                 Err(error) => failed(&error.to_string()),
@@ -112,14 +112,14 @@ fn main() -> ExitCode {
         },
     };
     match ended {
-        Ok(Ended::Clean) => ExitCode::SUCCESS,
-        Ok(Ended::Broken) => ExitCode::from(1),
-        Ok(Ended::Skipped(why)) => {
+        Ok(RunOutcome::Clean) => ExitCode::SUCCESS,
+        Ok(RunOutcome::Broken) => ExitCode::from(1),
+        Ok(RunOutcome::Skipped(why)) => {
             println!("SKIPPED ({} nemeses): the torture rig did not run: {why}", Kind::ALL.len());
             ExitCode::from(4)
         }
-        Ok(Ended::Interrupted) => failed("interrupted"),
-        Err(trouble) => failed(&trouble.to_string()),
+        Ok(RunOutcome::Interrupted) => failed("interrupted"),
+        Err(error) => failed(&error.to_string()),
     }
 }
 
@@ -136,7 +136,7 @@ fn kinds(text: &str) -> Result<Vec<Kind>, String> {
 }
 
 /// Performs one run, or a series with `--hours`.
-fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<Ended, rig::Trouble> {
+fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<RunOutcome, rig::RunError> {
     listen_for_signals()?;
     let length = match (cli.each, cli.hours) {
         (Some(seconds), _) => Length::Each(Duration::from_secs(seconds)),
@@ -153,7 +153,7 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<Ended, rig::Trouble> {
     loop {
         println!("seed {}, {} members, {}", run.seed, run.members, cli.nemesis);
         let ended = rig::run(&run)?;
-        if !matches!(ended, Ended::Clean) || until.is_none_or(|until| Instant::now() >= until) {
+        if !matches!(ended, RunOutcome::Clean) || until.is_none_or(|until| Instant::now() >= until) {
             return Ok(ended);
         }
         run.seed += 1;
@@ -161,16 +161,16 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<Ended, rig::Trouble> {
 }
 
 /// Runs each scenario in a fresh cluster. A violation does not stop the remaining ones.
-fn scenarios(cli: &Cli, run: &Run) -> Result<Ended, rig::Trouble> {
+fn scenarios(cli: &Cli, run: &Run) -> Result<RunOutcome, rig::RunError> {
     let wanted = match cli.scenarios {
         true => Scenario::ALL.iter().map(|(scenario, ..)| *scenario).collect(),
         false => cli.scenario.clone(),
     };
-    let mut all = Ended::Clean;
+    let mut all = RunOutcome::Clean;
     for scenario in wanted {
         match rig::run_scenario(run, scenario, Duration::from_secs(cli.seconds))? {
-            Ended::Clean => {}
-            Ended::Broken => all = Ended::Broken,
+            RunOutcome::Clean => {}
+            RunOutcome::Broken => all = RunOutcome::Broken,
             other => return Ok(other),
         }
     }
@@ -178,9 +178,9 @@ fn scenarios(cli: &Cli, run: &Run) -> Result<Ended, rig::Trouble> {
 }
 
 /// The path of the binary under test.
-fn program(named: Option<&PathBuf>) -> Result<PathBuf, rig::Trouble> {
+fn program(named: Option<&PathBuf>) -> Result<PathBuf, rig::RunError> {
     let found = named.cloned().or_else(beside).ok_or_else(|| {
-        rig::Trouble::Rig(
+        rig::RunError::Rig(
             "there is no tenure binary next to this program: build it, or name it with --tenure".to_owned(),
         )
     })?;

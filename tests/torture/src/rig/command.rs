@@ -5,13 +5,13 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 /// Runs a tool and returns its stdout.
-pub(crate) fn run(words: &[&str]) -> Result<String, Failed> {
+pub(crate) fn run(words: &[&str]) -> Result<String, CommandError> {
     run_with(words, "")
 }
 
 /// Like [`run`], with `input` on stdin.
-pub(crate) fn run_with(words: &[&str], input: &str) -> Result<String, Failed> {
-    let failed = |why: String| Failed { command: words.join(" "), why };
+pub(crate) fn run_with(words: &[&str], input: &str) -> Result<String, CommandError> {
+    let failed = |why: String| CommandError { command: words.join(" "), why };
     let (program, args) = words.split_first().ok_or_else(|| failed("there is no program".to_owned()))?;
     let mut child = Command::new(program)
         .args(args)
@@ -39,15 +39,15 @@ pub(crate) fn try_run(words: &[&str]) {
 
 /// A tool that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failed {
+pub(crate) struct CommandError {
     pub(crate) command: String,
     pub(crate) why: String,
 }
 
-impl fmt::Display for Failed {
+impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` failed: {}", self.command, self.why)
     }
 }
 
-impl std::error::Error for Failed {}
+impl std::error::Error for CommandError {}

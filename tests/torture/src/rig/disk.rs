@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::command::{Failed, run, try_run};
+use super::command::{CommandError, run, try_run};
 
 /// Room for three segments of the log and its snapshots.
 const BYTES: u64 = 512 << 20;
@@ -53,24 +53,24 @@ impl Disk {
     }
 
     /// Simulates a power cut with `tool`: unsynced data is lost, and further writes fail.
-    pub(crate) fn cut(&self, tool: &Path) -> Result<(), Failed> {
+    pub(crate) fn cut(&self, tool: &Path) -> Result<(), CommandError> {
         run(&[&text(tool), &text(&self.mount)]).map(|_| ())
     }
 
     /// Remounts the disk after a power cut. No file on it may be open.
-    pub(crate) fn back(&self) -> Result<(), Failed> {
+    pub(crate) fn back(&self) -> Result<(), CommandError> {
         run(&["umount", &text(&self.mount)])?;
         self.mount()
     }
 
     /// Blocks all writes and syncs until the disk is thawed. If the rig is killed meanwhile, the
     /// next run's sweep thaws it.
-    pub(crate) fn freeze(&self) -> Result<(), Failed> {
+    pub(crate) fn freeze(&self) -> Result<(), CommandError> {
         run(&["fsfreeze", "--freeze", &text(&self.mount)]).map(|_| ())
     }
 
     /// Unblocks writes and syncs.
-    pub(crate) fn thaw(&self) -> Result<(), Failed> {
+    pub(crate) fn thaw(&self) -> Result<(), CommandError> {
         run(&["fsfreeze", "--unfreeze", &text(&self.mount)]).map(|_| ())
     }
 
@@ -79,7 +79,7 @@ impl Disk {
         try_run(&["fsfreeze", "--unfreeze", &text(&self.mount)]);
     }
 
-    fn mount(&self) -> Result<(), Failed> {
+    fn mount(&self) -> Result<(), CommandError> {
         run(&["mount", "-o", "loop", &text(&self.image), &text(&self.mount)]).map(|_| ())
     }
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use super::Trouble;
+use super::RunError;
 use super::command::run;
 use super::member::{faked, in_namespace};
 use super::net::CLIENTS;
@@ -15,7 +15,7 @@ use crate::clock;
 const TTL_MS: u64 = 6_000;
 
 /// Runs the check with a separate member, on loopback in the clients' namespace.
-pub(crate) fn prove(world: &World) -> Result<(), Trouble> {
+pub(crate) fn prove(world: &World) -> Result<(), RunError> {
     let Some(library) = &world.setup.tools.faketime else { return Ok(()) };
     let namespace = world.network.namespace(CLIENTS);
     let data = world.setup.folder.join("faked");
@@ -34,13 +34,13 @@ pub(crate) fn prove(world: &World) -> Result<(), Trouble> {
     println!("a lease of {TTL_MS} ms lasted {} ms at four times the rate", lasted / 1_000_000);
     // Expect a quarter of the ttl, with a wide margin for starting two processes.
     if lasted > 1_000_000 * TTL_MS * 3 / 4 {
-        return Err(Trouble::Rig("libfaketime does not change a member's clock here".to_owned()));
+        return Err(RunError::Rig("libfaketime does not change a member's clock here".to_owned()));
     }
     Ok(())
 }
 
 /// Measures in true time how long a lease lasts without extends.
-fn lasted(world: &World, namespace: &str) -> Result<u64, Trouble> {
+fn lasted(world: &World, namespace: &str) -> Result<u64, RunError> {
     let ttl = format!("{TTL_MS}ms");
     let tenure = world.setup.tenure.to_string_lossy().into_owned();
     let within = ["nsenter".to_owned(), format!("--net=/run/netns/{namespace}"), tenure];

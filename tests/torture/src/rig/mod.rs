@@ -74,7 +74,7 @@ pub(crate) enum Length {
 
 /// The outcome of a run.
 #[derive(Debug)]
-pub(crate) enum Ended {
+pub(crate) enum RunOutcome {
     /// No rule was violated.
     Clean,
     /// A rule was violated, and the evidence is saved.
@@ -87,7 +87,7 @@ pub(crate) enum Ended {
 
 /// Why a run was aborted.
 #[derive(Clone, Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum RunError {
     /// The rig itself failed.
     Rig(String),
     /// The rig directly observed a violation of the contract.
@@ -106,9 +106,9 @@ fn limits() -> Limits {
 }
 
 /// Performs a run and prints its progress.
-pub(crate) fn run(run: &Run) -> Result<Ended, Trouble> {
+pub(crate) fn run(run: &Run) -> Result<RunOutcome, RunError> {
     if let Some(why) = lacks() {
-        return Ok(Ended::Skipped(why));
+        return Ok(RunOutcome::Skipped(why));
     }
     let (possible, lacking): (Vec<Kind>, Vec<Kind>) =
         run.kinds.iter().partition(|kind| lacks_for(**kind).is_none());
@@ -116,14 +116,14 @@ pub(crate) fn run(run: &Run) -> Result<Ended, Trouble> {
         println!("skipped: {kind}: {}", lacks_for(*kind).unwrap_or_default());
     }
     if possible.is_empty() {
-        return Ok(Ended::Skipped("none of these nemeses is possible here".to_owned()));
+        return Ok(RunOutcome::Skipped("none of these nemeses is possible here".to_owned()));
     }
     judged(&run.keep.join(format!("seed-{}", run.seed)), |folder| in_folder(run, &possible, folder))
 }
 
 /// Runs `work` in a temporary folder, checks the resulting histories, and saves the evidence of a
 /// failure.
-fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), Trouble>) -> Result<Ended, Trouble> {
+fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), RunError>) -> Result<RunOutcome, RunError> {
     let temporary = std::env::temp_dir();
     let swept = sweep::sweep(&temporary);
     if swept > 0 {
@@ -131,28 +131,28 @@ fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), Trouble>) -> Re
     }
     let folder = Folder::make(temporary.join(format!("{}{}", sweep::FOLDERS, std::process::id())))?;
     let outcome = work(&folder.0);
-    if matches!(outcome, Err(Trouble::Interrupted)) {
+    if matches!(outcome, Err(RunError::Interrupted)) {
         // Do not check a partial run: its unhealed faults would cause false violations.
-        return Ok(Ended::Interrupted);
+        return Ok(RunOutcome::Interrupted);
     }
     let verdict = judge(&folder.0);
     let ended = match (outcome, verdict) {
-        (Err(trouble @ (Trouble::Rig(_) | Trouble::Interrupted)), _) => Err(trouble),
-        (Err(Trouble::Broken(what)), verdict) => {
+        (Err(error @ (RunError::Rig(_) | RunError::Interrupted)), _) => Err(error),
+        (Err(RunError::Broken(what)), verdict) => {
             println!("BROKEN: {what}");
-            verdict.map(|_| Ended::Broken)
+            verdict.map(|_| RunOutcome::Broken)
         }
-        (Ok(()), Ok(true)) => Ok(Ended::Clean),
-        (Ok(()), Ok(false)) => Ok(Ended::Broken),
-        (Ok(()), Err(trouble)) => Err(trouble),
+        (Ok(()), Ok(true)) => Ok(RunOutcome::Clean),
+        (Ok(()), Ok(false)) => Ok(RunOutcome::Broken),
+        (Ok(()), Err(error)) => Err(error),
     };
-    if !matches!(ended, Ok(Ended::Clean)) {
+    if !matches!(ended, Ok(RunOutcome::Clean)) {
         keep(&folder.0, keep_in)?;
     }
     ended
 }
 
-fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), Trouble> {
+fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
     let strokes = match run.length {
         Length::For(length) => schedule::plan(run.seed, kinds, length),
         Length::Each(hold) => schedule::each(run.seed, kinds, hold, Duration::from_secs(2)),
@@ -167,7 +167,7 @@ fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), Trouble> {
     finish(world)
 }
 
-fn make_world(run: &Run, folder: &Path) -> Result<World, Trouble> {
+fn make_world(run: &Run, folder: &Path) -> Result<World, RunError> {
     let setup = Setup {
         tenure: run.tenure.clone(),
         tools: Tools::make(folder)?,
@@ -180,7 +180,7 @@ fn make_world(run: &Run, folder: &Path) -> Result<World, Trouble> {
 
 /// Waits for the cluster to recover, then stops clients and observers, which completes the
 /// histories.
-fn finish(mut world: World) -> Result<(), Trouble> {
+fn finish(mut world: World) -> Result<(), RunError> {
     until_healed(&world, limits())?;
     world.stop_clients()?;
     // Let every member's watch deliver the last events.
@@ -194,7 +194,7 @@ fn finish(mut world: World) -> Result<(), Trouble> {
 }
 
 /// Injects and heals the planned faults, until all are healed.
-fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), Trouble> {
+fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), RunError> {
     let start = Instant::now();
     let mut next = strokes.iter();
     let mut coming = next.next();
@@ -217,7 +217,7 @@ fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), Trouble> {
 
 /// Runs without faults for at least five seconds, until the cluster has recovered or `limits.heal`
 /// has passed.
-fn until_healed(world: &World, limits: Limits) -> Result<(), Trouble> {
+fn until_healed(world: &World, limits: Limits) -> Result<(), RunError> {
     let (calm, most) = (Duration::from_secs(5), Duration::from_nanos(limits.heal));
     let start = Instant::now();
     world.observers.probe();
@@ -237,18 +237,18 @@ fn until_healed(world: &World, limits: Limits) -> Result<(), Trouble> {
 }
 
 /// Sleeps, then fails if a signal has arrived.
-fn pause(length: Duration) -> Result<(), Trouble> {
+fn pause(length: Duration) -> Result<(), RunError> {
     std::thread::sleep(length);
-    if INTERRUPTED.load(Ordering::Acquire) { Err(Trouble::Interrupted) } else { Ok(()) }
+    if INTERRUPTED.load(Ordering::Acquire) { Err(RunError::Interrupted) } else { Ok(()) }
 }
 
 /// Whether the histories in the folder satisfy every rule.
-fn judge(folder: &Path) -> Result<bool, Trouble> {
+fn judge(folder: &Path) -> Result<bool, RunError> {
     Ok(print_verdict(&read_all(folder)?)?.is_clean())
 }
 
 /// The histories of all processes, ordered by time.
-fn read_all(folder: &Path) -> Result<Vec<Record>, Trouble> {
+fn read_all(folder: &Path) -> Result<Vec<Record>, RunError> {
     let mut records = Vec::new();
     for file in World::histories(folder)? {
         records.extend(read(&file)?);
@@ -258,19 +258,19 @@ fn read_all(folder: &Path) -> Result<Vec<Record>, Trouble> {
 }
 
 /// Checks the history in one file.
-pub(crate) fn judge_file(file: &Path) -> Result<Ended, Trouble> {
+pub(crate) fn judge_file(file: &Path) -> Result<RunOutcome, RunError> {
     let mut records = read(file)?;
     order(&mut records);
-    Ok(if print_verdict(&records)?.is_clean() { Ended::Clean } else { Ended::Broken })
+    Ok(if print_verdict(&records)?.is_clean() { RunOutcome::Clean } else { RunOutcome::Broken })
 }
 
-fn read(file: &Path) -> Result<Vec<Record>, Trouble> {
+fn read(file: &Path) -> Result<Vec<Record>, RunError> {
     let input = BufReader::new(File::open(file)?);
-    history::read(input).map_err(|bad| Trouble::Rig(format!("{}: {bad}", file.display())))
+    history::read(input).map_err(|bad| RunError::Rig(format!("{}: {bad}", file.display())))
 }
 
-fn print_verdict(records: &[Record]) -> Result<Verdict, Trouble> {
-    let verdict = check(records, limits()).map_err(|malformed| Trouble::Rig(malformed.to_string()))?;
+fn print_verdict(records: &[Record]) -> Result<Verdict, RunError> {
+    let verdict = check(records, limits()).map_err(|malformed| RunError::Rig(malformed.to_string()))?;
     println!("\n{} records\n{}", records.len(), Report { verdict: &verdict, records });
     Ok(verdict)
 }
@@ -304,23 +304,23 @@ impl Drop for Folder {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Trouble::Rig(why) | Trouble::Broken(why) => f.write_str(why),
-            Trouble::Interrupted => f.write_str("it was interrupted"),
+            RunError::Rig(why) | RunError::Broken(why) => f.write_str(why),
+            RunError::Interrupted => f.write_str("it was interrupted"),
         }
     }
 }
 
-impl From<io::Error> for Trouble {
-    fn from(error: io::Error) -> Trouble {
-        Trouble::Rig(error.to_string())
+impl From<io::Error> for RunError {
+    fn from(error: io::Error) -> RunError {
+        RunError::Rig(error.to_string())
     }
 }
 
-impl From<command::Failed> for Trouble {
-    fn from(failed: command::Failed) -> Trouble {
-        Trouble::Rig(failed.to_string())
+impl From<command::CommandError> for RunError {
+    fn from(failed: command::CommandError) -> RunError {
+        RunError::Rig(failed.to_string())
     }
 }

@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::command::{Failed, run, run_with, try_run};
+use super::command::{CommandError, run, run_with, try_run};
 
 /// A node on the bridge: a member's number, or [`CLIENTS`].
 pub(crate) type Place = u64;
@@ -41,7 +41,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// Creates the namespaces, with names that start with `prefix`.
-    pub(crate) fn make(prefix: &str, members: u64) -> Result<Network, Failed> {
+    pub(crate) fn make(prefix: &str, members: u64) -> Result<Network, CommandError> {
         // Construct this first, so that its `Drop` cleans up if a later step fails.
         let network = Network { prefix: prefix.to_owned(), drops: BTreeMap::new(), members };
         let switch = network.switch();
@@ -61,13 +61,13 @@ impl Network {
     }
 
     /// Drops packets until the fault is healed.
-    pub(crate) fn strike(&mut self, fault: u64, drops: Vec<Drop>) -> Result<(), Failed> {
+    pub(crate) fn strike(&mut self, fault: u64, drops: Vec<Drop>) -> Result<(), CommandError> {
         self.drops.insert(fault, drops);
         self.apply()
     }
 
     /// Removes a fault's rules.
-    pub(crate) fn heal(&mut self, fault: u64) -> Result<(), Failed> {
+    pub(crate) fn heal(&mut self, fault: u64) -> Result<(), CommandError> {
         self.drops.remove(&fault);
         self.apply()
     }
@@ -77,7 +77,7 @@ impl Network {
         self.drops.is_empty()
     }
 
-    fn apply(&self) -> Result<(), Failed> {
+    fn apply(&self) -> Result<(), CommandError> {
         let rules = rules(self.drops.values().flatten());
         // Avoid `ip netns exec`, which holds a copy of all mounts while it runs. That would keep
         // another rig's disk mounted during a power cut.
@@ -85,7 +85,7 @@ impl Network {
         run_with(&["nsenter", &switch, "nft", "-f", "-"], &rules).map(|_| ())
     }
 
-    fn plug_in(&self, place: Place) -> Result<(), Failed> {
+    fn plug_in(&self, place: Place) -> Result<(), CommandError> {
         let (switch, namespace) = (self.switch(), self.namespace(place));
         let (port, address) = (format!("p{place}"), format!("{}/24", address(place)));
         run(&["ip", "netns", "add", &namespace])?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use torture::history::{ClientExit, Fact};
 
-use super::Trouble;
+use super::RunError;
 use super::clients::{Clients, Crowd};
 use super::host::Host;
 use super::member::{Member, Setup};
@@ -38,7 +38,7 @@ pub(crate) struct World {
 
 impl World {
     /// Creates the network and disks, and starts the members and observers, but no clients.
-    pub(crate) fn make(setup: Setup, prefix: &str, seed: u64) -> Result<World, Trouble> {
+    pub(crate) fn make(setup: Setup, prefix: &str, seed: u64) -> Result<World, RunError> {
         let network = Network::make(prefix, setup.members)?;
         let recorder = Recorder::create(&setup.folder.join("rig.jsonl"), 0)?;
         let mut members = Vec::new();
@@ -65,13 +65,13 @@ impl World {
     }
 
     /// Waits until every member is ready.
-    pub(crate) fn until_ready(&mut self, within: Duration) -> Result<(), Trouble> {
+    pub(crate) fn until_ready(&mut self, within: Duration) -> Result<(), RunError> {
         let until = Instant::now() + within;
         while !self.numbers().into_iter().all(|member| self.observers.seen.look(member).ready) {
             for member in &mut self.members {
                 if !member.is_running() {
                     let words = super::member::last_words(&self.setup.folder, member.number, 5);
-                    return Err(Trouble::Rig(format!(
+                    return Err(RunError::Rig(format!(
                         "member {} exited during startup: {words}",
                         member.number
                     )));
@@ -80,7 +80,7 @@ impl World {
             if Instant::now() > until {
                 let looks: Vec<_> =
                     self.numbers().into_iter().map(|member| self.observers.seen.look(member)).collect();
-                return Err(Trouble::Rig(format!("the members are not ready within {within:?}: {looks:?}")));
+                return Err(RunError::Rig(format!("the members are not ready within {within:?}: {looks:?}")));
             }
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -88,7 +88,7 @@ impl World {
     }
 
     /// Starts another client process.
-    pub(crate) fn start_clients(&mut self, crowd: Crowd) -> Result<(), Trouble> {
+    pub(crate) fn start_clients(&mut self, crowd: Crowd) -> Result<(), RunError> {
         self.processes += 1;
         let number = self.processes;
         let rate = RATES[(number - 1) as usize % RATES.len()];
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// Kills a client process and starts a replacement.
-    pub(crate) fn crash(&mut self, number: u64) -> Result<(), Trouble> {
+    pub(crate) fn crash(&mut self, number: u64) -> Result<(), RunError> {
         self.clients_of(number)?.kill()?;
         self.clients.retain(|clients| clients.number != number);
         Clients::names(number).for_each(|client| self.recorder.note(Fact::Gone(ClientExit { client })));
@@ -107,18 +107,18 @@ impl World {
     }
 
     /// Lets all clients finish.
-    pub(crate) fn stop_clients(&mut self) -> Result<(), Trouble> {
+    pub(crate) fn stop_clients(&mut self) -> Result<(), RunError> {
         self.clients.iter_mut().try_for_each(|clients| Ok(clients.stop()?))
     }
 
-    pub(crate) fn member(&mut self, number: u64) -> Result<&mut Member, Trouble> {
+    pub(crate) fn member(&mut self, number: u64) -> Result<&mut Member, RunError> {
         let found = self.members.iter_mut().find(|member| member.number == number);
-        found.ok_or_else(|| Trouble::Rig(format!("there is no member {number}")))
+        found.ok_or_else(|| RunError::Rig(format!("there is no member {number}")))
     }
 
-    pub(crate) fn clients_of(&mut self, number: u64) -> Result<&mut Clients, Trouble> {
+    pub(crate) fn clients_of(&mut self, number: u64) -> Result<&mut Clients, RunError> {
         let found = self.clients.iter_mut().find(|clients| clients.number == number);
-        found.ok_or_else(|| Trouble::Rig(format!("there is no client process {number}")))
+        found.ok_or_else(|| RunError::Rig(format!("there is no client process {number}")))
     }
 
     pub(crate) fn numbers(&self) -> Vec<u64> {

@@ -12,7 +12,7 @@ use client::{Claim, Options, Outcome, Session};
 use nix::sched::{CloneFlags, setns};
 
 use super::cluster::Reach;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::net::Place;
 
 /// The delay between two extends.
@@ -99,9 +99,9 @@ impl Beats {
     }
 
     /// Stops the sessions, and returns how many lost their lease.
-    pub(super) fn stop(self) -> Result<usize, Trouble> {
+    pub(super) fn stop(self) -> Result<usize, RunError> {
         self.stop.store(true, Ordering::Release);
-        self.thread.join().map_err(|_| Trouble::Rig("the sessions' thread panicked".to_owned()))??;
+        self.thread.join().map_err(|_| RunError::Rig("the sessions' thread panicked".to_owned()))??;
         Ok(self.seen.iter().filter(|beat| beat.pulse().is_lost).count())
     }
 }

@@ -12,7 +12,7 @@ use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
 
 use super::{endpoint, find};
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::command::run;
 use crate::rig::member::in_namespace;
 use crate::rig::net::{CLIENTS, Network, Place, address};
@@ -45,7 +45,7 @@ impl Cluster {
         folder: &Path,
         network: &Network,
         count: u64,
-    ) -> Result<Cluster, Trouble> {
+    ) -> Result<Cluster, RunError> {
         let program = tenure.to_string_lossy();
         let voters = (1..=count).map(|member| format!("{member}={}:7401", address(member)));
         let voters = voters.collect::<Vec<_>>().join(",");
@@ -74,7 +74,7 @@ impl Cluster {
 
     /// Starts a member. The calling thread must live as long as the rig, because the process dies
     /// with it.
-    pub(super) fn begin(&mut self, member: Place) -> Result<(), Trouble> {
+    pub(super) fn begin(&mut self, member: Place) -> Result<(), RunError> {
         let log =
             OpenOptions::new().create(true).append(true).open(self.folder.join(format!("{member}.log")))?;
         let mut command = in_namespace(&self.namespaces[&member]);
@@ -86,7 +86,7 @@ impl Cluster {
     }
 
     /// Kills a member.
-    pub(super) fn kill(&mut self, member: Place) -> Result<(), Trouble> {
+    pub(super) fn kill(&mut self, member: Place) -> Result<(), RunError> {
         if let Some(mut child) = self.members.remove(&member) {
             child.kill()?;
             child.wait()?;
@@ -94,13 +94,13 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) fn reach(&self) -> Result<Reach, Trouble> {
+    pub(super) fn reach(&self) -> Result<Reach, RunError> {
         let first = self.folder.join("1");
         let own = |end: &str| first.join("operator").join(format!("admin.{end}"));
         let own = OwnFiles { cert: own("crt"), key: own("key") };
         let tls = Tls::load(TlsFiles { ca: first.join("ca/client.crt"), own: Some(own) });
         let endpoints = self.places().map(|place| endpoint(place).parse()).collect::<Result<_, _>>();
-        let rig = |why: String| Trouble::Rig(why);
+        let rig = |why: String| RunError::Rig(why);
         Ok(Reach {
             tls: tls.map_err(|error| rig(error.to_string()))?,
             endpoints: endpoints.map_err(|_| rig("a member has no address".to_owned()))?,
@@ -108,7 +108,7 @@ impl Cluster {
     }
 
     /// Waits until every member is ready.
-    pub(super) fn until_ready(&self, within: Duration) -> Result<(), Trouble> {
+    pub(super) fn until_ready(&self, within: Duration) -> Result<(), RunError> {
         let all_ready = || {
             let ready = self.ask_all("/readyz").ok()?;
             ready.iter().all(Option::is_some).then_some(())
@@ -117,7 +117,7 @@ impl Cluster {
     }
 
     /// Waits until the members agree on a leader, and returns it.
-    pub(super) fn leader(&self, within: Duration) -> Result<Place, Trouble> {
+    pub(super) fn leader(&self, within: Duration) -> Result<Place, RunError> {
         let agreed = || {
             let said = self.ask_all("/readyz").ok()?;
             let leader = |said: &Option<String>| {
@@ -131,7 +131,7 @@ impl Cluster {
     }
 
     /// The members that report themselves as leader in their metrics.
-    pub(super) fn who_say_they_lead(&self) -> Result<Vec<Place>, Trouble> {
+    pub(super) fn who_say_they_lead(&self) -> Result<Vec<Place>, RunError> {
         let said = self.ask_all("/metrics")?;
         let leads = |text: &Option<String>| {
             text.as_ref().is_some_and(|text| text.lines().any(|line| line == "tenure_raft_leads 1"))
@@ -145,7 +145,7 @@ impl Cluster {
 
     /// Fetches `path` from each member, on a thread in the clients' namespace. A failure gives
     /// `None`.
-    fn ask_all(&self, path: &str) -> Result<Vec<Option<String>>, Trouble> {
+    fn ask_all(&self, path: &str) -> Result<Vec<Option<String>>, RunError> {
         let (reach, namespace) = (self.reach()?, File::open(format!("/run/netns/{}", self.clients))?);
         let asked = std::thread::scope(|scope| {
             let asked = scope.spawn(|| -> std::io::Result<_> {
@@ -161,7 +161,7 @@ impl Cluster {
             });
             asked.join()
         });
-        Ok(asked.map_err(|_| Trouble::Rig("a thread panicked".to_owned()))??)
+        Ok(asked.map_err(|_| RunError::Rig("a thread panicked".to_owned()))??)
     }
 }
 

@@ -12,7 +12,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::rig::command::{Failed, run_with, try_run};
+use crate::rig::command::{CommandError, run_with, try_run};
 
 const PORT: u16 = 7401;
 
@@ -52,7 +52,7 @@ impl Way {
     ];
 
     /// Installs the rules in `namespace`.
-    pub(super) fn strike(self, namespace: &str) -> Result<(), Failed> {
+    pub(super) fn strike(self, namespace: &str) -> Result<(), CommandError> {
         let net = format!("--net=/run/netns/{namespace}");
         run_with(&["nsenter", &net, "nft", "-f", "-"], &self.rules()).map(drop)
     }

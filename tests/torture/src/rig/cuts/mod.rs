@@ -21,7 +21,7 @@ use clap::Args;
 
 use super::lacks::lacks;
 use super::net::{CLIENTS, Network, Place};
-use super::{Ended, Folder, Trouble, pause, sweep};
+use super::{Folder, RunError, RunOutcome, pause, sweep};
 use beats::Beats;
 use cluster::Cluster;
 use firewall::{At, Cut, Way};
@@ -58,9 +58,9 @@ pub(crate) struct Cuts {
 }
 
 /// Makes every cut, and prints a line for each.
-pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<Ended, Trouble> {
+pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
     if let Some(why) = lacks() {
-        return Ok(Ended::Skipped(why));
+        return Ok(RunOutcome::Skipped(why));
     }
     sweep::sweep(&std::env::temp_dir());
     let own = std::process::id();
@@ -121,10 +121,10 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<Ended, Trouble> {
         println!("{cut}\t{}", pauses.join(" "));
     }
     complaints.iter().for_each(|complaint| println!("BROKEN: {complaint}"));
-    Ok(if complaints.is_empty() { Ended::Clean } else { Ended::Broken })
+    Ok(if complaints.is_empty() { RunOutcome::Clean } else { RunOutcome::Broken })
 }
 
-fn wait(length: Duration) -> Result<(), Trouble> {
+fn wait(length: Duration) -> Result<(), RunError> {
     let until = Instant::now() + length;
     while Instant::now() < until {
         pause(Duration::from_millis(20))?;
@@ -133,13 +133,13 @@ fn wait(length: Duration) -> Result<(), Trouble> {
 }
 
 /// Polls until there is a value, or fails after `within`.
-fn find<T>(within: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T, Trouble> {
+fn find<T>(within: Duration, what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T, RunError> {
     let until = Instant::now() + within;
     loop {
         match look() {
             Some(found) => return Ok(found),
             None if Instant::now() < until => pause(Duration::from_millis(50))?,
-            None => return Err(Trouble::Broken(format!("{what} within {within:?}"))),
+            None => return Err(RunError::Broken(format!("{what} within {within:?}"))),
         }
     }
 }

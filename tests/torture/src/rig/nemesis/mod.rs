@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use torture::history::{Fact, Fault};
 
-use super::Trouble;
+use super::RunError;
 use super::schedule::{Aim, Kind, Stroke};
 use super::world::World;
 
@@ -26,7 +26,7 @@ pub(crate) struct Struck {
 
 impl World {
     /// Injects a fault. Returns `None` if all possible targets already have one.
-    pub(crate) fn strike(&mut self, stroke: Stroke) -> Result<Option<Struck>, Trouble> {
+    pub(crate) fn strike(&mut self, stroke: Stroke) -> Result<Option<Struck>, RunError> {
         let hit = self.aim(&stroke);
         if hit.is_empty() {
             return Ok(None);
@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Heals a fault, then records its end.
-    pub(crate) fn heal(&mut self, struck: &Struck) -> Result<(), Trouble> {
+    pub(crate) fn heal(&mut self, struck: &Struck) -> Result<(), RunError> {
         if !self.heal_process(struck)? {
             self.network.heal(struck.number)?;
         }

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use super::Struck;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::net::{CLIENTS, Drop};
 use crate::rig::schedule::Kind;
 use crate::rig::world::World;
 
 impl World {
-    pub(super) fn strike_network(&mut self, struck: &mut Struck) -> Result<(), Trouble> {
+    pub(super) fn strike_network(&mut self, struck: &mut Struck) -> Result<(), RunError> {
         let drops = self.drops(struck);
         self.network.strike(struck.number, drops)?;
         if struck.stroke.kind == Kind::Flap {
@@ -19,7 +19,7 @@ impl World {
     }
 
     /// Toggles a flapping partition if that is due.
-    pub(crate) fn turn(&mut self, struck: &mut Struck) -> Result<(), Trouble> {
+    pub(crate) fn turn(&mut self, struck: &mut Struck) -> Result<(), RunError> {
         let Some((_, cut)) = struck.turn.filter(|(at, _)| *at <= Instant::now()) else { return Ok(()) };
         let drops = if cut { Vec::new() } else { self.drops(struck) };
         self.network.strike(struck.number, drops)?;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 
 use super::Struck;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::schedule::Kind;
 use crate::rig::world::World;
 
@@ -15,7 +15,7 @@ const FAIL_STOP: Duration = Duration::from_secs(3);
 
 impl World {
     /// Injects the fault, or returns false if it is a network fault.
-    pub(super) fn strike_process(&mut self, struck: &mut Struck) -> Result<bool, Trouble> {
+    pub(super) fn strike_process(&mut self, struck: &mut Struck) -> Result<bool, RunError> {
         let (kind, chance) = (struck.stroke.kind, struck.stroke.chance);
         for number in struck.hit.clone() {
             match kind {
@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Heals the fault, or returns false if it is a network fault.
-    pub(super) fn heal_process(&mut self, struck: &Struck) -> Result<bool, Trouble> {
+    pub(super) fn heal_process(&mut self, struck: &Struck) -> Result<bool, RunError> {
         for number in struck.hit.clone() {
             match struck.stroke.kind {
                 Kind::Kill | Kind::PowerCut => self.member(number)?.start()?,
@@ -79,7 +79,7 @@ impl World {
         Ok(true)
     }
 
-    fn restart(&mut self, number: u64, rate: u64) -> Result<(), Trouble> {
+    fn restart(&mut self, number: u64, rate: u64) -> Result<(), RunError> {
         let member = self.member(number)?;
         member.kill()?;
         member.set_rate(rate);
@@ -87,7 +87,7 @@ impl World {
     }
 
     /// Checks that a member with failing syncs has exited, and restarts it on a working disk.
-    fn fail_stopped(&mut self, number: u64) -> Result<(), Trouble> {
+    fn fail_stopped(&mut self, number: u64) -> Result<(), RunError> {
         let until = Instant::now() + FAIL_STOP;
         while self.member(number)?.is_running() {
             if Instant::now() > until {
@@ -96,7 +96,7 @@ impl World {
                     self.member(number)?.kill()?;
                     break;
                 }
-                return Err(Trouble::Broken(format!(
+                return Err(RunError::Broken(format!(
                     "member {number} kept running although its syncs had failed for seconds: it may \
                      have acknowledged lost writes"
                 )));

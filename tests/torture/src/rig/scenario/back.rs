@@ -18,7 +18,7 @@ use crate::clock;
 use crate::rig::doors::{Said, Sample, leads};
 use crate::rig::member::last_words;
 use crate::rig::net::{Drop, Place};
-use crate::rig::{Trouble, pause};
+use crate::rig::{RunError, pause};
 
 /// The time limit for catching up.
 const BACK: Duration = Duration::from_secs(30);
@@ -69,7 +69,7 @@ impl Fault {
     }
 }
 
-pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, Trouble> {
+pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     let (_, leader) = stage.leader()?;
     let place = if stage.seed.is_multiple_of(2) { leader } else { leader % stage.world.setup.members + 1 };
     let who = if place == leader { "the leader" } else { "not the leader" };
@@ -122,7 +122,7 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, Trouble> {
     Ok(Box::new(|_| Vec::new()))
 }
 
-fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> {
+fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
     let others: Vec<Place> = stage.world.numbers().into_iter().filter(|other| *other != place).collect();
     match fault {
         Fault::Kill => stage.world.member(place)?.kill()?,
@@ -155,7 +155,7 @@ fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> 
     Ok(())
 }
 
-fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> {
+fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
     let member = stage.world.member(place)?;
     match fault {
         Fault::Kill => member.start()?,
@@ -177,7 +177,7 @@ fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), Trouble> {
 
 /// Follows the documented procedure: adds the new member, then gives it the lost member's vote once
 /// it has caught up.
-fn replace(stage: &mut Stage, place: Place) -> Result<(), Trouble> {
+fn replace(stage: &mut Stage, place: Place) -> Result<(), RunError> {
     let (old, new) = (place.to_string(), (place + NEW_IDS).to_string());
     let peer = stage.world.member(place)?.peer();
     let until = Instant::now() + BACK;
@@ -189,7 +189,7 @@ fn replace(stage: &mut Stage, place: Place) -> Result<(), Trouble> {
                     stage.complain(format!("`tenure {}` kept failing for {BACK:?}: {why}", words.join(" ")));
                     return Ok(());
                 }
-                Err(Trouble::Interrupted) => return Err(Trouble::Interrupted),
+                Err(RunError::Interrupted) => return Err(RunError::Interrupted),
                 Err(why) => {
                     stage.say(&format!("not yet: {why}"));
                     pause(Duration::from_millis(500))?;
@@ -208,7 +208,7 @@ fn until_in_step(
     place: Place,
     from: Nanos,
     to: Nanos,
-) -> Result<Option<Duration>, Trouble> {
+) -> Result<Option<Duration>, RunError> {
     while clock::now().saturating_sub(to) < BACK.as_nanos() as u64 {
         let samples = stage.doors.since(from);
         if is_in_step(&samples, place, to) {
@@ -217,7 +217,7 @@ fn until_in_step(
             match is_voter(stage, id) {
                 Ok(true) => return Ok(Some(took)),
                 Ok(false) => {}
-                Err(Trouble::Interrupted) => return Err(Trouble::Interrupted),
+                Err(RunError::Interrupted) => return Err(RunError::Interrupted),
                 Err(why) => stage.say(&format!("members list: {why}")),
             }
         }
@@ -267,10 +267,10 @@ fn applied(sample: &Sample) -> Option<u64> {
     }
 }
 
-fn is_voter(stage: &Stage, id: u64) -> Result<bool, Trouble> {
+fn is_voter(stage: &Stage, id: u64) -> Result<bool, RunError> {
     let text = stage.tenure(&["members", "list", "--json"])?;
     let list: Value =
-        serde_json::from_str(&text).map_err(|error| Trouble::Rig(format!("{error}: {text}")))?;
+        serde_json::from_str(&text).map_err(|error| RunError::Rig(format!("{error}: {text}")))?;
     let members = list["members"].as_array().into_iter().flatten();
     Ok(members.into_iter().any(|member| {
         member["id"].as_str() == Some(&id.to_string()) && member["voter"].as_bool() == Some(true)

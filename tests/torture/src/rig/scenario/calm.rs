@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::Check;
 use super::histories::kept;
 use super::stage::Stage;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::command::{run_with, try_run};
 use crate::rig::net::CLIENTS;
 
@@ -14,7 +14,7 @@ const WAVE_EVERY: Duration = Duration::from_secs(10);
 /// How long the clients' packets are answered with resets, which breaks all their connections.
 const WAVE: Duration = Duration::from_millis(300);
 
-pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, Trouble> {
+pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, RunError> {
     stage.rest(Duration::from_secs(5))?;
     let (term, leader) = stage.leader()?;
     let start = Instant::now();
@@ -41,7 +41,7 @@ pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, Trouble
     }))
 }
 
-fn wave(stage: &Stage) -> Result<(), Trouble> {
+fn wave(stage: &Stage) -> Result<(), RunError> {
     let namespace = format!("--net=/run/netns/{}", stage.world.network.namespace(CLIENTS));
     let within = ["nsenter", &namespace, "nft"];
     let rules = "add table inet wave\n\

@@ -16,13 +16,13 @@ use std::time::Duration;
 use super::Check;
 use super::histories::kept;
 use super::stage::Stage;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::net::{CLIENTS, Drop, Place};
 
 const ROUNDS: usize = 10;
 const CUT: Duration = Duration::from_secs(5);
 
-pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
+pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     for round in 0..ROUNDS {
         let (term, leader) = stage.leader()?;
         let all = stage.world.numbers();

@@ -27,7 +27,7 @@ use super::clients::Crowd;
 use super::doors::Doors;
 use super::lacks::lacks;
 use super::net::CLIENTS;
-use super::{Ended, Run, Trouble, finish, judged, make_world, read_all};
+use super::{Run, RunError, RunOutcome, finish, judged, make_world, read_all};
 use stage::Stage;
 
 /// The available scenarios.
@@ -110,9 +110,9 @@ impl FromStr for Scenario {
 }
 
 /// Runs a scenario, prints its measurements, and checks its history.
-pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<Ended, Trouble> {
+pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<RunOutcome, RunError> {
     if let Some(why) = lacks() {
-        return Ok(Ended::Skipped(why));
+        return Ok(RunOutcome::Skipped(why));
     }
     println!("scenario {scenario}, seed {}", run.seed);
     judged(&run.keep.join(format!("{scenario}-{}", run.seed)), |folder| {
@@ -120,7 +120,7 @@ pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<End
     })
 }
 
-fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> Result<(), Trouble> {
+fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> Result<(), RunError> {
     let mut world = make_world(run, folder)?;
     world.until_ready(Duration::from_secs(30))?;
     let doors = Doors::start(&world.network.namespace(CLIENTS), &world.numbers())?;
@@ -150,7 +150,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
     drop(doors);
     finish(world)?;
     complaints.extend(check(&read_all(folder)?));
-    if complaints.is_empty() { Ok(()) } else { Err(Trouble::Broken(complaints.join("\nBROKEN: "))) }
+    if complaints.is_empty() { Ok(()) } else { Err(RunError::Broken(complaints.join("\nBROKEN: "))) }
 }
 
 /// A check of the complete history. It prints its measurements and returns its failures.

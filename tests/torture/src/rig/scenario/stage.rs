@@ -8,7 +8,7 @@ use crate::rig::command::run;
 use crate::rig::doors::Doors;
 use crate::rig::net::{CLIENTS, Place, address};
 use crate::rig::world::World;
-use crate::rig::{Trouble, pause};
+use crate::rig::{RunError, pause};
 
 pub(super) struct Stage {
     pub(super) world: World,
@@ -55,7 +55,7 @@ impl Stage {
         self.world.recorder.note(Fact::Fault(fault));
     }
 
-    pub(super) fn rest(&self, length: Duration) -> Result<(), Trouble> {
+    pub(super) fn rest(&self, length: Duration) -> Result<(), RunError> {
         let until = Instant::now() + length;
         while let Some(left) = until.checked_duration_since(Instant::now()).filter(|left| !left.is_zero()) {
             pause(left.min(Duration::from_millis(50)))?;
@@ -64,21 +64,23 @@ impl Stage {
     }
 
     /// Waits for a leader, and returns the term and the leader.
-    pub(super) fn leader(&self) -> Result<(u64, Place), Trouble> {
+    pub(super) fn leader(&self) -> Result<(u64, Place), RunError> {
         let until = Instant::now() + Duration::from_secs(10);
         loop {
             match self.doors.leader() {
                 Some(leader) => return Ok(leader),
                 None if Instant::now() < until => pause(Duration::from_millis(20))?,
                 None => {
-                    return Err(Trouble::Broken("no leader for 10 s, although there is no fault".to_owned()));
+                    return Err(RunError::Broken(
+                        "no leader for 10 s, although there is no fault".to_owned(),
+                    ));
                 }
             }
         }
     }
 
     /// Runs `tenure` in the clients' namespace.
-    pub(super) fn tenure(&self, words: &[&str]) -> Result<String, Trouble> {
+    pub(super) fn tenure(&self, words: &[&str]) -> Result<String, RunError> {
         let net = format!("--net=/run/netns/{}", self.world.network.namespace(CLIENTS));
         let program = self.world.setup.tenure.to_string_lossy().into_owned();
         let endpoints = self.world.numbers().into_iter().map(|place| format!("{}:7400", address(place)));

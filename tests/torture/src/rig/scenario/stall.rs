@@ -10,7 +10,7 @@ use super::Check;
 use super::histories::{Answered, kept, spread, through_one};
 use super::stage::Stage;
 use crate::clock;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::net::Place;
 
 const STALLS: Duration = Duration::from_millis(1_500);
@@ -18,7 +18,7 @@ const STALLED_TIMES: usize = 5;
 /// No extend may take longer while the leader's disk stalls.
 const SLOWEST_MS: f64 = 100.0;
 
-pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
+pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     let mut stalls: Vec<(Nanos, Nanos, Place)> = Vec::new();
     let calm_from = clock::now();
     stage.rest(Duration::from_secs(4))?;

@@ -8,7 +8,7 @@ use super::Check;
 use super::histories::{Answered, through_one};
 use super::stage::Stage;
 use crate::clock;
-use crate::rig::Trouble;
+use crate::rig::RunError;
 use crate::rig::doors::{Said, Sample, leads};
 use crate::rig::net::Place;
 
@@ -17,7 +17,7 @@ const HANGS: Duration = Duration::from_secs(30);
 /// Checks that the deposed leader acknowledges only requests that it forwarded, and none while it
 /// still considers itself leader. The eight rules already cover stale expiries, stale grants and
 /// lost acknowledgements.
-pub(super) fn play(stage: &mut Stage) -> Result<Check, Trouble> {
+pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     let (term, old) = stage.leader()?;
     let from = clock::now();
     let lasting = stage.begin("fsync-stuck", format!("member {old}, the leader in term {term}"));
