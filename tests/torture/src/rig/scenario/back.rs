@@ -15,9 +15,9 @@ use torture::history::Nanos;
 use super::Check;
 use super::stage::Stage;
 use crate::clock;
-use crate::rig::doors::{Said, Sample, leads};
 use crate::rig::member::last_words;
 use crate::rig::net::{Drop, Place};
+use crate::rig::readiness::{Readiness, Sample, leads};
 use crate::rig::{RunError, pause};
 
 /// The time limit for catching up.
@@ -86,7 +86,7 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     let back = until_in_step(stage, place, from, to)?;
     match back {
         Some(back) => {
-            let early = ready_early(&stage.doors.since(from), place);
+            let early = ready_early(&stage.readiness.since(from), place);
             stage.say(&format!(
                 "member {place} caught up as a voter after {:.2} s; it reported ready too early \
                  {early} times",
@@ -94,26 +94,26 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
             ));
         }
         None => {
-            let last = stage.doors.since(to).into_iter().rev().find(|sample| sample.place == place);
-            let last = last.map_or("nothing".to_owned(), |sample| format!("{:?}", sample.said));
+            let last = stage.readiness.since(to).into_iter().rev().find(|sample| sample.place == place);
+            let last = last.map_or("nothing".to_owned(), |sample| format!("{:?}", sample.response));
             stage.complain(format!(
                 "member {place} did not catch up as a voter within {BACK:?} of the fault's end; its \
                  last response was {last}"
             ));
         }
     }
-    let samples = stage.doors.since(from);
+    let samples = stage.readiness.since(from);
     let own: Vec<&Sample> = samples.iter().filter(|sample| sample.place == place).collect();
     tell(stage, &own, from, to);
     if let Some(word) = fault.reason() {
         for sample in own.iter().filter(|sample| sample.asked > from + NOTICED && sample.at < to) {
-            let truthful = matches!(&sample.said, Said::Not(reason) if reason.contains(word));
+            let truthful = matches!(&sample.response, Readiness::NotReady(reason) if reason.contains(word));
             if !truthful {
                 let after = (sample.asked - from) / 1_000_000;
                 stage.complain(format!(
                     "member {place} reported {:?} {after} ms into its fault; expected a reason with \
                      {word:?}",
-                    sample.said
+                    sample.response
                 ));
                 break;
             }
@@ -210,7 +210,7 @@ fn until_in_step(
     to: Nanos,
 ) -> Result<Option<Duration>, RunError> {
     while clock::now().saturating_sub(to) < BACK.as_nanos() as u64 {
-        let samples = stage.doors.since(from);
+        let samples = stage.readiness.since(from);
         if is_in_step(&samples, place, to) {
             let took = Duration::from_nanos(clock::now().saturating_sub(to));
             let id = stage.world.member(place)?.id();
@@ -237,9 +237,9 @@ fn is_in_step(samples: &[Sample], place: Place, healed: Nanos) -> bool {
         return false;
     };
     let is_there = |sample: &Sample| {
-        let term = match sample.said {
-            Said::Ready { term, .. } => Some(term),
-            Said::Not(_) | Said::Silent => None,
+        let term = match sample.response {
+            Readiness::Ready { term, .. } => Some(term),
+            Readiness::NotReady(_) | Readiness::Silent => None,
         };
         term == newest && applied(sample).is_some_and(|applied| applied >= wanted)
     };
@@ -261,9 +261,9 @@ fn ready_early(samples: &[Sample], place: Place) -> usize {
 }
 
 fn applied(sample: &Sample) -> Option<u64> {
-    match sample.said {
-        Said::Ready { applied, .. } => Some(applied),
-        Said::Not(_) | Said::Silent => None,
+    match sample.response {
+        Readiness::Ready { applied, .. } => Some(applied),
+        Readiness::NotReady(_) | Readiness::Silent => None,
     }
 }
 
@@ -281,10 +281,10 @@ fn is_voter(stage: &Stage, id: u64) -> Result<bool, RunError> {
 fn tell(stage: &mut Stage, own: &[&Sample], from: Nanos, to: Nanos) {
     let mut told: BTreeMap<String, (Nanos, Nanos, usize)> = BTreeMap::new();
     for sample in own {
-        let words = match &sample.said {
-            Said::Ready { .. } => "ready".to_owned(),
-            Said::Silent => "(no answer)".to_owned(),
-            Said::Not(reason) => reason.clone(),
+        let words = match &sample.response {
+            Readiness::Ready { .. } => "ready".to_owned(),
+            Readiness::Silent => "(no answer)".to_owned(),
+            Readiness::NotReady(reason) => reason.clone(),
         };
         let seen = told.entry(words).or_insert((sample.asked, sample.at, 0));
         (seen.1, seen.2) = (sample.at, seen.2 + 1);
@@ -306,8 +306,8 @@ mod tests {
     use super::*;
 
     fn sample(at: Nanos, place: Place, leader: u64, term: u64, applied: u64) -> Sample {
-        let said = Said::Ready { member: place, leader: Some(leader), term, applied };
-        Sample { asked: at, at: at + 1, place, said }
+        let response = Readiness::Ready { member: place, leader: Some(leader), term, applied };
+        Sample { asked: at, at: at + 1, place, response }
     }
 
     #[test]

@@ -24,9 +24,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::clients::Crowd;
-use super::doors::Doors;
 use super::lacks::lacks;
 use super::net::CLIENTS;
+use super::readiness::ReadinessPoller;
 use super::{Run, RunError, RunOutcome, finish, judged, make_world, read_all};
 use stage::Stage;
 
@@ -123,7 +123,7 @@ pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<Run
 fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> Result<(), RunError> {
     let mut world = make_world(run, folder)?;
     world.until_ready(Duration::from_secs(30))?;
-    let doors = Doors::start(&world.network.namespace(CLIENTS), &world.numbers())?;
+    let readiness = ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers())?;
     let mixed = Crowd { keepers: 6, ..Crowd::MIXED };
     let crowd = match scenario {
         Scenario::QuorumCut => Crowd { keepers: 20, ..mixed },
@@ -136,7 +136,7 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         Scenario::Calm => Crowd { holders: 2, keepers: 100, waiters: 2, ..mixed },
     };
     (0..3).try_for_each(|_| world.start_clients(crowd))?;
-    let mut stage = Stage { world, doors, seed: run.seed, complaints: Vec::new() };
+    let mut stage = Stage { world, readiness, seed: run.seed, complaints: Vec::new() };
     // Let the clients get their leases before the first fault.
     stage.rest(Duration::from_secs(3))?;
     let check = match scenario {
@@ -146,8 +146,8 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
         Scenario::DiskStall => stall::play(&mut stage)?,
         Scenario::Calm => calm::play(&mut stage, length)?,
     };
-    let Stage { world, doors, mut complaints, .. } = stage;
-    drop(doors);
+    let Stage { world, readiness, mut complaints, .. } = stage;
+    drop(readiness);
     finish(world)?;
     complaints.extend(check(&read_all(folder)?));
     if complaints.is_empty() { Ok(()) } else { Err(RunError::Broken(complaints.join("\nBROKEN: "))) }

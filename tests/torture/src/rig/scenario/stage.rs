@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use torture::history::{self, Fact};
 
 use crate::rig::command::run;
-use crate::rig::doors::Doors;
 use crate::rig::net::{CLIENTS, Place, address};
+use crate::rig::readiness::ReadinessPoller;
 use crate::rig::world::World;
 use crate::rig::{RunError, pause};
 
 pub(super) struct Stage {
     pub(super) world: World,
-    pub(super) doors: Doors,
+    pub(super) readiness: ReadinessPoller,
     pub(super) seed: u64,
     pub(super) complaints: Vec<String>,
 }
@@ -67,7 +67,7 @@ impl Stage {
     pub(super) fn leader(&self) -> Result<(u64, Place), RunError> {
         let until = Instant::now() + Duration::from_secs(10);
         loop {
-            match self.doors.leader() {
+            match self.readiness.leader() {
                 Some(leader) => return Ok(leader),
                 None if Instant::now() < until => pause(Duration::from_millis(20))?,
                 None => {

@@ -9,8 +9,8 @@ use super::histories::{Answered, through_one};
 use super::stage::Stage;
 use crate::clock;
 use crate::rig::RunError;
-use crate::rig::doors::{Said, Sample, leads};
 use crate::rig::net::Place;
+use crate::rig::readiness::{Readiness, Sample, leads};
 
 const HANGS: Duration = Duration::from_secs(30);
 
@@ -27,7 +27,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     let to = clock::now();
     stage.end(&lasting);
     stage.rest(Duration::from_secs(5))?;
-    let samples = stage.doors.since(from);
+    let samples = stage.readiness.since(from);
     let Some((elected, new, newer)) = elected(&samples, term, old) else {
         stage.complain(format!(
             "no other member was elected in the {HANGS:?} in which the leader's fsync hung: {}",
@@ -49,7 +49,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
         ms(deposed, from)
     ));
     for sample in distinct(&samples, old) {
-        println!("          {:>6} ms  member {old}: {:?}", ms(sample.asked, from), sample.said);
+        println!("          {:>6} ms  member {old}: {:?}", ms(sample.asked, from), sample.response);
     }
     Ok(Box::new(move |records| {
         let calls = through_one(records);
@@ -88,13 +88,13 @@ fn elected(samples: &[Sample], term: u64, old: Place) -> Option<(Nanos, Place, u
 
 /// One member's samples, without consecutive repetitions of the same state.
 fn distinct(samples: &[Sample], place: Place) -> Vec<&Sample> {
-    let kind = |said: &Said| match said {
-        Said::Ready { leader, term, .. } => format!("ready {leader:?} {term}"),
-        said => format!("{said:?}"),
+    let kind = |response: &Readiness| match response {
+        Readiness::Ready { leader, term, .. } => format!("ready {leader:?} {term}"),
+        response => format!("{response:?}"),
     };
     let mut distinct: Vec<&Sample> = Vec::new();
     for sample in samples.iter().filter(|sample| sample.place == place) {
-        if distinct.last().is_none_or(|last| kind(&last.said) != kind(&sample.said)) {
+        if distinct.last().is_none_or(|last| kind(&last.response) != kind(&sample.response)) {
             distinct.push(sample);
         }
     }

@@ -22,7 +22,7 @@ const ANSWER: Duration = Duration::from_millis(500);
 
 /// A response from `/readyz`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Said {
+pub(crate) enum Readiness {
     /// It is ready.
     Ready {
         /// Its id in the cluster.
@@ -34,7 +34,7 @@ pub(crate) enum Said {
         applied: u64,
     },
     /// It is not ready, for this reason.
-    Not(String),
+    NotReady(String),
     /// It did not respond.
     Silent,
 }
@@ -48,19 +48,19 @@ pub(crate) struct Sample {
     pub(crate) at: Nanos,
     /// The polled member.
     pub(crate) place: Place,
-    pub(crate) said: Said,
+    pub(crate) response: Readiness,
 }
 
 /// The pollers, one thread per member.
-pub(crate) struct Doors {
+pub(crate) struct ReadinessPoller {
     samples: Arc<Mutex<Vec<Sample>>>,
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<io::Result<()>>>,
 }
 
-impl Doors {
+impl ReadinessPoller {
     /// Starts polling.
-    pub(crate) fn start(namespace: &str, places: &[Place]) -> io::Result<Doors> {
+    pub(crate) fn start(namespace: &str, places: &[Place]) -> io::Result<ReadinessPoller> {
         let (samples, stop) = (Arc::<Mutex<Vec<Sample>>>::default(), Arc::new(AtomicBool::new(false)));
         let ask = |place: &Place| {
             let (place, samples, stop) = (*place, samples.clone(), stop.clone());
@@ -69,8 +69,8 @@ impl Doors {
                 setns(namespace, CloneFlags::CLONE_NEWNET)?;
                 while !stop.load(Ordering::Acquire) {
                     let asked = clock::now();
-                    let said = readyz(place).unwrap_or(Said::Silent);
-                    let sample = Sample { asked, at: clock::now(), place, said };
+                    let response = readyz(place).unwrap_or(Readiness::Silent);
+                    let sample = Sample { asked, at: clock::now(), place, response };
                     samples.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
                     std::thread::sleep(EVERY);
                 }
@@ -78,7 +78,7 @@ impl Doors {
             })
         };
         let threads = places.iter().map(ask).collect::<io::Result<Vec<_>>>()?;
-        Ok(Doors { samples, stop, threads })
+        Ok(ReadinessPoller { samples, stop, threads })
     }
 
     /// The samples requested since `from`, in order of arrival.
@@ -97,15 +97,15 @@ impl Doors {
 
 /// The term and the member, if the sample comes from a leader.
 pub(crate) fn leads(sample: &Sample) -> Option<(u64, Place)> {
-    match sample.said {
-        Said::Ready { member, leader: Some(leader), term, .. } if member == leader => {
+    match sample.response {
+        Readiness::Ready { member, leader: Some(leader), term, .. } if member == leader => {
             Some((term, sample.place))
         }
         _ => None,
     }
 }
 
-impl Drop for Doors {
+impl Drop for ReadinessPoller {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Release);
         for thread in self.threads.drain(..) {
@@ -114,7 +114,7 @@ impl Drop for Doors {
     }
 }
 
-fn readyz(place: Place) -> io::Result<Said> {
+fn readyz(place: Place) -> io::Result<Readiness> {
     let host = address(place);
     let to: SocketAddr = format!("{host}:7400").parse().map_err(io::Error::other)?;
     let mut socket = TcpStream::connect_timeout(&to, ANSWER)?;
@@ -125,14 +125,14 @@ fn readyz(place: Place) -> io::Result<Said> {
     socket.read_to_string(&mut answer)?;
     let (head, body) =
         answer.split_once("\r\n\r\n").ok_or_else(|| io::Error::other("incomplete HTTP response"))?;
-    Ok(understand(head.starts_with("HTTP/1.1 200"), &serde_json::from_str(body)?))
+    Ok(parse_readiness(head.starts_with("HTTP/1.1 200"), &serde_json::from_str(body)?))
 }
 
-fn understand(ready: bool, body: &Value) -> Said {
+fn parse_readiness(ready: bool, body: &Value) -> Readiness {
     let number = |name: &str| body[name].as_str().and_then(|digits| digits.parse().ok());
     if ready {
         let (member, term) = (number("member").unwrap_or(0), number("term").unwrap_or(0));
-        return Said::Ready {
+        return Readiness::Ready {
             member,
             leader: number("leader"),
             term,
@@ -140,7 +140,7 @@ fn understand(ready: bool, body: &Value) -> Said {
         };
     }
     let word = |name: &str| body["error"][name].as_str().unwrap_or_default();
-    Said::Not(format!("{}: {}", word("code"), word("message")))
+    Readiness::NotReady(format!("{}: {}", word("code"), word("message")))
 }
 
 #[cfg(test)]
@@ -151,10 +151,10 @@ mod tests {
     fn readyz_responses_are_parsed() {
         let ready =
             serde_json::json!({"ready": true, "member": "2", "leader": "2", "term": "7", "applied": "41"});
-        let said = understand(true, &ready);
-        assert_eq!(said, Said::Ready { member: 2, leader: Some(2), term: 7, applied: 41 });
-        assert_eq!(leads(&Sample { asked: 0, at: 1, place: 3, said }), Some((7, 3)));
+        let response = parse_readiness(true, &ready);
+        assert_eq!(response, Readiness::Ready { member: 2, leader: Some(2), term: 7, applied: 41 });
+        assert_eq!(leads(&Sample { asked: 0, at: 1, place: 3, response }), Some((7, 3)));
         let not = serde_json::json!({"error": {"code": "behind", "message": "not ready: behind"}});
-        assert_eq!(understand(false, &not), Said::Not("behind: not ready: behind".to_owned()));
+        assert_eq!(parse_readiness(false, &not), Readiness::NotReady("behind: not ready: behind".to_owned()));
     }
 }
