@@ -16,11 +16,11 @@ mod cuts;
 mod disk;
 mod faked;
 mod host;
-mod lacks;
 mod member;
 mod nemesis;
 mod net;
 mod observers;
+mod prerequisites;
 mod readiness;
 mod scenario;
 mod schedule;
@@ -43,9 +43,9 @@ pub(crate) use scenario::{Scenario, run as run_scenario};
 pub(crate) use schedule::Kind;
 
 use clients::Crowd;
-use lacks::{lacks, lacks_for};
 use member::Setup;
 use nemesis::Struck;
+use prerequisites::{missing_for, missing_prerequisite};
 use schedule::Stroke;
 use tools::Tools;
 use world::World;
@@ -107,13 +107,13 @@ fn limits() -> Limits {
 
 /// Performs a run and prints its progress.
 pub(crate) fn run(run: &Run) -> Result<RunOutcome, RunError> {
-    if let Some(why) = lacks() {
+    if let Some(why) = missing_prerequisite() {
         return Ok(RunOutcome::Skipped(why));
     }
     let (possible, lacking): (Vec<Kind>, Vec<Kind>) =
-        run.kinds.iter().partition(|kind| lacks_for(**kind).is_none());
+        run.kinds.iter().partition(|kind| missing_for(**kind).is_none());
     for kind in &lacking {
-        println!("skipped: {kind}: {}", lacks_for(*kind).unwrap_or_default());
+        println!("skipped: {kind}: {}", missing_for(*kind).unwrap_or_default());
     }
     if possible.is_empty() {
         return Ok(RunOutcome::Skipped("none of these nemeses is possible here".to_owned()));

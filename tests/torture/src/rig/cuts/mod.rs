@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::lacks::lacks;
 use super::net::{CLIENTS, Network, Place};
+use super::prerequisites::missing_prerequisite;
 use super::{Folder, RunError, RunOutcome, pause, sweep};
 use beats::Beats;
 use cluster::Cluster;
@@ -59,7 +59,7 @@ pub(crate) struct Cuts {
 
 /// Makes every cut, and prints a line for each.
 pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
-    if let Some(why) = lacks() {
+    if let Some(why) = missing_prerequisite() {
         return Ok(RunOutcome::Skipped(why));
     }
     sweep::sweep(&std::env::temp_dir());

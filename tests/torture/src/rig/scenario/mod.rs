@@ -24,8 +24,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::clients::Crowd;
-use super::lacks::lacks;
 use super::net::CLIENTS;
+use super::prerequisites::missing_prerequisite;
 use super::readiness::ReadinessPoller;
 use super::{Run, RunError, RunOutcome, finish, judged, make_world, read_all};
 use stage::Stage;
@@ -111,7 +111,7 @@ impl FromStr for Scenario {
 
 /// Runs a scenario, prints its measurements, and checks its history.
 pub(crate) fn run(run: &Run, scenario: Scenario, length: Duration) -> Result<RunOutcome, RunError> {
-    if let Some(why) = lacks() {
+    if let Some(why) = missing_prerequisite() {
         return Ok(RunOutcome::Skipped(why));
     }
     println!("scenario {scenario}, seed {}", run.seed);

@@ -19,7 +19,7 @@ const PROGRAMS: [(&str, &str); 8] = [
 ];
 
 /// Describes the first missing prerequisite, if any.
-pub(crate) fn lacks() -> Option<String> {
+pub(crate) fn missing_prerequisite() -> Option<String> {
     if !nix::unistd::geteuid().is_root() {
         return Some("network namespaces and mounts need root".to_owned());
     }
@@ -35,7 +35,7 @@ pub(crate) fn lacks() -> Option<String> {
 }
 
 /// Describes a missing prerequisite of this nemesis, if any.
-pub(crate) fn lacks_for(kind: Kind) -> Option<String> {
+pub(crate) fn missing_for(kind: Kind) -> Option<String> {
     let of_clocks = matches!(kind, Kind::Clock | Kind::WildClock);
     (of_clocks && faketime().is_none()).then(|| "there is no libfaketime: install faketime".to_owned())
 }
