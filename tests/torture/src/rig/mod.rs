@@ -44,9 +44,9 @@ pub(crate) use schedule::Kind;
 
 use clients::Crowd;
 use member::Setup;
-use nemesis::Struck;
+use nemesis::ActiveFault;
 use prerequisites::{missing_for, missing_prerequisite};
-use schedule::Stroke;
+use schedule::PlannedFault;
 use tools::Tools;
 use world::World;
 
@@ -153,7 +153,7 @@ fn judged(keep_in: &Path, work: impl FnOnce(&Path) -> Result<(), RunError>) -> R
 }
 
 fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
-    let strokes = match run.length {
+    let faults = match run.length {
         Length::For(length) => schedule::plan(run.seed, kinds, length),
         Length::Each(hold) => schedule::each(run.seed, kinds, hold, Duration::from_secs(2)),
     };
@@ -163,7 +163,7 @@ fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
     }
     world.until_ready(Duration::from_secs(30))?;
     (0..3).try_for_each(|_| world.start_clients(Crowd::MIXED))?;
-    strike_all(&mut world, &strokes)?;
+    inject_all(&mut world, &faults)?;
     finish(world)
 }
 
@@ -194,22 +194,22 @@ fn finish(mut world: World) -> Result<(), RunError> {
 }
 
 /// Injects and heals the planned faults, until all are healed.
-fn strike_all(world: &mut World, strokes: &[Stroke]) -> Result<(), RunError> {
+fn inject_all(world: &mut World, faults: &[PlannedFault]) -> Result<(), RunError> {
     let start = Instant::now();
-    let mut next = strokes.iter();
+    let mut next = faults.iter();
     let mut coming = next.next();
-    let mut lasting: Vec<Struck> = Vec::new();
+    let mut lasting: Vec<ActiveFault> = Vec::new();
     while coming.is_some() || !lasting.is_empty() {
         let now = start.elapsed();
-        if let Some(stroke) = coming.filter(|stroke| stroke.from <= now) {
-            lasting.extend(world.strike(*stroke)?);
+        if let Some(planned) = coming.filter(|planned| planned.from <= now) {
+            lasting.extend(world.inject(*planned)?);
             coming = next.next();
         }
-        let (over, still): (Vec<Struck>, Vec<Struck>) =
-            lasting.into_iter().partition(|struck| struck.stroke.to <= now);
-        over.iter().try_for_each(|struck| world.heal(struck))?;
+        let (over, still): (Vec<ActiveFault>, Vec<ActiveFault>) =
+            lasting.into_iter().partition(|active| active.planned.to <= now);
+        over.iter().try_for_each(|active| world.heal(active))?;
         lasting = still;
-        lasting.iter_mut().try_for_each(|struck| world.turn(struck))?;
+        lasting.iter_mut().try_for_each(|active| world.turn(active))?;
         pause(Duration::from_millis(20))?;
     }
     Ok(())

@@ -61,7 +61,7 @@ impl Network {
     }
 
     /// Drops packets until the fault is healed.
-    pub(crate) fn strike(&mut self, fault: u64, drops: Vec<Drop>) -> Result<(), CommandError> {
+    pub(crate) fn inject(&mut self, fault: u64, drops: Vec<Drop>) -> Result<(), CommandError> {
         self.drops.insert(fault, drops);
         self.apply()
     }

@@ -81,7 +81,7 @@ impl FromStr for Kind {
 
 /// The target of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Aim {
+pub(crate) enum Target {
     /// The leader at the time of injection.
     Leader,
     /// The member or client process with this index, modulo their number.
@@ -92,53 +92,53 @@ pub(crate) enum Aim {
 
 /// One planned fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stroke {
+pub(crate) struct PlannedFault {
     /// When it begins, from the start of the faults.
     pub(crate) from: Duration,
     /// When it is healed.
     pub(crate) to: Duration,
     pub(crate) kind: Kind,
-    pub(crate) aim: Aim,
+    pub(crate) aim: Target,
     /// A random number that determines its other parameters.
-    pub(crate) chance: u64,
+    pub(crate) random: u64,
 }
 
 /// Plans random faults for `length`. With several kinds, one in three may start during the previous
 /// fault.
-pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<Stroke> {
-    let mut chance = StdRng::seed_from_u64(seed);
-    let (mut strokes, mut free): (Vec<Stroke>, Duration) = (Vec::new(), Duration::from_secs(1));
-    while let Some(kind) = kinds.choose(&mut chance).copied() {
-        let hold = Duration::from_millis(chance.random_range(1_500..6_000));
-        let rest = Duration::from_millis(chance.random_range(500..4_000));
-        let overlaps = kinds.len() > 1 && chance.random_range(0..3) == 0;
-        let last = strokes.last().map_or(Duration::ZERO, |stroke| stroke.from);
+pub(crate) fn plan(seed: u64, kinds: &[Kind], length: Duration) -> Vec<PlannedFault> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let (mut faults, mut free): (Vec<PlannedFault>, Duration) = (Vec::new(), Duration::from_secs(1));
+    while let Some(kind) = kinds.choose(&mut random).copied() {
+        let hold = Duration::from_millis(random.random_range(1_500..6_000));
+        let rest = Duration::from_millis(random.random_range(500..4_000));
+        let overlaps = kinds.len() > 1 && random.random_range(0..3) == 0;
+        let last = faults.last().map_or(Duration::ZERO, |planned| planned.from);
         let from = if overlaps { last + rest / 2 } else { free + rest };
         let to = from + hold;
-        if to > length && !strokes.is_empty() {
+        if to > length && !faults.is_empty() {
             break;
         }
-        strokes.push(Stroke { from, to, kind, aim: aim(&mut chance), chance: chance.random() });
+        faults.push(PlannedFault { from, to, kind, aim: aim(&mut random), random: random.random() });
         free = free.max(to);
     }
-    strokes
+    faults
 }
 
 /// Each kind once, one after the other.
-pub(crate) fn each(seed: u64, kinds: &[Kind], hold: Duration, rest: Duration) -> Vec<Stroke> {
-    let mut chance = StdRng::seed_from_u64(seed);
-    let strokes = kinds.iter().zip(0..).map(|(kind, i)| {
+pub(crate) fn each(seed: u64, kinds: &[Kind], hold: Duration, rest: Duration) -> Vec<PlannedFault> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let faults = kinds.iter().zip(0..).map(|(kind, i)| {
         let from = rest + (hold + rest) * i;
-        Stroke { from, to: from + hold, kind: *kind, aim: aim(&mut chance), chance: chance.random() }
+        PlannedFault { from, to: from + hold, kind: *kind, aim: aim(&mut random), random: random.random() }
     });
-    strokes.collect()
+    faults.collect()
 }
 
-fn aim(chance: &mut StdRng) -> Aim {
-    match chance.random_range(0..10) {
-        0..5 => Aim::Leader,
-        5..9 => Aim::One(chance.random_range(0..1_000)),
-        _ => Aim::All,
+fn aim(random: &mut StdRng) -> Target {
+    match random.random_range(0..10) {
+        0..5 => Target::Leader,
+        5..9 => Target::One(random.random_range(0..1_000)),
+        _ => Target::All,
     }
 }
 
@@ -150,17 +150,17 @@ mod tests {
     fn plan_is_deterministic_and_ends_in_time() {
         let length = Duration::from_secs(60);
         for seed in 0..200 {
-            let strokes = plan(seed, &Kind::mixed(), length);
-            assert_eq!(strokes, plan(seed, &Kind::mixed(), length));
-            assert!(strokes.len() >= 4, "{seed}: {strokes:?}");
-            assert!(strokes.iter().all(|stroke| stroke.from < stroke.to && stroke.to <= length));
+            let faults = plan(seed, &Kind::mixed(), length);
+            assert_eq!(faults, plan(seed, &Kind::mixed(), length));
+            assert!(faults.len() >= 4, "{seed}: {faults:?}");
+            assert!(faults.iter().all(|planned| planned.from < planned.to && planned.to <= length));
         }
         assert_ne!(plan(1, &Kind::mixed(), length), plan(2, &Kind::mixed(), length));
     }
 
     #[test]
     fn faults_overlap_only_in_mixed_plans() {
-        let overlap = |strokes: &[Stroke]| strokes.windows(2).any(|pair| pair[1].from < pair[0].to);
+        let overlap = |faults: &[PlannedFault]| faults.windows(2).any(|pair| pair[1].from < pair[0].to);
         let length = Duration::from_secs(60);
         assert!((0..50).all(|seed| !overlap(&plan(seed, &[Kind::Loss], length))));
         assert!((0..50).any(|seed| overlap(&plan(seed, &Kind::mixed(), length))));

@@ -52,7 +52,7 @@ impl Way {
     ];
 
     /// Installs the rules in `namespace`.
-    pub(super) fn strike(self, namespace: &str) -> Result<(), CommandError> {
+    pub(super) fn inject(self, namespace: &str) -> Result<(), CommandError> {
         let net = format!("--net=/run/netns/{namespace}");
         run_with(&["nsenter", &net, "nft", "-f", "-"], &self.rules()).map(drop)
     }

@@ -84,7 +84,7 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
             beats.go_on();
             match cut.way {
                 Way::Kill => cluster.kill(place)?,
-                way => way.strike(&network.namespace(place))?,
+                way => way.inject(&network.namespace(place))?,
             }
             wait(Duration::from_secs(cuts.hold))?;
             let leaders = cluster.who_say_they_lead()?;

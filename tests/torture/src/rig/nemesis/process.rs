@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::Struck;
+use super::ActiveFault;
 use crate::rig::RunError;
 use crate::rig::schedule::Kind;
 use crate::rig::world::World;
@@ -15,14 +15,14 @@ const FAIL_STOP: Duration = Duration::from_secs(3);
 
 impl World {
     /// Injects the fault, or returns false if it is a network fault.
-    pub(super) fn strike_process(&mut self, struck: &mut Struck) -> Result<bool, RunError> {
-        let (kind, chance) = (struck.stroke.kind, struck.stroke.chance);
-        for number in struck.hit.clone() {
+    pub(super) fn inject_process(&mut self, active: &mut ActiveFault) -> Result<bool, RunError> {
+        let (kind, random) = (active.planned.kind, active.planned.random);
+        for number in active.hit.clone() {
             match kind {
                 Kind::Kill => self.member(number)?.kill()?,
                 Kind::Stop => self.member(number)?.signal(Signal::SIGSTOP)?,
                 Kind::SlowDisk => {
-                    let ms = [50, 300, 1_500, 4_000][chance as usize % 4];
+                    let ms = [50, 300, 1_500, 4_000][random as usize % 4];
                     self.member(number)?.set_disk(&format!("slow {ms}"))?;
                 }
                 Kind::FullDisk => {
@@ -32,8 +32,8 @@ impl World {
                 }
                 Kind::FailedSync => self.member(number)?.set_disk("fail")?,
                 // `Clock` stays within rho. `WildClock` is off by 50%.
-                Kind::Clock => self.restart(number, 992 + chance % 17)?,
-                Kind::WildClock => self.restart(number, [500, 1_500][chance as usize % 2])?,
+                Kind::Clock => self.restart(number, 992 + random % 17)?,
+                Kind::WildClock => self.restart(number, [500, 1_500][random as usize % 2])?,
                 // Cut all disks before killing any process, so that no member can react in between.
                 Kind::PowerCut => {
                     let tool = self.setup.tools.power_cut.clone();
@@ -45,7 +45,7 @@ impl World {
             }
         }
         if kind == Kind::PowerCut {
-            for number in struck.hit.clone() {
+            for number in active.hit.clone() {
                 let member = self.member(number)?;
                 member.kill()?;
                 member.disk.back()?;
@@ -55,9 +55,9 @@ impl World {
     }
 
     /// Heals the fault, or returns false if it is a network fault.
-    pub(super) fn heal_process(&mut self, struck: &Struck) -> Result<bool, RunError> {
-        for number in struck.hit.clone() {
-            match struck.stroke.kind {
+    pub(super) fn heal_process(&mut self, active: &ActiveFault) -> Result<bool, RunError> {
+        for number in active.hit.clone() {
+            match active.planned.kind {
                 Kind::Kill | Kind::PowerCut => self.member(number)?.start()?,
                 Kind::Stop => self.member(number)?.signal(Signal::SIGCONT)?,
                 Kind::SlowDisk => self.member(number)?.set_disk("")?,

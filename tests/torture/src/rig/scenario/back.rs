@@ -75,7 +75,7 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     let who = if place == leader { "the leader" } else { "not the leader" };
     let from = clock::now();
     let lasting = stage.begin(fault.word(), format!("member {place} ({who})"));
-    strike(stage, fault, place)?;
+    inject(stage, fault, place)?;
     stage.rest(fault.lasts())?;
     heal(stage, fault, place)?;
     let to = clock::now();
@@ -122,7 +122,7 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     Ok(Box::new(|_| Vec::new()))
 }
 
-fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
+fn inject(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
     let others: Vec<Place> = stage.world.numbers().into_iter().filter(|other| *other != place).collect();
     match fault {
         Fault::Kill => stage.world.member(place)?.kill()?,
@@ -132,7 +132,7 @@ fn strike(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError>
             let both = |other| {
                 [Drop { from: place, to: other, percent: 100 }, Drop { from: other, to: place, percent: 100 }]
             };
-            stage.world.network.strike(0, others.into_iter().flat_map(both).collect())?;
+            stage.world.network.inject(0, others.into_iter().flat_map(both).collect())?;
         }
         Fault::Wiped => {
             let member = stage.world.member(place)?;

@@ -18,7 +18,7 @@ pub(super) struct Stage {
 }
 
 /// A fault that has been recorded as started.
-pub(super) struct Lasting {
+pub(super) struct OpenFault {
     number: u64,
     kind: &'static str,
     target: String,
@@ -35,21 +35,21 @@ impl Stage {
     }
 
     /// Records the start of a fault. Call this before injecting it.
-    pub(super) fn begin(&mut self, kind: &'static str, target: String) -> Lasting {
+    pub(super) fn begin(&mut self, kind: &'static str, target: String) -> OpenFault {
         self.world.faults += 1;
-        let lasting = Lasting { number: self.world.faults, kind, target };
+        let lasting = OpenFault { number: self.world.faults, kind, target };
         self.say(&format!("{kind}: {}", lasting.target));
         self.mark(&lasting, true);
         lasting
     }
 
     /// Records the end of a fault. Call this after healing it.
-    pub(super) fn end(&self, lasting: &Lasting) {
+    pub(super) fn end(&self, lasting: &OpenFault) {
         self.mark(lasting, false);
         self.say(&format!("{}: {} is over", lasting.kind, lasting.target));
     }
 
-    fn mark(&self, lasting: &Lasting, on: bool) {
+    fn mark(&self, lasting: &OpenFault, on: bool) {
         let (kind, target) = (lasting.kind.to_owned(), lasting.target.clone());
         let fault = history::Fault { fault: lasting.number, kind, target, on, beyond_rho: false };
         self.world.recorder.note(Fact::Fault(fault));
