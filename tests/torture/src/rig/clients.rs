@@ -18,7 +18,7 @@ pub(crate) const LEASES: usize = 16;
 
 /// The number of clients of each kind in a process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Crowd {
+pub(crate) struct ClientMix {
     /// Clients that perform random operations.
     pub(crate) holders: usize,
     /// Clients that each keep one lease alive.
@@ -33,9 +33,9 @@ pub(crate) struct Crowd {
     pub(crate) every: Duration,
 }
 
-impl Crowd {
+impl ClientMix {
     /// The clients of a mixed run.
-    pub(crate) const MIXED: Crowd = Crowd {
+    pub(crate) const MIXED: ClientMix = ClientMix {
         holders: HOLDERS,
         keepers: 0,
         waiters: 0,
@@ -64,7 +64,7 @@ impl Clients {
         members: u64,
         seed: u64,
         rate: u64,
-        crowd: Crowd,
+        mix: ClientMix,
     ) -> io::Result<Clients> {
         let endpoints =
             (1..=members).map(|member| format!("{}:7400", address(member))).collect::<Vec<_>>().join(",");
@@ -72,13 +72,13 @@ impl Clients {
         command.arg(std::env::current_exe()?).args(["workload", "--endpoints", &endpoints]);
         for (flag, value) in [
             ("--process", number),
-            ("--holders", crowd.holders as u64),
+            ("--holders", mix.holders as u64),
             ("--leases", LEASES as u64),
-            ("--keepers", crowd.keepers as u64),
-            ("--waiters", crowd.waiters as u64),
-            ("--extenders", crowd.extenders as u64),
-            ("--keep-ms", crowd.keep.as_millis() as u64),
-            ("--every-ms", crowd.every.as_millis() as u64),
+            ("--keepers", mix.keepers as u64),
+            ("--waiters", mix.waiters as u64),
+            ("--extenders", mix.extenders as u64),
+            ("--keep-ms", mix.keep.as_millis() as u64),
+            ("--every-ms", mix.every.as_millis() as u64),
             ("--seed", seed.wrapping_mul(1_000).wrapping_add(number * 100)),
             ("--rate", rate),
         ] {

@@ -29,7 +29,7 @@ pub(crate) fn prove(world: &World) -> Result<(), RunError> {
         .arg(&world.setup.tenure)
         .args(["serve", "--dev", "--listen", "127.0.0.1:7400", "--data"])
         .arg(data.join("data"));
-    let _member = Ends(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
+    let _member = KillOnDrop(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
     let lasted = lasted(world, &namespace)?;
     println!("a lease of {TTL_MS} ms lasted {} ms at four times the rate", lasted / 1_000_000);
     // Expect a quarter of the ttl, with a wide margin for starting two processes.
@@ -62,9 +62,9 @@ fn lasted(world: &World, namespace: &str) -> Result<u64, RunError> {
     }
 }
 
-struct Ends(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Ends {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();

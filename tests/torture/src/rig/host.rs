@@ -18,7 +18,7 @@ use crate::recorder::Recorder;
 /// The interval between probes.
 const EVERY: Duration = Duration::from_millis(20);
 /// A probe that takes longer than this indicates a stall. It is less than the election timeout.
-const STOOD: Nanos = 400_000_000;
+const STALL_MIN: Nanos = 400_000_000;
 /// The first fault number for stalls, above those of the nemeses.
 const FAULTS_FROM: u64 = 1 << 32;
 
@@ -57,7 +57,7 @@ fn watch(file: &File, recorder: &Recorder, stop: &AtomicBool) {
         // The members notice and log a failing disk themselves.
         let _ = file.write_all_at(&from.to_le_bytes(), 0).and_then(|()| file.sync_data());
         let to = clock::now();
-        if to - from > STOOD {
+        if to - from > STALL_MIN {
             for (at, on) in [(from, true), (to, false)] {
                 let (kind, target) = ("stood-still".to_owned(), "the machine".to_owned());
                 let fault = Fault { fault: FAULTS_FROM + times, kind, target, on, beyond_rho: false };

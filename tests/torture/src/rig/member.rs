@@ -228,7 +228,7 @@ pub(crate) fn faked(rate: u64) -> String {
 }
 
 /// The last lines of a member's log.
-pub(crate) fn last_words(folder: &Path, number: u64, lines: usize) -> String {
+pub(crate) fn log_tail(folder: &Path, number: u64, lines: usize) -> String {
     let text = fs::read_to_string(folder.join(format!("{number}.log"))).unwrap_or_default();
     let all: Vec<&str> = text.lines().collect();
     all[all.len().saturating_sub(lines)..].join("\n")

@@ -42,7 +42,7 @@ pub(crate) use cuts::{Cuts, run as run_cuts};
 pub(crate) use scenario::{Scenario, run as run_scenario};
 pub(crate) use schedule::Kind;
 
-use clients::Crowd;
+use clients::ClientMix;
 use member::Setup;
 use nemesis::ActiveFault;
 use prerequisites::{missing_for, missing_prerequisite};
@@ -162,7 +162,7 @@ fn in_folder(run: &Run, kinds: &[Kind], folder: &Path) -> Result<(), RunError> {
         faked::prove(&world)?;
     }
     world.until_ready(Duration::from_secs(30))?;
-    (0..3).try_for_each(|_| world.start_clients(Crowd::MIXED))?;
+    (0..3).try_for_each(|_| world.start_clients(ClientMix::MIXED))?;
     inject_all(&mut world, &faults)?;
     finish(world)
 }

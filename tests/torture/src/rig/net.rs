@@ -17,16 +17,16 @@ use std::fmt::Write as _;
 use super::command::{CommandError, run, run_with, try_run};
 
 /// A node on the bridge: a member's number, or [`CLIENTS`].
-pub(crate) type Place = u64;
+pub(crate) type NodeId = u64;
 
 /// The clients' node.
-pub(crate) const CLIENTS: Place = 100;
+pub(crate) const CLIENTS: NodeId = 100;
 
 /// A rule that drops packets in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Drop {
-    pub(crate) from: Place,
-    pub(crate) to: Place,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
     /// The percentage of packets to drop.
     pub(crate) percent: u64,
 }
@@ -48,13 +48,13 @@ impl Network {
         run(&["ip", "netns", "add", &switch])?;
         run(&["ip", "-n", &switch, "link", "add", "br0", "type", "bridge"])?;
         run(&["ip", "-n", &switch, "link", "set", "br0", "up"])?;
-        network.places().try_for_each(|place| network.plug_in(place))?;
+        network.nodes().try_for_each(|node| network.plug_in(node))?;
         Ok(network)
     }
 
     /// A node's namespace.
-    pub(crate) fn namespace(&self, place: Place) -> String {
-        match place {
+    pub(crate) fn namespace(&self, node: NodeId) -> String {
+        match node {
             CLIENTS => format!("{}-c", self.prefix),
             member => format!("{}-{member}", self.prefix),
         }
@@ -85,9 +85,9 @@ impl Network {
         run_with(&["nsenter", &switch, "nft", "-f", "-"], &rules).map(|_| ())
     }
 
-    fn plug_in(&self, place: Place) -> Result<(), CommandError> {
-        let (switch, namespace) = (self.switch(), self.namespace(place));
-        let (port, address) = (format!("p{place}"), format!("{}/24", address(place)));
+    fn plug_in(&self, node: NodeId) -> Result<(), CommandError> {
+        let (switch, namespace) = (self.switch(), self.namespace(node));
+        let (port, address) = (format!("p{node}"), format!("{}/24", address(node)));
         run(&["ip", "netns", "add", &namespace])?;
         run(&["ip", "-n", &namespace, "link", "set", "lo", "up"])?;
         let (link, peer) =
@@ -98,7 +98,7 @@ impl Network {
         run(&["ip", "-n", &namespace, "link", "set", "eth0", "up"]).map(|_| ())
     }
 
-    fn places(&self) -> impl Iterator<Item = Place> {
+    fn nodes(&self) -> impl Iterator<Item = NodeId> {
         (1..=self.members).chain([CLIENTS])
     }
 
@@ -109,16 +109,16 @@ impl Network {
 
 impl std::ops::Drop for Network {
     fn drop(&mut self) {
-        for place in self.places() {
-            try_run(&["ip", "netns", "del", &self.namespace(place)]);
+        for node in self.nodes() {
+            try_run(&["ip", "netns", "del", &self.namespace(node)]);
         }
         try_run(&["ip", "netns", "del", &self.switch()]);
     }
 }
 
 /// A node's IP address.
-pub(crate) fn address(place: Place) -> String {
-    format!("10.99.0.{place}")
+pub(crate) fn address(node: NodeId) -> String {
+    format!("10.99.0.{node}")
 }
 
 /// An nftables script that replaces all rules, so that no stale rule remains.

@@ -27,23 +27,23 @@ const ANSWER: Duration = Duration::from_secs(1);
 
 /// The last observed state of the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ClusterView {
     leader: AtomicU64,
     term: AtomicU64,
     leaders: AtomicU64,
-    members: Mutex<BTreeMap<u64, Look>>,
+    members: Mutex<BTreeMap<u64, MemberView>>,
 }
 
 /// The last observed state of one member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Look {
+pub(crate) struct MemberView {
     pub(crate) ready: bool,
     pub(crate) revision: u64,
     /// The number of successful claim-and-release probes through it.
     pub(crate) probes: u64,
 }
 
-impl Seen {
+impl ClusterView {
     /// The member that reported itself as leader in the newest term.
     pub(crate) fn leader(&self) -> Option<u64> {
         Some(self.leader.load(Ordering::Acquire)).filter(|leader| *leader > 0)
@@ -54,15 +54,15 @@ impl Seen {
         self.leaders.load(Ordering::Acquire).saturating_sub(1)
     }
 
-    pub(crate) fn look(&self, member: u64) -> Look {
+    pub(crate) fn look(&self, member: u64) -> MemberView {
         self.members().get(&member).copied().unwrap_or_default()
     }
 
-    fn members(&self) -> MutexGuard<'_, BTreeMap<u64, Look>> {
+    fn members(&self) -> MutexGuard<'_, BTreeMap<u64, MemberView>> {
         self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note(&self, member: u64, change: impl FnOnce(&mut Look)) -> Look {
+    fn note(&self, member: u64, change: impl FnOnce(&mut MemberView)) -> MemberView {
         let mut members = self.members();
         let look = members.entry(member).or_default();
         change(look);
@@ -72,14 +72,14 @@ impl Seen {
 
 /// All observers, on a thread of their own.
 pub(crate) struct Observers {
-    pub(crate) seen: Arc<Seen>,
+    pub(crate) seen: Arc<ClusterView>,
     phase: watch::Sender<Phase>,
     thread: Option<JoinHandle<io::Result<()>>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    Look,
+    Observe,
     Probe,
     Stop,
 }
@@ -88,7 +88,7 @@ impl Observers {
     /// Starts observing the members.
     pub(crate) fn start(namespace: &str, members: u64, recorder: Recorder) -> io::Result<Observers> {
         let namespace = File::open(format!("/run/netns/{namespace}"))?;
-        let (seen, (phase, phases)) = (Arc::new(Seen::default()), watch::channel(Phase::Look));
+        let (seen, (phase, phases)) = (Arc::new(ClusterView::default()), watch::channel(Phase::Observe));
         let shared = seen.clone();
         let thread = std::thread::Builder::new().name("observers".to_owned()).spawn(move || {
             // Every socket of this thread is then in the clients' namespace.
@@ -126,7 +126,7 @@ impl Observers {
 struct Observer {
     member: u64,
     recorder: Recorder,
-    seen: Arc<Seen>,
+    seen: Arc<ClusterView>,
 }
 
 impl Observer {
@@ -191,19 +191,19 @@ impl Observer {
     }
 
     async fn ask(self, mut phase: watch::Receiver<Phase>) {
-        let mut known = Look::default();
+        let mut known = MemberView::default();
         loop {
             tokio::select! {
                 _ = phase.wait_for(|phase| *phase == Phase::Stop) => return,
-                told = tokio::time::timeout(ANSWER, readyz(self.member)) => {
-                    let told = told.unwrap_or(Err(io::ErrorKind::TimedOut.into())).ok();
-                    let look = self.seen.note(self.member, |look| look.ready = told.is_some());
+                status = tokio::time::timeout(ANSWER, readyz(self.member)) => {
+                    let status = status.unwrap_or(Err(io::ErrorKind::TimedOut.into())).ok();
+                    let look = self.seen.note(self.member, |look| look.ready = status.is_some());
                     if (look.ready, look.revision) != (known.ready, known.revision) {
                         let (ready, revision) = (look.ready, look.revision);
                         self.recorder.note(Fact::Member(Member { member: self.member, ready, revision }));
                         known = look;
                     }
-                    if let Some(Ready { leads: true, term }) = told {
+                    if let Some(ReadyStatus { leads: true, term }) = status {
                         self.leads(term);
                     }
                 }
@@ -223,7 +223,7 @@ impl Observer {
     }
 
     async fn probe(self, mut phase: watch::Receiver<Phase>) {
-        if phase.wait_for(|phase| *phase != Phase::Look).await.is_err() {
+        if phase.wait_for(|phase| *phase != Phase::Observe).await.is_err() {
             return;
         }
         let (mut client, lease) = (1, format!("probe{}", self.member));
@@ -260,12 +260,12 @@ impl Observer {
 }
 
 /// The status that a ready member reports.
-struct Ready {
+struct ReadyStatus {
     leads: bool,
     term: u64,
 }
 
-async fn readyz(member: u64) -> io::Result<Ready> {
+async fn readyz(member: u64) -> io::Result<ReadyStatus> {
     let mut socket = TcpStream::connect(format!("{}:7400", address(member))).await?;
     let host = address(member);
     socket
@@ -279,5 +279,5 @@ async fn readyz(member: u64) -> io::Result<Ready> {
     let ready: serde_json::Value = serde_json::from_str(body)?;
     let leads = ready["leader"].is_string() && ready["leader"] == ready["member"];
     let term = ready["term"].as_str().and_then(|term| term.parse().ok()).unwrap_or(0);
-    Ok(Ready { leads, term })
+    Ok(ReadyStatus { leads, term })
 }

@@ -13,7 +13,7 @@ use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
 use torture::history::Nanos;
 
-use super::net::{Place, address};
+use super::net::{NodeId, address};
 use crate::clock;
 
 const EVERY: Duration = Duration::from_millis(20);
@@ -47,7 +47,7 @@ pub(crate) struct Sample {
     /// When the response arrived.
     pub(crate) at: Nanos,
     /// The polled member.
-    pub(crate) place: Place,
+    pub(crate) node: NodeId,
     pub(crate) response: Readiness,
 }
 
@@ -60,24 +60,24 @@ pub(crate) struct ReadinessPoller {
 
 impl ReadinessPoller {
     /// Starts polling.
-    pub(crate) fn start(namespace: &str, places: &[Place]) -> io::Result<ReadinessPoller> {
+    pub(crate) fn start(namespace: &str, nodes: &[NodeId]) -> io::Result<ReadinessPoller> {
         let (samples, stop) = (Arc::<Mutex<Vec<Sample>>>::default(), Arc::new(AtomicBool::new(false)));
-        let ask = |place: &Place| {
-            let (place, samples, stop) = (*place, samples.clone(), stop.clone());
+        let ask = |node: &NodeId| {
+            let (node, samples, stop) = (*node, samples.clone(), stop.clone());
             let namespace = File::open(format!("/run/netns/{namespace}"))?;
-            std::thread::Builder::new().name(format!("readyz {place}")).spawn(move || {
+            std::thread::Builder::new().name(format!("readyz {node}")).spawn(move || {
                 setns(namespace, CloneFlags::CLONE_NEWNET)?;
                 while !stop.load(Ordering::Acquire) {
                     let asked = clock::now();
-                    let response = readyz(place).unwrap_or(Readiness::Silent);
-                    let sample = Sample { asked, at: clock::now(), place, response };
+                    let response = readyz(node).unwrap_or(Readiness::Silent);
+                    let sample = Sample { asked, at: clock::now(), node, response };
                     samples.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
                     std::thread::sleep(EVERY);
                 }
                 Ok(())
             })
         };
-        let threads = places.iter().map(ask).collect::<io::Result<Vec<_>>>()?;
+        let threads = nodes.iter().map(ask).collect::<io::Result<Vec<_>>>()?;
         Ok(ReadinessPoller { samples, stop, threads })
     }
 
@@ -89,17 +89,17 @@ impl ReadinessPoller {
 
     /// The newest term among the recent samples in which a member reported itself as leader, and
     /// that member.
-    pub(crate) fn leader(&self) -> Option<(u64, Place)> {
+    pub(crate) fn leader(&self) -> Option<(u64, NodeId)> {
         let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         samples.iter().rev().take(200).filter_map(leads).max()
     }
 }
 
 /// The term and the member, if the sample comes from a leader.
-pub(crate) fn leads(sample: &Sample) -> Option<(u64, Place)> {
+pub(crate) fn leads(sample: &Sample) -> Option<(u64, NodeId)> {
     match sample.response {
         Readiness::Ready { member, leader: Some(leader), term, .. } if member == leader => {
-            Some((term, sample.place))
+            Some((term, sample.node))
         }
         _ => None,
     }
@@ -114,8 +114,8 @@ impl Drop for ReadinessPoller {
     }
 }
 
-fn readyz(place: Place) -> io::Result<Readiness> {
-    let host = address(place);
+fn readyz(node: NodeId) -> io::Result<Readiness> {
+    let host = address(node);
     let to: SocketAddr = format!("{host}:7400").parse().map_err(io::Error::other)?;
     let mut socket = TcpStream::connect_timeout(&to, ANSWER)?;
     socket.set_read_timeout(Some(ANSWER))?;
@@ -153,7 +153,7 @@ mod tests {
             serde_json::json!({"ready": true, "member": "2", "leader": "2", "term": "7", "applied": "41"});
         let response = parse_readiness(true, &ready);
         assert_eq!(response, Readiness::Ready { member: 2, leader: Some(2), term: 7, applied: 41 });
-        assert_eq!(leads(&Sample { asked: 0, at: 1, place: 3, response }), Some((7, 3)));
+        assert_eq!(leads(&Sample { asked: 0, at: 1, node: 3, response }), Some((7, 3)));
         let not = serde_json::json!({"error": {"code": "behind", "message": "not ready: behind"}});
         assert_eq!(parse_readiness(false, &not), Readiness::NotReady("behind: not ready: behind".to_owned()));
     }

@@ -40,7 +40,7 @@ fn compile(source: &str, to: &Path, flags: &[&str]) -> io::Result<()> {
 /// Finds libfaketime in the library folders of any architecture.
 pub(crate) fn faketime() -> Option<PathBuf> {
     let below = fs::read_dir("/usr/lib").ok()?.filter_map(|entry| Some(entry.ok()?.path()));
-    let places =
-        below.chain([PathBuf::from("/usr/lib")]).map(|place| place.join("faketime/libfaketimeMT.so.1"));
-    places.into_iter().find(|place| place.exists())
+    let folders =
+        below.chain([PathBuf::from("/usr/lib")]).map(|folder| folder.join("faketime/libfaketimeMT.so.1"));
+    folders.into_iter().find(|folder| folder.exists())
 }

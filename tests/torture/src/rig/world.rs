@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use torture::history::{ClientExit, Fact};
 
 use super::RunError;
-use super::clients::{Clients, Crowd};
+use super::clients::{ClientMix, Clients};
 use super::host::Host;
 use super::member::{Member, Setup};
 use super::net::{CLIENTS, Network};
@@ -70,7 +70,7 @@ impl World {
         while !self.numbers().into_iter().all(|member| self.observers.seen.look(member).ready) {
             for member in &mut self.members {
                 if !member.is_running() {
-                    let words = super::member::last_words(&self.setup.folder, member.number, 5);
+                    let words = super::member::log_tail(&self.setup.folder, member.number, 5);
                     return Err(RunError::Rig(format!(
                         "member {} exited during startup: {words}",
                         member.number
@@ -88,13 +88,13 @@ impl World {
     }
 
     /// Starts another client process.
-    pub(crate) fn start_clients(&mut self, crowd: Crowd) -> Result<(), RunError> {
+    pub(crate) fn start_clients(&mut self, mix: ClientMix) -> Result<(), RunError> {
         self.processes += 1;
         let number = self.processes;
         let rate = RATES[(number - 1) as usize % RATES.len()];
         let (namespace, folder) = (self.network.namespace(CLIENTS), &self.setup.folder);
         let members = self.setup.members;
-        self.clients.push(Clients::start(&namespace, folder, number, members, self.seed, rate, crowd)?);
+        self.clients.push(Clients::start(&namespace, folder, number, members, self.seed, rate, mix)?);
         Ok(())
     }
 
@@ -103,7 +103,7 @@ impl World {
         self.clients_of(number)?.kill()?;
         self.clients.retain(|clients| clients.number != number);
         Clients::names(number).for_each(|client| self.recorder.note(Fact::Gone(ClientExit { client })));
-        self.start_clients(Crowd::MIXED)
+        self.start_clients(ClientMix::MIXED)
     }
 
     /// Lets all clients finish.

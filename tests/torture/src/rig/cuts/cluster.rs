@@ -15,7 +15,7 @@ use super::{endpoint, find};
 use crate::rig::RunError;
 use crate::rig::command::run;
 use crate::rig::member::in_namespace;
-use crate::rig::net::{CLIENTS, Network, Place, address};
+use crate::rig::net::{CLIENTS, Network, NodeId, address};
 
 /// How long a member may take to answer.
 const ANSWER: Duration = Duration::from_millis(500);
@@ -23,17 +23,17 @@ const ANSWER: Duration = Duration::from_millis(500);
 /// The members' processes.
 pub(super) struct Cluster {
     /// The running members.
-    members: BTreeMap<Place, Child>,
+    members: BTreeMap<NodeId, Child>,
     program: PathBuf,
     folder: PathBuf,
     /// Each member's network namespace.
-    namespaces: BTreeMap<Place, String>,
+    namespaces: BTreeMap<NodeId, String>,
     clients: String,
 }
 
 /// The connection settings for clients.
 #[derive(Clone)]
-pub(super) struct Reach {
+pub(super) struct ClientSettings {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) tls: Tls,
 }
@@ -49,7 +49,7 @@ impl Cluster {
         let program = tenure.to_string_lossy();
         let voters = (1..=count).map(|member| format!("{member}={}:7401", address(member)));
         let voters = voters.collect::<Vec<_>>().join(",");
-        let of = |member: Place| folder.join(member.to_string()).to_string_lossy().into_owned();
+        let of = |member: NodeId| folder.join(member.to_string()).to_string_lossy().into_owned();
         // Construct this first, so that its `Drop` stops the running members if a later one fails.
         let mut cluster = Cluster {
             members: BTreeMap::new(),
@@ -74,7 +74,7 @@ impl Cluster {
 
     /// Starts a member. The calling thread must live as long as the rig, because the process dies
     /// with it.
-    pub(super) fn begin(&mut self, member: Place) -> Result<(), RunError> {
+    pub(super) fn begin(&mut self, member: NodeId) -> Result<(), RunError> {
         let log =
             OpenOptions::new().create(true).append(true).open(self.folder.join(format!("{member}.log")))?;
         let mut command = in_namespace(&self.namespaces[&member]);
@@ -86,7 +86,7 @@ impl Cluster {
     }
 
     /// Kills a member.
-    pub(super) fn kill(&mut self, member: Place) -> Result<(), RunError> {
+    pub(super) fn kill(&mut self, member: NodeId) -> Result<(), RunError> {
         if let Some(mut child) = self.members.remove(&member) {
             child.kill()?;
             child.wait()?;
@@ -94,14 +94,14 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) fn reach(&self) -> Result<Reach, RunError> {
+    pub(super) fn reach(&self) -> Result<ClientSettings, RunError> {
         let first = self.folder.join("1");
         let own = |end: &str| first.join("operator").join(format!("admin.{end}"));
         let own = OwnFiles { cert: own("crt"), key: own("key") };
         let tls = Tls::load(TlsFiles { ca: first.join("ca/client.crt"), own: Some(own) });
-        let endpoints = self.places().map(|place| endpoint(place).parse()).collect::<Result<_, _>>();
+        let endpoints = self.nodes().map(|node| endpoint(node).parse()).collect::<Result<_, _>>();
         let rig = |why: String| RunError::Rig(why);
-        Ok(Reach {
+        Ok(ClientSettings {
             tls: tls.map_err(|error| rig(error.to_string()))?,
             endpoints: endpoints.map_err(|_| rig("a member has no address".to_owned()))?,
         })
@@ -117,30 +117,30 @@ impl Cluster {
     }
 
     /// Waits until the members agree on a leader, and returns it.
-    pub(super) fn leader(&self, within: Duration) -> Result<Place, RunError> {
+    pub(super) fn leader(&self, within: Duration) -> Result<NodeId, RunError> {
         let agreed = || {
             let said = self.ask_all("/readyz").ok()?;
             let leader = |said: &Option<String>| {
                 let ready: Value = serde_json::from_str(said.as_ref()?).ok()?;
                 ready["leader"].as_str()?.parse().ok()
             };
-            let leaders: Option<Vec<Place>> = said.iter().map(leader).collect();
+            let leaders: Option<Vec<NodeId>> = said.iter().map(leader).collect();
             leaders?.into_iter().reduce(|a, b| if a == b { a } else { 0 }).filter(|leader| *leader > 0)
         };
         find(within, "the members did not agree on a leader", agreed)
     }
 
     /// The members that report themselves as leader in their metrics.
-    pub(super) fn who_say_they_lead(&self) -> Result<Vec<Place>, RunError> {
+    pub(super) fn reported_leaders(&self) -> Result<Vec<NodeId>, RunError> {
         let said = self.ask_all("/metrics")?;
         let leads = |text: &Option<String>| {
             text.as_ref().is_some_and(|text| text.lines().any(|line| line == "tenure_raft_leads 1"))
         };
-        Ok(self.places().zip(&said).filter(|(_, text)| leads(text)).map(|(place, _)| place).collect())
+        Ok(self.nodes().zip(&said).filter(|(_, text)| leads(text)).map(|(node, _)| node).collect())
     }
 
-    fn places(&self) -> impl Iterator<Item = Place> + use<> {
-        1..=self.namespaces.len() as Place
+    fn nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
+        1..=self.namespaces.len() as NodeId
     }
 
     /// Fetches `path` from each member, on a thread in the clients' namespace. A failure gives

@@ -18,7 +18,7 @@ const PORT: u16 = 7401;
 
 /// Which packets are dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Way {
+pub(super) enum CutMode {
     Both,
     In,
     Out,
@@ -29,7 +29,7 @@ pub(super) enum Way {
 
 /// The member that is cut off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum At {
+pub(super) enum CutTarget {
     Leader,
     Follower,
 }
@@ -37,18 +37,18 @@ pub(super) enum At {
 /// A firewall mode and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cut {
-    pub(super) at: At,
-    pub(super) way: Way,
+    pub(super) at: CutTarget,
+    pub(super) way: CutMode,
 }
 
-impl Way {
-    const ALL: [(Way, &str); 6] = [
-        (Way::Both, "both"),
-        (Way::In, "in"),
-        (Way::Out, "out"),
-        (Way::Deaf, "deaf"),
-        (Way::Mute, "mute"),
-        (Way::Kill, "kill"),
+impl CutMode {
+    const ALL: [(CutMode, &str); 6] = [
+        (CutMode::Both, "both"),
+        (CutMode::In, "in"),
+        (CutMode::Out, "out"),
+        (CutMode::Deaf, "deaf"),
+        (CutMode::Mute, "mute"),
+        (CutMode::Kill, "kill"),
     ];
 
     /// Installs the rules in `namespace`.
@@ -70,12 +70,12 @@ impl Way {
              add chain inet cut out { type filter hook output priority 0; policy accept; }\n",
         );
         let dropped: &[(&str, &str)] = match self {
-            Way::Both => &[("in", "dport"), ("in", "sport"), ("out", "dport"), ("out", "sport")],
-            Way::In => &[("in", "dport")],
-            Way::Out => &[("out", "dport")],
-            Way::Deaf => &[("in", "dport"), ("in", "sport")],
-            Way::Mute => &[("out", "dport"), ("out", "sport")],
-            Way::Kill => &[],
+            CutMode::Both => &[("in", "dport"), ("in", "sport"), ("out", "dport"), ("out", "sport")],
+            CutMode::In => &[("in", "dport")],
+            CutMode::Out => &[("out", "dport")],
+            CutMode::Deaf => &[("in", "dport"), ("in", "sport")],
+            CutMode::Mute => &[("out", "dport"), ("out", "sport")],
+            CutMode::Kill => &[],
         };
         for (chain, port) in dropped {
             rules.push_str(&format!("add rule inet cut {chain} tcp {port} {PORT} drop\n"));
@@ -87,18 +87,18 @@ impl Way {
 impl Cut {
     /// All combinations of mode and target.
     pub(super) fn all() -> Vec<Cut> {
-        let ats = [At::Leader, At::Follower].into_iter();
-        ats.flat_map(|at| Way::ALL.map(|(way, _)| Cut { at, way })).collect()
+        let ats = [CutTarget::Leader, CutTarget::Follower].into_iter();
+        ats.flat_map(|at| CutMode::ALL.map(|(way, _)| Cut { at, way })).collect()
     }
 }
 
 impl fmt::Display for Cut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = match self.at {
-            At::Leader => "leader",
-            At::Follower => "follower",
+            CutTarget::Leader => "leader",
+            CutTarget::Follower => "follower",
         };
-        let way = Way::ALL.iter().find(|(way, _)| *way == self.way).map_or("", |(_, word)| word);
+        let way = CutMode::ALL.iter().find(|(way, _)| *way == self.way).map_or("", |(_, word)| word);
         write!(f, "{at}-{way}")
     }
 }
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn incoming_cut_leaves_answers_to_the_members_own_requests() {
-        let rules = Way::In.rules();
+        let rules = CutMode::In.rules();
         assert!(rules.contains("cut in tcp dport 7401 drop") && !rules.contains("sport"), "{rules}");
     }
 }

@@ -9,8 +9,8 @@
 //! one member must report itself as leader, no lease may be lost, and the pause must not exceed
 //! [`LONGEST`].
 
-mod beats;
 mod cluster;
+mod extenders;
 mod firewall;
 
 use std::collections::BTreeMap;
@@ -19,12 +19,12 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::net::{CLIENTS, Network, Place};
+use super::net::{CLIENTS, Network, NodeId};
 use super::prerequisites::missing_prerequisite;
 use super::{Folder, RunError, RunOutcome, pause, sweep};
-use beats::Beats;
 use cluster::Cluster;
-use firewall::{At, Cut, Way};
+use extenders::Extenders;
+use firewall::{Cut, CutMode, CutTarget};
 
 const MEMBERS: u64 = 3;
 /// The limit on a pause, the same as for a killed leader.
@@ -69,48 +69,48 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
     let clients = network.namespace(CLIENTS);
     let mut cluster = Cluster::start(tenure, &folder.0, &network, MEMBERS)?;
     let mut pauses: BTreeMap<Cut, Vec<Duration>> = BTreeMap::new();
-    let mut complaints = Vec::new();
+    let mut failures = Vec::new();
     let wanted = if cuts.only.is_empty() { Cut::all() } else { cuts.only.clone() };
     for run in 1..=cuts.runs {
         for cut in &wanted {
             let leader = cluster.leader(READY_WITHIN)?;
-            let place = match cut.at {
-                At::Leader => leader,
-                At::Follower => leader % MEMBERS + 1,
+            let node = match cut.at {
+                CutTarget::Leader => leader,
+                CutTarget::Follower => leader % MEMBERS + 1,
             };
-            let beats =
-                Beats::start(&clients, cluster.reach()?, cuts.sessions, Duration::from_secs(cuts.ttl))?;
+            let extenders =
+                Extenders::start(&clients, cluster.reach()?, cuts.sessions, Duration::from_secs(cuts.ttl))?;
             wait(CALM)?;
-            beats.go_on();
+            extenders.reset();
             match cut.way {
-                Way::Kill => cluster.kill(place)?,
-                way => way.inject(&network.namespace(place))?,
+                CutMode::Kill => cluster.kill(node)?,
+                way => way.inject(&network.namespace(node))?,
             }
             wait(Duration::from_secs(cuts.hold))?;
-            let leaders = cluster.who_say_they_lead()?;
-            let longest = beats.longest();
+            let leaders = cluster.reported_leaders()?;
+            let longest = extenders.longest();
             match cut.way {
-                Way::Kill => cluster.begin(place)?,
-                _ => Way::heal(&network.namespace(place)),
+                CutMode::Kill => cluster.begin(node)?,
+                _ => CutMode::heal(&network.namespace(node)),
             }
             cluster.until_ready(READY_WITHIN)?;
-            let lost = beats.stop()?;
+            let lost = extenders.stop()?;
             let all = longest.values().max().copied().unwrap_or_default();
             let each = longest.iter().map(|(home, gap)| format!("at {home} {:.2} s", gap.as_secs_f64()));
             let each = each.collect::<Vec<_>>().join(", ");
             println!(
-                "{run} {cut}, member {place}: pause {:.2} s ({each}); {leaders:?} led",
+                "{run} {cut}, member {node}: pause {:.2} s ({each}); {leaders:?} led",
                 all.as_secs_f64()
             );
             if leaders.len() != 1 {
-                complaints
+                failures
                     .push(format!("{cut}: {leaders:?} say that they lead, {} s after the cut", cuts.hold));
             }
             if all > LONGEST {
-                complaints.push(format!("{cut}: extends paused for {all:.2?}; the limit is {LONGEST:?}"));
+                failures.push(format!("{cut}: extends paused for {all:.2?}; the limit is {LONGEST:?}"));
             }
             if lost > 0 {
-                complaints.push(format!("{cut}: {lost} leases were lost"));
+                failures.push(format!("{cut}: {lost} leases were lost"));
             }
             pauses.entry(*cut).or_default().push(all);
         }
@@ -120,8 +120,8 @@ pub(crate) fn run(cuts: &Cuts, tenure: &Path) -> Result<RunOutcome, RunError> {
         let pauses: Vec<_> = pauses.iter().map(|pause| pause.as_millis().to_string()).collect();
         println!("{cut}\t{}", pauses.join(" "));
     }
-    complaints.iter().for_each(|complaint| println!("BROKEN: {complaint}"));
-    Ok(if complaints.is_empty() { RunOutcome::Clean } else { RunOutcome::Broken })
+    failures.iter().for_each(|failure| println!("BROKEN: {failure}"));
+    Ok(if failures.is_empty() { RunOutcome::Clean } else { RunOutcome::Broken })
 }
 
 fn wait(length: Duration) -> Result<(), RunError> {
@@ -145,6 +145,6 @@ fn find<T>(within: Duration, what: &str, mut look: impl FnMut() -> Option<T>) ->
 }
 
 /// The HTTPS URL of a member's client port.
-fn endpoint(place: Place) -> String {
-    format!("https://{}:7400", super::net::address(place))
+fn endpoint(node: NodeId) -> String {
+    format!("https://{}:7400", super::net::address(node))
 }

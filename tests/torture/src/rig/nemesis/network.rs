@@ -39,8 +39,8 @@ impl World {
             Kind::Bridge => both(one, other).to_vec(),
             Kind::Loss => {
                 let percent = 5 + random % 26;
-                let places: Vec<u64> = self.numbers().into_iter().chain([CLIENTS]).collect();
-                let pairs = places.iter().flat_map(|a| places.iter().map(move |b| (*a, *b)));
+                let nodes: Vec<u64> = self.numbers().into_iter().chain([CLIENTS]).collect();
+                let pairs = nodes.iter().flat_map(|a| nodes.iter().map(move |b| (*a, *b)));
                 let hit = |(a, b): &(u64, u64)| a != b && (active.hit.contains(a) || active.hit.contains(b));
                 pairs.filter(hit).map(|(from, to)| Drop { from, to, percent }).collect()
             }

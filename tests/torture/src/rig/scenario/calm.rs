@@ -32,7 +32,7 @@ pub(super) fn play(stage: &mut Stage, length: Duration) -> Result<Check, RunErro
         "{waves} waves in {length:?}: term {term} to {now}, member {leader} led and {leads} leads"
     ));
     if now != term {
-        stage.complain(format!("calm: the term went from {term} to {now} without a fault"));
+        stage.fail(format!("calm: the term went from {term} to {now} without a fault"));
     }
     Ok(Box::new(move |records| {
         let kept = kept(records);

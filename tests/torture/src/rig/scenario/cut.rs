@@ -17,7 +17,7 @@ use super::Check;
 use super::histories::kept;
 use super::stage::Stage;
 use crate::rig::RunError;
-use crate::rig::net::{CLIENTS, Drop, Place};
+use crate::rig::net::{CLIENTS, Drop, NodeId};
 
 const ROUNDS: usize = 10;
 const CUT: Duration = Duration::from_secs(5);
@@ -27,7 +27,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
         let (term, leader) = stage.leader()?;
         let all = stage.world.numbers();
         let others = || all.iter().copied().filter(|other| *other != leader);
-        let pairs: Vec<(Place, Place)> = match round % 3 {
+        let pairs: Vec<(NodeId, NodeId)> = match round % 3 {
             0 => others().map(|other| (leader, other)).collect(),
             1 => others().chain([CLIENTS]).map(|other| (leader, other)).collect(),
             _ => all.iter().flat_map(|a| all.iter().map(|b| (*a, *b))).filter(|(a, b)| a < b).collect(),

@@ -6,7 +6,7 @@ use torture::history::{Answer, Call, Change, Fact, Nanos, Record};
 
 /// A completed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answered<'a> {
+pub(super) struct CompletedCall<'a> {
     pub(super) invoked: Nanos,
     pub(super) returned: Nanos,
     /// The only member that it was sent to.
@@ -15,7 +15,7 @@ pub(super) struct Answered<'a> {
     pub(super) answer: &'a Answer,
 }
 
-impl Answered<'_> {
+impl CompletedCall<'_> {
     pub(super) fn is_acknowledged(&self) -> bool {
         matches!(self.answer, Answer::Granted { .. } | Answer::Done)
     }
@@ -27,7 +27,7 @@ impl Answered<'_> {
 }
 
 /// The completed calls of the extenders, which each use a single member.
-pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
+pub(super) fn through_one(records: &[Record]) -> Vec<CompletedCall<'_>> {
     let mut open = BTreeMap::new();
     let mut answered = Vec::new();
     for record in records {
@@ -37,7 +37,7 @@ pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
             }
             Fact::Return(answer) => {
                 let Some((invoked, invoke)) = open.remove(&answer.op) else { continue };
-                answered.push(Answered {
+                answered.push(CompletedCall {
                     invoked,
                     returned: record.at,
                     through: invoke.through.unwrap_or(0),
@@ -53,7 +53,7 @@ pub(super) fn through_one(records: &[Record]) -> Vec<Answered<'_>> {
 
 /// Statistics about the keepers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Kept {
+pub(super) struct KeeperStats {
     /// How many leases were kept.
     pub(super) kept: usize,
     /// The grants that ended although their session kept them alive.
@@ -66,8 +66,8 @@ pub(super) struct Kept {
 }
 
 /// Computes the keepers' statistics. A keeper's name starts with `k`, and is also its lease's name.
-pub(super) fn kept(records: &[Record]) -> Kept {
-    let mut kept = Kept::default();
+pub(super) fn kept(records: &[Record]) -> KeeperStats {
+    let mut kept = KeeperStats::default();
     let mut lapsed: BTreeMap<&str, Nanos> = BTreeMap::new();
     let mut holders: BTreeMap<u64, &str> = BTreeMap::new();
     let mut target = "";
@@ -152,7 +152,7 @@ mod tests {
             [at(1_000_000, Fact::Invoke(invoke)), at(3_500_000, Fact::Return(Return { op: 7, answer }))];
         let answered = through_one(&records);
         assert_eq!((answered[0].through, answered[0].took(), answered[0].is_acknowledged()), (2, 2.5, true));
-        assert_eq!(spread(answered.iter().map(Answered::took).collect()), Some((2.5, 2.5, 2.5)));
+        assert_eq!(spread(answered.iter().map(CompletedCall::took).collect()), Some((2.5, 2.5, 2.5)));
         assert_eq!(spread(Vec::new()), None);
     }
 }

@@ -10,8 +10,8 @@
 //! A failed check does not abort a scenario. The history is completed first, so that the rules can
 //! be checked too.
 
-mod back;
 mod calm;
+mod catch_up;
 mod cut;
 mod histories;
 mod stage;
@@ -23,7 +23,7 @@ use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::clients::Crowd;
+use super::clients::ClientMix;
 use super::net::CLIENTS;
 use super::prerequisites::missing_prerequisite;
 use super::readiness::ReadinessPoller;
@@ -34,7 +34,7 @@ use stage::Stage;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scenario {
     QuorumCut,
-    Back(back::Fault),
+    Back(catch_up::Fault),
     FsyncStuck,
     DiskStall,
     Calm,
@@ -44,23 +44,23 @@ impl Scenario {
     /// All scenarios, with their command-line names and descriptions.
     pub(crate) const ALL: [(Scenario, &str, &str); 9] = [
         (
-            Scenario::Back(back::Fault::Kill),
+            Scenario::Back(catch_up::Fault::Kill),
             "back-kill",
             "a member that was down for 3 s catches up as a voter within 30 s",
         ),
-        (Scenario::Back(back::Fault::Stop), "back-stop", "the same, suspended for 30 s"),
+        (Scenario::Back(catch_up::Fault::Stop), "back-stop", "the same, suspended for 30 s"),
         (
-            Scenario::Back(back::Fault::Partition),
+            Scenario::Back(catch_up::Fault::Partition),
             "back-partition",
             "the same, cut off from the others for 60 s; /readyz says why meanwhile",
         ),
         (
-            Scenario::Back(back::Fault::Wiped),
+            Scenario::Back(catch_up::Fault::Wiped),
             "back-wiped",
             "the same, with its data folder removed: it refuses to start, and is replaced",
         ),
         (
-            Scenario::Back(back::Fault::FullDisk),
+            Scenario::Back(catch_up::Fault::FullDisk),
             "back-full-disk",
             "the same, its disk full for 20 s; /readyz says so meanwhile",
         ),
@@ -124,33 +124,33 @@ fn in_folder(run: &Run, scenario: Scenario, length: Duration, folder: &Path) -> 
     let mut world = make_world(run, folder)?;
     world.until_ready(Duration::from_secs(30))?;
     let readiness = ReadinessPoller::start(&world.network.namespace(CLIENTS), &world.numbers())?;
-    let mixed = Crowd { keepers: 6, ..Crowd::MIXED };
-    let crowd = match scenario {
-        Scenario::QuorumCut => Crowd { keepers: 20, ..mixed },
+    let mixed = ClientMix { keepers: 6, ..ClientMix::MIXED };
+    let mix = match scenario {
+        Scenario::QuorumCut => ClientMix { keepers: 20, ..mixed },
         Scenario::Back(_) => mixed,
-        Scenario::FsyncStuck => Crowd { extenders: 2, ..mixed },
+        Scenario::FsyncStuck => ClientMix { extenders: 2, ..mixed },
         // Keep the background load low, so that it does not distort latencies on two cores.
         Scenario::DiskStall => {
-            Crowd { holders: 2, keepers: 2, extenders: 3, every: Duration::from_millis(25), ..mixed }
+            ClientMix { holders: 2, keepers: 2, extenders: 3, every: Duration::from_millis(25), ..mixed }
         }
-        Scenario::Calm => Crowd { holders: 2, keepers: 100, waiters: 2, ..mixed },
+        Scenario::Calm => ClientMix { holders: 2, keepers: 100, waiters: 2, ..mixed },
     };
-    (0..3).try_for_each(|_| world.start_clients(crowd))?;
-    let mut stage = Stage { world, readiness, seed: run.seed, complaints: Vec::new() };
+    (0..3).try_for_each(|_| world.start_clients(mix))?;
+    let mut stage = Stage { world, readiness, seed: run.seed, failures: Vec::new() };
     // Let the clients get their leases before the first fault.
     stage.rest(Duration::from_secs(3))?;
     let check = match scenario {
         Scenario::QuorumCut => cut::play(&mut stage)?,
-        Scenario::Back(fault) => back::play(&mut stage, fault)?,
+        Scenario::Back(fault) => catch_up::play(&mut stage, fault)?,
         Scenario::FsyncStuck => stuck::play(&mut stage)?,
         Scenario::DiskStall => stall::play(&mut stage)?,
         Scenario::Calm => calm::play(&mut stage, length)?,
     };
-    let Stage { world, readiness, mut complaints, .. } = stage;
+    let Stage { world, readiness, mut failures, .. } = stage;
     drop(readiness);
     finish(world)?;
-    complaints.extend(check(&read_all(folder)?));
-    if complaints.is_empty() { Ok(()) } else { Err(RunError::Broken(complaints.join("\nBROKEN: "))) }
+    failures.extend(check(&read_all(folder)?));
+    if failures.is_empty() { Ok(()) } else { Err(RunError::Broken(failures.join("\nBROKEN: "))) }
 }
 
 /// A check of the complete history. It prints its measurements and returns its failures.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use torture::history::{self, Fact};
 
 use crate::rig::command::run;
-use crate::rig::net::{CLIENTS, Place, address};
+use crate::rig::net::{CLIENTS, NodeId, address};
 use crate::rig::readiness::ReadinessPoller;
 use crate::rig::world::World;
 use crate::rig::{RunError, pause};
@@ -14,7 +14,7 @@ pub(super) struct Stage {
     pub(super) world: World,
     pub(super) readiness: ReadinessPoller,
     pub(super) seed: u64,
-    pub(super) complaints: Vec<String>,
+    pub(super) failures: Vec<String>,
 }
 
 /// A fault that has been recorded as started.
@@ -29,9 +29,9 @@ impl Stage {
         println!("{:>6.1}s {text}", self.world.since().as_secs_f64());
     }
 
-    pub(super) fn complain(&mut self, text: String) {
+    pub(super) fn fail(&mut self, text: String) {
         self.say(&format!("FAILED: {text}"));
-        self.complaints.push(text);
+        self.failures.push(text);
     }
 
     /// Records the start of a fault. Call this before injecting it.
@@ -64,7 +64,7 @@ impl Stage {
     }
 
     /// Waits for a leader, and returns the term and the leader.
-    pub(super) fn leader(&self) -> Result<(u64, Place), RunError> {
+    pub(super) fn leader(&self) -> Result<(u64, NodeId), RunError> {
         let until = Instant::now() + Duration::from_secs(10);
         loop {
             match self.readiness.leader() {
@@ -83,7 +83,7 @@ impl Stage {
     pub(super) fn tenure(&self, words: &[&str]) -> Result<String, RunError> {
         let net = format!("--net=/run/netns/{}", self.world.network.namespace(CLIENTS));
         let program = self.world.setup.tenure.to_string_lossy().into_owned();
-        let endpoints = self.world.numbers().into_iter().map(|place| format!("{}:7400", address(place)));
+        let endpoints = self.world.numbers().into_iter().map(|node| format!("{}:7400", address(node)));
         let endpoints = endpoints.collect::<Vec<_>>().join(",");
         let own = ["nsenter", &net, &program];
         Ok(run(&[&own[..], words, &["--endpoints", &endpoints]].concat())?)

@@ -7,11 +7,11 @@ use std::time::Duration;
 use torture::history::{Call, Nanos, Record};
 
 use super::Check;
-use super::histories::{Answered, kept, spread, through_one};
+use super::histories::{CompletedCall, kept, spread, through_one};
 use super::stage::Stage;
 use crate::clock;
 use crate::rig::RunError;
-use crate::rig::net::Place;
+use crate::rig::net::NodeId;
 
 const STALLS: Duration = Duration::from_millis(1_500);
 const STALLED_TIMES: usize = 5;
@@ -19,7 +19,7 @@ const STALLED_TIMES: usize = 5;
 const SLOWEST_MS: f64 = 100.0;
 
 pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
-    let mut stalls: Vec<(Nanos, Nanos, Place)> = Vec::new();
+    let mut stalls: Vec<(Nanos, Nanos, NodeId)> = Vec::new();
     let calm_from = clock::now();
     stage.rest(Duration::from_secs(4))?;
     let calm = (calm_from, clock::now());
@@ -37,36 +37,36 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
         stage.say(&format!("term {term} to {now}, member {leads} leads"));
     }
     Ok(Box::new(move |records| {
-        let mut complaints: Vec<String> =
+        let mut failures: Vec<String> =
             kept(records).lost.iter().map(|lost| format!("disk-stall: {lost}")).collect();
         measure(records, calm.0, calm.1, "before, ");
         for (from, to, leader) in &stalls {
             let slowest = measure(records, *from, *to, &format!("member {leader} stalls, "));
             if slowest > SLOWEST_MS {
-                complaints.push(format!(
+                failures.push(format!(
                     "disk-stall: an extend took {slowest:.1} ms while member {leader}'s disk was \
                      stalled; the limit is {SLOWEST_MS} ms"
                 ));
             }
         }
-        complaints
+        failures
     }))
 }
 
 /// Prints the extend latencies for each member, and returns the maximum.
 fn measure(records: &[Record], from: Nanos, to: Nanos, what: &str) -> f64 {
     let calls = through_one(records);
-    let is_of = |call: &&Answered<'_>| {
+    let is_of = |call: &&CompletedCall<'_>| {
         matches!(call.call, Call::Extend { .. }) && call.invoked < to && call.returned > from
     };
-    let during: Vec<&Answered<'_>> = calls.iter().filter(is_of).collect();
+    let during: Vec<&CompletedCall<'_>> = calls.iter().filter(is_of).collect();
     let mut slowest: f64 = 0.0;
-    for place in 1..=during.iter().map(|call| call.through).max().unwrap_or(0) {
-        let own: Vec<&&Answered<'_>> = during.iter().filter(|call| call.through == place).collect();
+    for node in 1..=during.iter().map(|call| call.through).max().unwrap_or(0) {
+        let own: Vec<&&CompletedCall<'_>> = during.iter().filter(|call| call.through == node).collect();
         let done = own.iter().filter(|call| call.is_acknowledged()).count();
         let Some((p50, p99, most)) = spread(own.iter().map(|call| call.took()).collect()) else { continue };
         println!(
-            "{what}through member {place}: {done} of {} extends done, p50 {p50:.1}, p99 {p99:.1}, max \
+            "{what}through member {node}: {done} of {} extends done, p50 {p50:.1}, p99 {p99:.1}, max \
              {most:.1} ms",
             own.len()
         );

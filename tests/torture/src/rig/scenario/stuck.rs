@@ -5,11 +5,11 @@ use std::time::Duration;
 use torture::history::Nanos;
 
 use super::Check;
-use super::histories::{Answered, through_one};
+use super::histories::{CompletedCall, through_one};
 use super::stage::Stage;
 use crate::clock;
 use crate::rig::RunError;
-use crate::rig::net::Place;
+use crate::rig::net::NodeId;
 use crate::rig::readiness::{Readiness, Sample, leads};
 
 const HANGS: Duration = Duration::from_secs(30);
@@ -29,9 +29,9 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     stage.rest(Duration::from_secs(5))?;
     let samples = stage.readiness.since(from);
     let Some((elected, new, newer)) = elected(&samples, term, old) else {
-        stage.complain(format!(
+        stage.fail(format!(
             "no other member was elected in the {HANGS:?} in which the leader's fsync hung: {}",
-            if samples.iter().any(|sample| sample.place == old && leads(sample).is_some()) {
+            if samples.iter().any(|sample| sample.node == old && leads(sample).is_some()) {
                 "it kept leading"
             } else {
                 "there was no leader"
@@ -53,7 +53,7 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
     }
     Ok(Box::new(move |records| {
         let calls = through_one(records);
-        let during: Vec<&Answered<'_>> = calls
+        let during: Vec<&CompletedCall<'_>> = calls
             .iter()
             .filter(|call| call.through == old && call.returned > elected && call.returned < to)
             .collect();
@@ -67,33 +67,33 @@ pub(super) fn play(stage: &mut Stage) -> Result<Check, RunError> {
             acknowledged.count() - stale.len(),
             stale.len()
         );
-        let complaint = |call: &&&Answered<'_>| {
+        let failure = |call: &&&CompletedCall<'_>| {
             format!(
                 "member {old} acknowledged {:?} as the leader {} ms after the election",
                 call.call,
                 ms(call.returned, elected)
             )
         };
-        stale.iter().take(1).map(complaint).collect()
+        stale.iter().take(1).map(failure).collect()
     }))
 }
 
 /// The time, member and term of the first observed leader of a newer term.
-fn elected(samples: &[Sample], term: u64, old: Place) -> Option<(Nanos, Place, u64)> {
+fn elected(samples: &[Sample], term: u64, old: NodeId) -> Option<(Nanos, NodeId, u64)> {
     samples.iter().find_map(|sample| {
-        let (newer, place) = leads(sample)?;
-        (newer > term && place != old).then_some((sample.at, place, newer))
+        let (newer, node) = leads(sample)?;
+        (newer > term && node != old).then_some((sample.at, node, newer))
     })
 }
 
 /// One member's samples, without consecutive repetitions of the same state.
-fn distinct(samples: &[Sample], place: Place) -> Vec<&Sample> {
+fn distinct(samples: &[Sample], node: NodeId) -> Vec<&Sample> {
     let kind = |response: &Readiness| match response {
         Readiness::Ready { leader, term, .. } => format!("ready {leader:?} {term}"),
         response => format!("{response:?}"),
     };
     let mut distinct: Vec<&Sample> = Vec::new();
-    for sample in samples.iter().filter(|sample| sample.place == place) {
+    for sample in samples.iter().filter(|sample| sample.node == node) {
         if distinct.last().is_none_or(|last| kind(&last.response) != kind(&sample.response)) {
             distinct.push(sample);
         }

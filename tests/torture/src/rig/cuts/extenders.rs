@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use client::{Claim, Options, Outcome, Session};
 use nix::sched::{CloneFlags, setns};
 
-use super::cluster::Reach;
+use super::cluster::ClientSettings;
 use crate::rig::RunError;
-use crate::rig::net::Place;
+use crate::rig::net::NodeId;
 
 /// The delay between two extends.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -21,26 +21,26 @@ const PAUSE: Duration = Duration::from_millis(10);
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// All sessions, running on a thread in the clients' namespace.
-pub(super) struct Beats {
-    seen: Arc<Vec<Beat>>,
+pub(super) struct Extenders {
+    seen: Arc<Vec<Extender>>,
     stop: Arc<AtomicBool>,
     thread: JoinHandle<io::Result<()>>,
 }
 
 /// One session's measurements.
-struct Beat {
+struct Extender {
     /// The member that it prefers.
-    home: Place,
-    pulse: Mutex<Pulse>,
+    home: NodeId,
+    gaps: Mutex<Gaps>,
 }
 
-struct Pulse {
+struct Gaps {
     answered: Instant,
     longest: Duration,
     is_lost: bool,
 }
 
-impl Pulse {
+impl Gaps {
     fn beat(&mut self) {
         let now = Instant::now();
         self.longest = self.longest.max(now - self.answered);
@@ -48,23 +48,27 @@ impl Pulse {
     }
 }
 
-impl Beat {
-    fn pulse(&self) -> MutexGuard<'_, Pulse> {
-        self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
+impl Extender {
+    fn gaps(&self) -> MutexGuard<'_, Gaps> {
+        self.gaps.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Beats {
+impl Extenders {
     /// Starts `each` sessions per member.
-    pub(super) fn start(namespace: &str, reach: Reach, each: usize, ttl: Duration) -> io::Result<Beats> {
+    pub(super) fn start(
+        namespace: &str,
+        reach: ClientSettings,
+        each: usize,
+        ttl: Duration,
+    ) -> io::Result<Extenders> {
         let namespace = File::open(format!("/run/netns/{namespace}"))?;
-        let homes = (1..=reach.endpoints.len() as Place).flat_map(|home| std::iter::repeat_n(home, each));
-        let pulse =
-            || Mutex::new(Pulse { answered: Instant::now(), longest: Duration::ZERO, is_lost: false });
-        let seen: Arc<Vec<Beat>> = Arc::new(homes.map(|home| Beat { home, pulse: pulse() }).collect());
+        let homes = (1..=reach.endpoints.len() as NodeId).flat_map(|home| std::iter::repeat_n(home, each));
+        let gaps = || Mutex::new(Gaps { answered: Instant::now(), longest: Duration::ZERO, is_lost: false });
+        let seen: Arc<Vec<Extender>> = Arc::new(homes.map(|home| Extender { home, gaps: gaps() }).collect());
         let stop = Arc::new(AtomicBool::new(false));
         let shared = (Arc::clone(&seen), Arc::clone(&stop));
-        let thread = std::thread::Builder::new().name("beats".to_owned()).spawn(move || {
+        let thread = std::thread::Builder::new().name("extenders".to_owned()).spawn(move || {
             setns(namespace, CloneFlags::CLONE_NEWNET)?;
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
@@ -79,21 +83,21 @@ impl Beats {
                 Ok(())
             })
         })?;
-        Ok(Beats { seen, stop, thread })
+        Ok(Extenders { seen, stop, thread })
     }
 
     /// Resets the measured gaps.
-    pub(super) fn go_on(&self) {
-        self.seen.iter().for_each(|beat| beat.pulse().longest = Duration::ZERO);
+    pub(super) fn reset(&self) {
+        self.seen.iter().for_each(|beat| beat.gaps().longest = Duration::ZERO);
     }
 
     /// The longest gap among each member's sessions, including a gap that has not ended.
-    pub(super) fn longest(&self) -> BTreeMap<Place, Duration> {
+    pub(super) fn longest(&self) -> BTreeMap<NodeId, Duration> {
         let mut longest = BTreeMap::new();
         for beat in self.seen.iter() {
-            let pulse = beat.pulse();
+            let gaps = beat.gaps();
             let gap = longest.entry(beat.home).or_insert(Duration::ZERO);
-            *gap = pulse.longest.max(pulse.answered.elapsed()).max(*gap);
+            *gap = gaps.longest.max(gaps.answered.elapsed()).max(*gap);
         }
         longest
     }
@@ -102,14 +106,14 @@ impl Beats {
     pub(super) fn stop(self) -> Result<usize, RunError> {
         self.stop.store(true, Ordering::Release);
         self.thread.join().map_err(|_| RunError::Rig("the sessions' thread panicked".to_owned()))??;
-        Ok(self.seen.iter().filter(|beat| beat.pulse().is_lost).count())
+        Ok(self.seen.iter().filter(|beat| beat.gaps().is_lost).count())
     }
 }
 
 async fn extend(
-    beat: &Beat,
+    beat: &Extender,
     number: usize,
-    reach: &Reach,
+    reach: &ClientSettings,
     ttl: Duration,
     stop: &AtomicBool,
 ) -> io::Result<()> {
@@ -121,12 +125,12 @@ async fn extend(
     let claim = Claim { ttl, ..Claim::new(format!("cuts/{number}"), "holder") };
     let grant = session.claim(claim).await.into_result();
     let grant = grant.map_err(|failure| io::Error::other(format!("{failure}")))?;
-    beat.pulse().answered = Instant::now();
+    beat.gaps().answered = Instant::now();
     while !stop.load(Ordering::Acquire) {
         match session.extend(&grant, ttl).await {
-            Outcome::Done(_) => beat.pulse().beat(),
+            Outcome::Done(_) => beat.gaps().beat(),
             Outcome::Refused(_) => {
-                beat.pulse().is_lost = true;
+                beat.gaps().is_lost = true;
                 return Ok(());
             }
             // The next extend shows whether the grant is still live.

@@ -15,8 +15,8 @@ use torture::history::Nanos;
 use super::Check;
 use super::stage::Stage;
 use crate::clock;
-use crate::rig::member::last_words;
-use crate::rig::net::{Drop, Place};
+use crate::rig::member::log_tail;
+use crate::rig::net::{Drop, NodeId};
 use crate::rig::readiness::{Readiness, Sample, leads};
 use crate::rig::{RunError, pause};
 
@@ -71,47 +71,47 @@ impl Fault {
 
 pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     let (_, leader) = stage.leader()?;
-    let place = if stage.seed.is_multiple_of(2) { leader } else { leader % stage.world.setup.members + 1 };
-    let who = if place == leader { "the leader" } else { "not the leader" };
+    let node = if stage.seed.is_multiple_of(2) { leader } else { leader % stage.world.setup.members + 1 };
+    let who = if node == leader { "the leader" } else { "not the leader" };
     let from = clock::now();
-    let lasting = stage.begin(fault.word(), format!("member {place} ({who})"));
-    inject(stage, fault, place)?;
+    let lasting = stage.begin(fault.word(), format!("member {node} ({who})"));
+    inject(stage, fault, node)?;
     stage.rest(fault.lasts())?;
-    heal(stage, fault, place)?;
+    heal(stage, fault, node)?;
     let to = clock::now();
     stage.end(&lasting);
     if fault == Fault::Wiped {
-        replace(stage, place)?;
+        replace(stage, node)?;
     }
-    let back = until_in_step(stage, place, from, to)?;
+    let back = until_in_step(stage, node, from, to)?;
     match back {
         Some(back) => {
-            let early = ready_early(&stage.readiness.since(from), place);
+            let early = ready_early(&stage.readiness.since(from), node);
             stage.say(&format!(
-                "member {place} caught up as a voter after {:.2} s; it reported ready too early \
+                "member {node} caught up as a voter after {:.2} s; it reported ready too early \
                  {early} times",
                 back.as_secs_f64()
             ));
         }
         None => {
-            let last = stage.readiness.since(to).into_iter().rev().find(|sample| sample.place == place);
+            let last = stage.readiness.since(to).into_iter().rev().find(|sample| sample.node == node);
             let last = last.map_or("nothing".to_owned(), |sample| format!("{:?}", sample.response));
-            stage.complain(format!(
-                "member {place} did not catch up as a voter within {BACK:?} of the fault's end; its \
+            stage.fail(format!(
+                "member {node} did not catch up as a voter within {BACK:?} of the fault's end; its \
                  last response was {last}"
             ));
         }
     }
     let samples = stage.readiness.since(from);
-    let own: Vec<&Sample> = samples.iter().filter(|sample| sample.place == place).collect();
+    let own: Vec<&Sample> = samples.iter().filter(|sample| sample.node == node).collect();
     tell(stage, &own, from, to);
     if let Some(word) = fault.reason() {
         for sample in own.iter().filter(|sample| sample.asked > from + NOTICED && sample.at < to) {
             let truthful = matches!(&sample.response, Readiness::NotReady(reason) if reason.contains(word));
             if !truthful {
                 let after = (sample.asked - from) / 1_000_000;
-                stage.complain(format!(
-                    "member {place} reported {:?} {after} ms into its fault; expected a reason with \
+                stage.fail(format!(
+                    "member {node} reported {:?} {after} ms into its fault; expected a reason with \
                      {word:?}",
                     sample.response
                 ));
@@ -122,32 +122,32 @@ pub(super) fn play(stage: &mut Stage, fault: Fault) -> Result<Check, RunError> {
     Ok(Box::new(|_| Vec::new()))
 }
 
-fn inject(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
-    let others: Vec<Place> = stage.world.numbers().into_iter().filter(|other| *other != place).collect();
+fn inject(stage: &mut Stage, fault: Fault, node: NodeId) -> Result<(), RunError> {
+    let others: Vec<NodeId> = stage.world.numbers().into_iter().filter(|other| *other != node).collect();
     match fault {
-        Fault::Kill => stage.world.member(place)?.kill()?,
-        Fault::Stop => stage.world.member(place)?.signal(Signal::SIGSTOP)?,
+        Fault::Kill => stage.world.member(node)?.kill()?,
+        Fault::Stop => stage.world.member(node)?.signal(Signal::SIGSTOP)?,
         // Keep the clients connected, so that they can read `/readyz`.
         Fault::Partition => {
             let both = |other| {
-                [Drop { from: place, to: other, percent: 100 }, Drop { from: other, to: place, percent: 100 }]
+                [Drop { from: node, to: other, percent: 100 }, Drop { from: other, to: node, percent: 100 }]
             };
             stage.world.network.inject(0, others.into_iter().flat_map(both).collect())?;
         }
         Fault::Wiped => {
-            let member = stage.world.member(place)?;
+            let member = stage.world.member(node)?;
             member.kill()?;
             member.wipe()?;
             member.start()?;
             let refused = member.ends_with(3, Duration::from_secs(10));
-            let words = last_words(&stage.world.setup.folder, place, 1);
+            let words = log_tail(&stage.world.setup.folder, node, 1);
             stage.say(&format!("with an empty folder it says: {words}"));
             if let Err(why) = refused {
-                stage.complain(format!("member {place} did not refuse to start with an empty folder: {why}"));
+                stage.fail(format!("member {node} did not refuse to start with an empty folder: {why}"));
             }
         }
         Fault::FullDisk => {
-            let member = stage.world.member(place)?;
+            let member = stage.world.member(node)?;
             member.disk.fill()?;
             member.set_disk("full")?;
         }
@@ -155,8 +155,8 @@ fn inject(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError>
     Ok(())
 }
 
-fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
-    let member = stage.world.member(place)?;
+fn heal(stage: &mut Stage, fault: Fault, node: NodeId) -> Result<(), RunError> {
+    let member = stage.world.member(node)?;
     match fault {
         Fault::Kill => member.start()?,
         Fault::Stop => member.signal(Signal::SIGCONT)?,
@@ -164,7 +164,7 @@ fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
         Fault::Wiped => {
             // Remove whatever the refused start left behind.
             let _ = member.wipe();
-            member.be_new(place + NEW_IDS)?;
+            member.be_new(node + NEW_IDS)?;
             member.start()?;
         }
         Fault::FullDisk => {
@@ -177,16 +177,16 @@ fn heal(stage: &mut Stage, fault: Fault, place: Place) -> Result<(), RunError> {
 
 /// Follows the documented procedure: adds the new member, then gives it the lost member's vote once
 /// it has caught up.
-fn replace(stage: &mut Stage, place: Place) -> Result<(), RunError> {
-    let (old, new) = (place.to_string(), (place + NEW_IDS).to_string());
-    let peer = stage.world.member(place)?.peer();
+fn replace(stage: &mut Stage, node: NodeId) -> Result<(), RunError> {
+    let (old, new) = (node.to_string(), (node + NEW_IDS).to_string());
+    let peer = stage.world.member(node)?.peer();
     let until = Instant::now() + BACK;
     for words in [vec!["members", "add", &new, &peer], vec!["members", "replace", &old, &new]] {
         loop {
             match stage.tenure(&words) {
                 Ok(_) => break,
                 Err(why) if Instant::now() > until => {
-                    stage.complain(format!("`tenure {}` kept failing for {BACK:?}: {why}", words.join(" ")));
+                    stage.fail(format!("`tenure {}` kept failing for {BACK:?}: {why}", words.join(" ")));
                     return Ok(());
                 }
                 Err(RunError::Interrupted) => return Err(RunError::Interrupted),
@@ -205,15 +205,15 @@ fn replace(stage: &mut Stage, place: Place) -> Result<(), RunError> {
 /// timeout.
 fn until_in_step(
     stage: &mut Stage,
-    place: Place,
+    node: NodeId,
     from: Nanos,
     to: Nanos,
 ) -> Result<Option<Duration>, RunError> {
     while clock::now().saturating_sub(to) < BACK.as_nanos() as u64 {
         let samples = stage.readiness.since(from);
-        if is_in_step(&samples, place, to) {
+        if is_in_step(&samples, node, to) {
             let took = Duration::from_nanos(clock::now().saturating_sub(to));
-            let id = stage.world.member(place)?.id();
+            let id = stage.world.member(node)?.id();
             match is_voter(stage, id) {
                 Ok(true) => return Ok(Some(took)),
                 Ok(false) => {}
@@ -228,7 +228,7 @@ fn until_in_step(
 
 /// Whether the member has caught up. Uses only samples from after the fault and the newest term's
 /// leader, because a deposed leader briefly still reports itself.
-fn is_in_step(samples: &[Sample], place: Place, healed: Nanos) -> bool {
+fn is_in_step(samples: &[Sample], node: NodeId, healed: Nanos) -> bool {
     let newest = samples.iter().filter_map(leads).map(|(term, _)| term).max();
     let since = samples.iter().filter(|sample| sample.asked >= healed);
     let leader =
@@ -243,16 +243,16 @@ fn is_in_step(samples: &[Sample], place: Place, healed: Nanos) -> bool {
         };
         term == newest && applied(sample).is_some_and(|applied| applied >= wanted)
     };
-    place == leader.place
-        || since.clone().any(|sample| sample.place == place && sample.asked >= leader.at && is_there(sample))
+    node == leader.node
+        || since.clone().any(|sample| sample.node == node && sample.asked >= leader.at && is_there(sample))
 }
 
 /// Counts the samples that report ready while more than a quarter of a second behind the leader.
 /// This is safe, because refusals and reads wait for the leader, but should be rare.
-fn ready_early(samples: &[Sample], place: Place) -> usize {
+fn ready_early(samples: &[Sample], node: NodeId) -> usize {
     let leader = |sample: &Sample| leads(sample).and(applied(sample)).map(|applied| (sample.at, applied));
     let known: Vec<(Nanos, u64)> = samples.iter().filter_map(leader).collect();
-    let own = samples.iter().filter(|sample| sample.place == place);
+    let own = samples.iter().filter(|sample| sample.node == node);
     let is_early = |sample: &&Sample| {
         let before = known.iter().filter(|(at, _)| at + LAGS <= sample.asked).map(|(_, applied)| *applied);
         applied(sample).is_some_and(|applied| before.max().is_some_and(|wanted| applied < wanted))
@@ -296,7 +296,7 @@ fn tell(stage: &mut Stage, own: &[&Sample], from: Nanos, to: Nanos) {
     for (words, (first, last, count)) in told {
         println!("          {:>5.1} .. {:>5.1} s {count:>5} times  {words}", seconds(first), seconds(last));
         if words.starts_with(':') || words.ends_with(": ") {
-            stage.complain(format!("a member that is not ready gave no reason: {words:?}"));
+            stage.fail(format!("a member that is not ready gave no reason: {words:?}"));
         }
     }
 }
@@ -305,9 +305,9 @@ fn tell(stage: &mut Stage, own: &[&Sample], from: Nanos, to: Nanos) {
 mod tests {
     use super::*;
 
-    fn sample(at: Nanos, place: Place, leader: u64, term: u64, applied: u64) -> Sample {
-        let response = Readiness::Ready { member: place, leader: Some(leader), term, applied };
-        Sample { asked: at, at: at + 1, place, response }
+    fn sample(at: Nanos, node: NodeId, leader: u64, term: u64, applied: u64) -> Sample {
+        let response = Readiness::Ready { member: node, leader: Some(leader), term, applied };
+        Sample { asked: at, at: at + 1, node, response }
     }
 
     #[test]
