@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use torture::history::{Answer, Call};
 
 use super::NAMESPACE;
-use super::board::Board;
+use super::belief_sampler::BeliefSampler;
 use crate::answer;
 use crate::recorder::Recorder;
 
@@ -26,18 +26,18 @@ pub(super) struct Holder {
     pub(super) name: String,
     pub(super) leases: usize,
     pub(super) session: Session,
-    pub(super) board: Board,
+    pub(super) sampler: BeliefSampler,
     pub(super) recorder: Recorder,
-    pub(super) chance: StdRng,
+    pub(super) rng: StdRng,
     pub(super) stopping: watch::Receiver<bool>,
 }
 
 impl Holder {
     pub(super) async fn run(mut self) {
         while !*self.stopping.borrow() {
-            let lease = format!("l{}", self.chance.random_range(0..self.leases));
-            let ttl = Duration::from_millis(TTLS_MS[self.chance.random_range(0..TTLS_MS.len())]);
-            match self.chance.random_range(0..100) {
+            let lease = format!("l{}", self.rng.random_range(0..self.leases));
+            let ttl = Duration::from_millis(TTLS_MS[self.rng.random_range(0..TTLS_MS.len())]);
+            match self.rng.random_range(0..100) {
                 0..45 => self.hold(&lease, ttl).await,
                 45..80 => self.claim(&lease, ttl).await,
                 _ => self.look(&lease).await,
@@ -60,13 +60,13 @@ impl Holder {
         let Outcome::Done(grant) = outcome else { return };
         // From here on its session extends it.
         let guard = self.session.guard(grant.clone());
-        self.board.add(&self.name, lease, &grant, true);
+        self.sampler.add(&self.name, lease, &grant, true);
         tokio::select! {
             _ = guard.lost() => {}
             () = self.rest(20, 2_500) => {}
         }
-        self.board.give_up(&self.name, grant.token());
-        match self.chance.random_range(0..10) {
+        self.sampler.give_up(&self.name, grant.token());
+        match self.rng.random_range(0..10) {
             0 => drop(guard),
             1 => {
                 let _ = guard.into_grant();
@@ -94,8 +94,8 @@ impl Holder {
     }
 
     async fn keep_by_hand(&mut self, lease: &str, grant: &Grant) {
-        self.board.add(&self.name, lease, grant, false);
-        for _ in 0..self.chance.random_range(0..4) {
+        self.sampler.add(&self.name, lease, grant, false);
+        for _ in 0..self.rng.random_range(0..4) {
             tokio::time::sleep(grant.ttl() / 3).await;
             let call = Call::Extend { token: grant.token(), ttl_ms: millis(grant.ttl()) };
             let op = self.recorder.invoke(&self.name, lease, None, call);
@@ -105,9 +105,9 @@ impl Holder {
                 break;
             }
         }
-        if self.chance.random_bool(0.5) {
+        if self.rng.random_bool(0.5) {
             self.rest(0, 500).await;
-            self.board.give_up(&self.name, grant.token());
+            self.sampler.give_up(&self.name, grant.token());
             self.release(lease, grant).await;
         } else {
             tokio::time::sleep(grant.remaining() + Duration::from_millis(5)).await;
@@ -138,14 +138,14 @@ impl Holder {
     }
 
     async fn transfer(&mut self, lease: &str, grant: &Grant) {
-        let to = format!("h1-{}", self.chance.random_range(0..12));
+        let to = format!("h1-{}", self.rng.random_range(0..12));
         let op = self.recorder.invoke(&self.name, lease, None, Call::Transfer { token: grant.token() });
         let outcome = self.session.transfer(grant, Transfer::to(to)).await;
         self.recorder.returns(op, answer::of(&outcome, |()| Answer::Done));
     }
 
     async fn rest(&mut self, ms_min: u64, ms_max: u64) {
-        let ms = self.chance.random_range(ms_min..=ms_max);
+        let ms = self.rng.random_range(ms_min..=ms_max);
         tokio::select! {
             () = tokio::time::sleep(Duration::from_millis(ms)) => {}
             _ = self.stopping.changed() => {}

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use torture::history::Call;
 
 use super::NAMESPACE;
-use super::board::Board;
+use super::belief_sampler::BeliefSampler;
 use super::holder::{granted, millis};
 use crate::answer;
 use crate::recorder::Recorder;
@@ -21,7 +21,7 @@ const REST: Duration = Duration::from_millis(100);
 
 /// A client's task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum Task {
     /// Lets its session keep the lease alive until it is lost or the run ends.
     Keep,
     /// Repeatedly queues for a keeper's lease, and releases it if granted.
@@ -39,9 +39,9 @@ pub(super) struct Keeper {
     pub(super) name: String,
     pub(super) lease: String,
     pub(super) ttl: Duration,
-    pub(super) part: Part,
+    pub(super) task: Task,
     pub(super) session: Session,
-    pub(super) board: Board,
+    pub(super) sampler: BeliefSampler,
     pub(super) recorder: Recorder,
     pub(super) stopping: watch::Receiver<bool>,
 }
@@ -49,9 +49,9 @@ pub(super) struct Keeper {
 impl Keeper {
     pub(super) async fn run(mut self) {
         while !self.is_stopping() {
-            match self.part {
-                Part::Wait => self.wait().await,
-                Part::Keep | Part::Extend { .. } => self.hold().await,
+            match self.task {
+                Task::Wait => self.wait().await,
+                Task::Keep | Task::Extend { .. } => self.hold().await,
             }
             self.sleep(REST).await;
         }
@@ -64,9 +64,9 @@ impl Keeper {
         let outcome = self.session.claim(claim).await;
         self.recorder.returns(op, answer::of(&outcome, granted));
         let Outcome::Done(grant) = outcome else { return };
-        self.board.add(&self.name, &self.lease, &grant, self.part == Part::Keep);
-        match self.part {
-            Part::Extend { every, .. } => self.extend(&grant, every).await,
+        self.sampler.add(&self.name, &self.lease, &grant, self.task == Task::Keep);
+        match self.task {
+            Task::Extend { every, .. } => self.extend(&grant, every).await,
             _ => {
                 let guard = self.session.guard(grant.clone());
                 tokio::select! {
@@ -77,7 +77,7 @@ impl Keeper {
             }
         }
         if !grant.is_over() {
-            self.board.give_up(&self.name, grant.token());
+            self.sampler.give_up(&self.name, grant.token());
             self.release(&grant).await;
         }
     }
@@ -119,9 +119,9 @@ impl Keeper {
     }
 
     fn invoke(&self, call: Call) -> u64 {
-        let through = match self.part {
-            Part::Extend { through, .. } => Some(through),
-            Part::Keep | Part::Wait => None,
+        let through = match self.task {
+            Task::Extend { through, .. } => Some(through),
+            Task::Keep | Task::Wait => None,
         };
         self.recorder.invoke(&self.name, &self.lease, through, call)
     }

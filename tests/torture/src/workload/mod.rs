@@ -4,7 +4,7 @@
 //! It runs in the clients' network namespace, may be suspended or killed by a nemesis, and exits on
 //! SIGTERM.
 
-mod board;
+mod belief_sampler;
 mod holder;
 mod keeper;
 mod rate;
@@ -22,9 +22,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::recorder::Recorder;
-use board::Board;
+use belief_sampler::BeliefSampler;
 use holder::Holder;
-use keeper::{Keeper, Part};
+use keeper::{Keeper, Task};
 use rate::{Rate, RatedClock};
 
 /// The namespace of all leases of a run.
@@ -73,20 +73,20 @@ pub(crate) struct Workload {
 
 impl Workload {
     /// The name, lease and task of each single-purpose client.
-    fn parts(&self, members: usize) -> Vec<(String, String, Part)> {
+    fn tasks(&self, members: usize) -> Vec<(String, String, Task)> {
         let (process, every) = (self.process, Duration::from_millis(self.every_ms));
-        let mut parts = Vec::new();
+        let mut tasks = Vec::new();
         for i in 0..self.keepers {
-            parts.push((format!("k{process}-{i}"), format!("k{process}-{i}"), Part::Keep));
+            tasks.push((format!("k{process}-{i}"), format!("k{process}-{i}"), Task::Keep));
             for n in 0..self.waiters {
-                parts.push((format!("w{process}-{i}-{n}"), format!("k{process}-{i}"), Part::Wait));
+                tasks.push((format!("w{process}-{i}-{n}"), format!("k{process}-{i}"), Task::Wait));
             }
         }
         for through in 1..=members as u64 {
             let names = (0..self.extenders).map(|i| format!("x{process}-{through}-{i}"));
-            parts.extend(names.map(|name| (name.clone(), name, Part::Extend { through, every })));
+            tasks.extend(names.map(|name| (name.clone(), name, Task::Extend { through, every })));
         }
-        parts
+        tasks
     }
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
     let recorder = Recorder::create(&args.history, args.process)?;
     let rate = Rate(args.rate);
     let clock: Arc<dyn Clock> = Arc::new(RatedClock::start(rate)?);
-    let board = Board::start(recorder.clone(), clock.clone(), rate);
+    let sampler = BeliefSampler::start(recorder.clone(), clock.clone(), rate);
     let endpoints = Endpoint::parse_list(&args.endpoints).map_err(io::Error::other)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -111,18 +111,18 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
                 name: format!("h{}-{i}", args.process),
                 leases: args.leases,
                 session: Session::open(options).map_err(io::Error::other)?,
-                board: board.clone(),
+                sampler: sampler.clone(),
                 recorder: recorder.clone(),
-                chance: StdRng::seed_from_u64(args.seed.wrapping_add(i as u64)),
+                rng: StdRng::seed_from_u64(args.seed.wrapping_add(i as u64)),
                 stopping: stopping.clone(),
             };
             holders.spawn(holder.run());
         }
-        for (i, (name, lease, part)) in args.parts(endpoints.len()).into_iter().enumerate() {
+        for (i, (name, lease, task)) in args.tasks(endpoints.len()).into_iter().enumerate() {
             let mut endpoints = endpoints.clone();
-            match part {
-                Part::Extend { through, .. } => endpoints = vec![endpoints[through as usize - 1].clone()],
-                Part::Keep | Part::Wait => endpoints.rotate_left(i % args.endpoints.split(',').count()),
+            match task {
+                Task::Extend { through, .. } => endpoints = vec![endpoints[through as usize - 1].clone()],
+                Task::Keep | Task::Wait => endpoints.rotate_left(i % args.endpoints.split(',').count()),
             }
             let options =
                 Options { clock: Some(clock.clone()), deadline: holder::DEADLINE, ..Options::new(endpoints) };
@@ -130,9 +130,9 @@ pub(crate) fn run(args: &Workload) -> io::Result<()> {
                 name,
                 lease,
                 ttl: Duration::from_millis(args.keep_ms),
-                part,
+                task,
                 session: Session::open(options).map_err(io::Error::other)?,
-                board: board.clone(),
+                sampler: sampler.clone(),
                 recorder: recorder.clone(),
                 stopping: stopping.clone(),
             };

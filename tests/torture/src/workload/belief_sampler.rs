@@ -19,7 +19,7 @@ const EVERY: Duration = Duration::from_millis(1);
 
 /// The beliefs of one process.
 #[derive(Clone)]
-pub(crate) struct Board {
+pub(crate) struct BeliefSampler {
     recorder: Recorder,
     rate: Rate,
     clock: Arc<dyn Clock>,
@@ -36,18 +36,18 @@ struct Entry {
     last: Option<(Nanos, Nanos)>,
 }
 
-impl Board {
+impl BeliefSampler {
     /// Starts the sampling thread. All sessions of the process share `clock`.
-    pub(crate) fn start(recorder: Recorder, clock: Arc<dyn Clock>, rate: Rate) -> Board {
-        let board = Board { recorder, rate, clock, entries: Arc::default() };
-        let looking = board.clone();
+    pub(crate) fn start(recorder: Recorder, clock: Arc<dyn Clock>, rate: Rate) -> BeliefSampler {
+        let sampler = BeliefSampler { recorder, rate, clock, entries: Arc::default() };
+        let looking = sampler.clone();
         std::thread::spawn(move || {
             loop {
                 looking.look();
                 std::thread::sleep(EVERY);
             }
         });
-        board
+        sampler
     }
 
     /// Starts sampling a grant. `kept` says whether its session extends it automatically.
