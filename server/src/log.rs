@@ -10,6 +10,8 @@ use tracing_subscriber::reload;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt};
 
+use crate::rate_limit::{Rate, TokenBucket};
+
 /// The log level. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLevel {
@@ -108,26 +110,25 @@ fn filter(level: LogLevel) -> Targets {
 /// Rate-limits a log line, so that unauthenticated clients cannot fill the disk, for example with
 /// malformed requests.
 pub(crate) struct Limited {
-    every: Duration,
-    state: Mutex<(Option<Instant>, u64)>,
+    rate: Rate,
+    /// The bucket, and the number of lines suppressed since the last logged one.
+    state: Mutex<(TokenBucket, u64)>,
 }
 
 impl Limited {
     /// Allows one line per `every`.
     pub(crate) const fn new(every: Duration) -> Limited {
-        Limited { every, state: Mutex::new((None, 0)) }
+        Limited { rate: Rate { interval: every, burst: 1 }, state: Mutex::new((TokenBucket::FULL, 0)) }
     }
 
     /// If a line may be logged now, returns the number of lines suppressed since the last one.
     pub(crate) fn pass(&self, now: Instant) -> Option<u64> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let (last, held_back) = *state;
-        if last.is_some_and(|last| now < last + self.every) {
-            *state = (last, held_back + 1);
+        let (bucket, suppressed) = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if bucket.take(self.rate, now).is_err() {
+            *suppressed += 1;
             return None;
         }
-        *state = (Some(now), 0);
-        Some(held_back)
+        Some(std::mem::take(suppressed))
     }
 }
 
