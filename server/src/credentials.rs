@@ -95,6 +95,6 @@ async fn propose(service: &Service, wanted: Wanted) -> Option<Done> {
         return None;
     }
     let (sender, done) = oneshot::channel();
-    service.change_tokens(wanted, DEADLINE_DEFAULT, Box::new(move |done| drop(sender.send(done))));
+    service.change_tokens(wanted, DEADLINE_DEFAULT, sender);
     done.await.ok()
 }

@@ -37,6 +37,7 @@ impl Responder for oneshot::Sender<Done> {
     }
 }
 
+#[cfg(test)]
 impl<F: FnOnce(Done) + Send + 'static> Responder for F {
     fn respond(self, result: Done) {
         self(result);
