@@ -151,8 +151,8 @@ fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
             return Err(JoinError::Authority { path: path.clone(), found: stranger.to_string() });
         }
     }
-    let kept = tls::peer_port(files.clone(), config.cluster, config.member).map_err(ServeError::Tls)?;
-    Ok(Security::Mutual(std::sync::Arc::new(kept)))
+    let cert = tls::peer_port(files.clone(), config.cluster, config.member).map_err(ServeError::Tls)?;
+    Ok(Security::Mutual(std::sync::Arc::new(cert)))
 }
 
 /// Sends the join request to each member in turn, until the leader responds.

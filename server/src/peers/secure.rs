@@ -18,7 +18,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::PeerIdentity;
 use super::stream::{LenientEof, Stream};
-use crate::tls::{Kept, PeerConfigs, member_of};
+use crate::tls::{PeerConfigs, ReloadingCert, member_of};
 
 /// How long a rejected caller has to read the TLS alert.
 const LINGER: Duration = Duration::from_millis(500);
@@ -29,7 +29,7 @@ pub(crate) enum Security {
     /// No TLS: the peer's hello is trusted.
     Plain,
     /// Mutual TLS.
-    Mutual(Arc<Kept<PeerConfigs>>),
+    Mutual(Arc<ReloadingCert<PeerConfigs>>),
 }
 
 /// The identity in the peer's certificate, or `None` without TLS.
@@ -38,8 +38,8 @@ pub(super) type VerifiedIdentity = Option<PeerIdentity>;
 impl Security {
     /// Secures a connection that we opened.
     pub(super) async fn outbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Security::Mutual(kept) = self else { return Ok((Box::new(tcp), None)) };
-        let stream = TlsConnector::from(kept.get().outbound).connect(no_host(), tcp).await;
+        let Security::Mutual(cert) = self else { return Ok((Box::new(tcp), None)) };
+        let stream = TlsConnector::from(cert.get().outbound).connect(no_host(), tcp).await;
         let stream = stream.map_err(cut_short)?;
         let who = proven(stream.get_ref().1.peer_certificates())?;
         Ok((Box::new(LenientEof(stream)), Some(who)))
@@ -47,8 +47,8 @@ impl Security {
 
     /// Secures a connection that we accepted.
     pub(super) async fn inbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Security::Mutual(kept) = self else { return Ok((Box::new(tcp), None)) };
-        match TlsAcceptor::from(kept.get().inbound).accept(tcp).into_fallible().await {
+        let Security::Mutual(cert) = self else { return Ok((Box::new(tcp), None)) };
+        match TlsAcceptor::from(cert.get().inbound).accept(tcp).into_fallible().await {
             Ok(stream) => {
                 let who = proven(stream.get_ref().1.peer_certificates())?;
                 Ok((Box::new(LenientEof(stream)), Some(who)))

@@ -34,7 +34,7 @@ use tokio::time::timeout;
 
 use super::reply::raw_problem;
 use crate::log::Limited;
-use crate::tls::{Kept, Stream};
+use crate::tls::{ReloadingCert, Stream};
 use sources::Sources;
 
 /// Timeout from accept to the end of the handshake.
@@ -60,7 +60,7 @@ pub(crate) struct Handshakes {
     slots: Semaphore,
     within: Duration,
     slot_for: Duration,
-    config: Arc<Kept<Arc<ServerConfig>>>,
+    config: Arc<ReloadingCert<Arc<ServerConfig>>>,
 }
 
 /// The step at which a handshake timed out.
@@ -73,7 +73,7 @@ enum Stage {
 }
 
 impl Handshakes {
-    pub(crate) fn new(config: Arc<Kept<Arc<ServerConfig>>>) -> Handshakes {
+    pub(crate) fn new(config: Arc<ReloadingCert<Arc<ServerConfig>>>) -> Handshakes {
         let (sources, slots) = (Sources::new(HANDSHAKES_OF_SOURCE_MAX), Semaphore::new(HANDSHAKES_MAX));
         Handshakes { sources, slots, within: WITHIN, slot_for: SLOT_FOR, config }
     }

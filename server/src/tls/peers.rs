@@ -21,7 +21,7 @@ use rustls::{
 use super::files::PemFiles;
 use super::logging_verifier::ClientAuth;
 use super::port::{mismatch, server_config, unusable};
-use super::{Kept, Leaf, Name, PEER_CA, Role, TlsError, TlsFiles, provider, rejection};
+use super::{Leaf, Name, PEER_CA, ReloadingCert, Role, TlsError, TlsFiles, provider, rejection};
 
 /// A member's TLS configurations for both directions.
 #[derive(Clone)]
@@ -58,8 +58,8 @@ pub(crate) fn peer_port(
     files: TlsFiles,
     cluster: Option<u128>,
     member: Option<u64>,
-) -> Result<Kept<PeerConfigs>, TlsError> {
-    Kept::read("peer", files, move |files, texts| {
+) -> Result<ReloadingCert<PeerConfigs>, TlsError> {
+    ReloadingCert::read("peer", files, move |files, texts| {
         let identity = own_identity(files, texts, cluster, member)?;
         Ok(PeerConfigs {
             inbound: Arc::new(server_config(files, texts, (PEER_CA, ClientAuth::Required))?),

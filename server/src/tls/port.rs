@@ -8,7 +8,7 @@ use rustls::{Error, ServerConfig, version};
 
 use super::files::PemFiles;
 use super::logging_verifier::{ClientAuth, LoggingVerifier};
-use super::{Kept, TlsError, TlsFiles, provider};
+use super::{ReloadingCert, TlsError, TlsFiles, provider};
 
 /// The client port's ALPN protocols. Sessions need HTTP/1.1; other requests may use either.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -17,8 +17,8 @@ const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 ///
 /// # Errors
 /// The files are unreadable or invalid.
-pub(crate) fn client_port(files: TlsFiles) -> Result<Kept<Arc<ServerConfig>>, TlsError> {
-    Kept::read("client", files, |files, texts| {
+pub(crate) fn client_port(files: TlsFiles) -> Result<ReloadingCert<Arc<ServerConfig>>, TlsError> {
+    ReloadingCert::read("client", files, |files, texts| {
         let mut config = server_config(files, texts, ("tls.client_ca", ClientAuth::Optional))?;
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         Ok(Arc::new(config))

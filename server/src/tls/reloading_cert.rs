@@ -12,7 +12,7 @@ const DAY: i64 = 24 * 60 * 60;
 const WARN_DAYS: i64 = 30;
 
 /// The current configuration `T`, built from one port's files.
-pub(crate) struct Kept<T> {
+pub(crate) struct ReloadingCert<T> {
     port: &'static str,
     files: TlsFiles,
     build: Builder<T>,
@@ -42,7 +42,7 @@ pub(crate) enum ReloadOutcome {
     StillInvalid(TlsError),
 }
 
-impl<T: Clone> Kept<T> {
+impl<T: Clone> ReloadingCert<T> {
     /// Loads the files. `port` names the port in log lines.
     ///
     /// # Errors
@@ -51,10 +51,10 @@ impl<T: Clone> Kept<T> {
         port: &'static str,
         files: TlsFiles,
         build: impl Fn(&TlsFiles, &PemFiles) -> Result<T, TlsError> + Send + Sync + 'static,
-    ) -> Result<Kept<T>, TlsError> {
+    ) -> Result<ReloadingCert<T>, TlsError> {
         let texts = PemFiles::read(&files)?;
         let config = build(&files, &texts)?;
-        Ok(Kept {
+        Ok(ReloadingCert {
             port,
             files,
             build: Box::new(build),
@@ -96,18 +96,18 @@ impl<T: Clone> Kept<T> {
 }
 
 /// Reloading, independent of the configuration's type.
-pub(crate) trait Rereads: Send + Sync {
+pub(crate) trait Reload: Send + Sync {
     /// Reloads the files and logs any change. If an operator `asked` for the reload, always logs
     /// the outcome.
-    fn reread_aloud(&self, asked: bool);
+    fn reload_and_log(&self, asked: bool);
 
     /// Warns if the certificate or CA in use expires soon or has expired. After expiry, new
     /// connections fail and open ones continue.
-    fn warn_of_end(&self);
+    fn warn_of_expiry(&self);
 }
 
-impl<T: Clone + Send> Rereads for Kept<T> {
-    fn reread_aloud(&self, asked: bool) {
+impl<T: Clone + Send> Reload for ReloadingCert<T> {
+    fn reload_and_log(&self, asked: bool) {
         let port = self.port;
         match self.reload() {
             ReloadOutcome::Reloaded => {
@@ -127,7 +127,7 @@ impl<T: Clone + Send> Rereads for Kept<T> {
         }
     }
 
-    fn warn_of_end(&self) {
+    fn warn_of_expiry(&self) {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (port, now) = (self.port, wall_seconds());
         let ends = |until: Option<i64>| until.and_then(|until| ends_soon(until, now));

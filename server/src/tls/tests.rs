@@ -116,22 +116,22 @@ fn failed_reload_keeps_the_configuration_and_is_reported_once() {
     use super::reloading_cert::ReloadOutcome;
     let parent = tempfile::tempdir().unwrap();
     let files = made(parent.path());
-    let kept = client_port(files.clone()).unwrap();
-    let first = kept.get();
-    assert_eq!(kept.reload(), ReloadOutcome::Unchanged);
+    let reloading = client_port(files.clone()).unwrap();
+    let first = reloading.get();
+    assert_eq!(reloading.reload(), ReloadOutcome::Unchanged);
     let (cert, key) = (fs::read(&files.cert).unwrap(), fs::read(&files.key).unwrap());
     put_valid_between(&files, 2001, 2002);
-    assert!(matches!(kept.reload(), ReloadOutcome::Invalid(TlsError::Expired { .. })));
+    assert!(matches!(reloading.reload(), ReloadOutcome::Invalid(TlsError::Expired { .. })));
     fs::remove_file(&files.cert).unwrap();
-    assert!(matches!(kept.reload(), ReloadOutcome::Invalid(TlsError::Unreadable { .. })));
-    assert!(matches!(kept.reload(), ReloadOutcome::StillInvalid(TlsError::Unreadable { .. })));
-    assert!(Arc::ptr_eq(&first, &kept.get()), "the old one stays");
+    assert!(matches!(reloading.reload(), ReloadOutcome::Invalid(TlsError::Unreadable { .. })));
+    assert!(matches!(reloading.reload(), ReloadOutcome::StillInvalid(TlsError::Unreadable { .. })));
+    assert!(Arc::ptr_eq(&first, &reloading.get()), "the old one stays");
     put_valid_between(&files, 2001, 2901);
-    assert_eq!(kept.reload(), ReloadOutcome::Reloaded);
-    assert!(!Arc::ptr_eq(&first, &kept.get()));
+    assert_eq!(reloading.reload(), ReloadOutcome::Reloaded);
+    assert!(!Arc::ptr_eq(&first, &reloading.get()));
     // Restore the original files.
     fs::write(&files.cert, cert).unwrap();
     fs::write(&files.key, key).unwrap();
-    assert_eq!(kept.reload(), ReloadOutcome::Reloaded);
-    assert_eq!(kept.reload(), ReloadOutcome::Unchanged);
+    assert_eq!(reloading.reload(), ReloadOutcome::Reloaded);
+    assert_eq!(reloading.reload(), ReloadOutcome::Unchanged);
 }

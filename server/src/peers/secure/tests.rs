@@ -156,8 +156,8 @@ fn own_certificate_must_match_the_identity() {
             "{error}"
         );
         // The same applies if only the data folder has the identity.
-        let kept = peer_port(files.clone(), None, None).unwrap();
-        assert!(kept.get().check(&files, id, member).unwrap_err().to_string().contains(&wanted));
+        let reloading = peer_port(files.clone(), None, None).unwrap();
+        assert!(reloading.get().check(&files, id, member).unwrap_err().to_string().contains(&wanted));
     }
     assert!(peer_port(files, Some(cluster.id), Some(2)).is_ok());
 }
