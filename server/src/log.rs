@@ -109,16 +109,16 @@ fn filter(level: LogLevel) -> Targets {
 
 /// Rate-limits a log line, so that unauthenticated clients cannot fill the disk, for example with
 /// malformed requests.
-pub(crate) struct Limited {
+pub(crate) struct LogLimiter {
     rate: Rate,
     /// The bucket, and the number of lines suppressed since the last logged one.
     state: Mutex<(TokenBucket, u64)>,
 }
 
-impl Limited {
+impl LogLimiter {
     /// Allows one line per `every`.
-    pub(crate) const fn new(every: Duration) -> Limited {
-        Limited { rate: Rate { interval: every, burst: 1 }, state: Mutex::new((TokenBucket::FULL, 0)) }
+    pub(crate) const fn new(every: Duration) -> LogLimiter {
+        LogLimiter { rate: Rate { interval: every, burst: 1 }, state: Mutex::new((TokenBucket::FULL, 0)) }
     }
 
     /// If a line may be logged now, returns the number of lines suppressed since the last one.
@@ -149,12 +149,12 @@ mod tests {
 
     #[test]
     fn limiter_allows_one_line_per_interval_and_counts_the_rest() {
-        let limited = Limited::new(Duration::from_secs(1));
+        let limiter = LogLimiter::new(Duration::from_secs(1));
         let start = Instant::now();
-        assert_eq!(limited.pass(start), Some(0));
-        assert_eq!(limited.pass(start + Duration::from_millis(999)), None);
-        assert_eq!(limited.pass(start + Duration::from_millis(999)), None);
-        assert_eq!(limited.pass(start + Duration::from_millis(1_000)), Some(2));
-        assert_eq!(limited.pass(start + Duration::from_millis(2_000)), Some(0));
+        assert_eq!(limiter.pass(start), Some(0));
+        assert_eq!(limiter.pass(start + Duration::from_millis(999)), None);
+        assert_eq!(limiter.pass(start + Duration::from_millis(999)), None);
+        assert_eq!(limiter.pass(start + Duration::from_millis(1_000)), Some(2));
+        assert_eq!(limiter.pass(start + Duration::from_millis(2_000)), Some(0));
     }
 }

@@ -33,7 +33,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::reply::raw_problem;
-use crate::log::Limited;
+use crate::log::LogLimiter;
 use crate::tls::{ReloadingCert, Stream};
 use sources::Sources;
 
@@ -47,9 +47,9 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 /// The first byte of every TLS connection: the content type of a handshake record.
 const RECORD_HANDSHAKE: u8 = 22;
 
-static NO_TLS: Limited = Limited::new(Duration::from_secs(1));
-static FAILED: Limited = Limited::new(Duration::from_secs(1));
-static SLOW: Limited = Limited::new(Duration::from_secs(1));
+static NO_TLS: LogLimiter = LogLimiter::new(Duration::from_secs(1));
+static FAILED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
+static SLOW: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// A TLS connection. It is boxed because it is large and would be copied into each future.
 pub(super) type TlsConnection = Box<Stream<TcpStream>>;

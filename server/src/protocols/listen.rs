@@ -22,7 +22,7 @@ use super::overflow::{self, OVERFLOW_MAX, full, log_rejection};
 use super::reply::raw_problem;
 use crate::admission::Gate;
 pub(crate) use crate::admission::Permit;
-use crate::log::Limited;
+use crate::log::LogLimiter;
 use crate::tls::Leaf;
 
 /// The listen backlog. A backlog of 128 overflows when 15,000 clients connect at once.
@@ -38,8 +38,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const REJECTIONS_MAX: usize = 128;
 
 static REJECTIONS: OnceLock<Arc<Gate>> = OnceLock::new();
-static NO_HTTP: Limited = Limited::new(Duration::from_secs(1));
-static NOT_ACCEPTED: Limited = Limited::new(Duration::from_secs(1));
+static NO_HTTP: LogLimiter = LogLimiter::new(Duration::from_secs(1));
+static NOT_ACCEPTED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// Binds the client port.
 ///

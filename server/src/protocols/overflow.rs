@@ -29,7 +29,7 @@ use super::authentication::{ConnectionInfo, authenticate_locally, is_public};
 use super::listen::Permit;
 use super::reply::problem;
 use crate::identity::Source;
-use crate::log::Limited;
+use crate::log::LogLimiter;
 use crate::service::retry_after_ms;
 
 /// Maximum number of overflow connections.
@@ -38,7 +38,7 @@ pub(super) const OVERFLOW_MAX: usize = 32;
 /// stays open.
 pub(super) const WITHIN: Duration = Duration::from_secs(2);
 
-static REJECTION_LOG: Limited = Limited::new(Duration::from_secs(1));
+static REJECTION_LOG: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
 /// Middleware that rejects unprivileged requests on overflow connections.
 pub(super) async fn guard(State(protocols): State<RouterState>, request: Request, next: Next) -> Response {

@@ -7,21 +7,21 @@ use rustls::{AlertDescription, CertificateError};
 
 use super::Leaf;
 use super::error::Date;
-use crate::log::Limited;
+use crate::log::LogLimiter;
 
 /// The setting that names the peer CAs.
 pub(crate) const PEER_CA: &str = "peer.tls.ca";
 
 /// Keeps unauthenticated clients from flooding the log.
-static REFUSED: Limited = Limited::new(Duration::from_secs(1));
+static REFUSED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 /// A longer interval for members, which retry four times a second.
-static MEMBER_REFUSED: Limited = Limited::new(Duration::from_secs(60));
+static MEMBER_REFUSED: LogLimiter = LogLimiter::new(Duration::from_secs(60));
 
 /// Logs a rejected certificate with its names, its issuer and the reason. `ca` names the CA
 /// setting.
 pub(super) fn log(ca: &'static str, der: &CertificateDer<'_>, cause: &CertificateError) {
-    let limited = if ca == PEER_CA { &MEMBER_REFUSED } else { &REFUSED };
-    let Some(held_back) = limited.pass(Instant::now()) else { return };
+    let limiter = if ca == PEER_CA { &MEMBER_REFUSED } else { &REFUSED };
+    let Some(held_back) = limiter.pass(Instant::now()) else { return };
     let whose = Leaf::read(der).map_or_else(|cause| cause, |leaf| leaf.to_string());
     tracing::warn!(why = why(ca, cause), held_back, "refused {whose}");
 }
