@@ -23,7 +23,7 @@ use replica::{Handle, Led};
 use time::OffsetDateTime;
 
 use crate::join_timeout::ends_within;
-use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
+use crate::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
 
 /// Juju's limits: 30 MB per file, and ten old files.
 pub(crate) const BOUNDS: Bounds = Bounds { bytes_max: 30 << 20, kept: 10 };
@@ -61,7 +61,7 @@ impl LeaseLog {
     /// # Errors
     /// The file cannot be opened, or the thread cannot be started.
     pub(crate) fn open(path: &Path, bounds: Bounds, replica: Handle) -> io::Result<LeaseLog> {
-        let file = Lines::open(path, bounds)?;
+        let file = RotatingFile::open(path, bounds)?;
         let (words, told) = channel();
         let news = words.clone();
         // Sending fails harmlessly after the writer has stopped.
@@ -71,7 +71,7 @@ impl LeaseLog {
 
     fn start(
         path: &Path,
-        file: Lines,
+        file: RotatingFile,
         (words, told): (Sender<Word>, Receiver<Word>),
         pull: Pull,
     ) -> io::Result<LeaseLog> {
@@ -119,7 +119,7 @@ impl Drop for LeaseLog {
 }
 
 struct Writer {
-    file: Lines,
+    file: RotatingFile,
     /// Lost lines that the log has not yet reported.
     lost: u64,
     /// `lost`, plus the lines that are being written.
@@ -202,7 +202,8 @@ mod tests {
     fn missing_lines_are_reported_once() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
-        let mut writer = Writer { file: Lines::open(&path, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
+        let mut writer =
+            Writer { file: RotatingFile::open(&path, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
         writer.write(&led(&["a"], 0), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&[], 3), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&["b", "c"], 2), OffsetDateTime::UNIX_EPOCH);
@@ -214,7 +215,8 @@ mod tests {
         );
         // If writes fail, the count of lost lines accumulates.
         let full = Path::new("/dev/full");
-        let mut writer = Writer { file: Lines::open(full, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
+        let mut writer =
+            Writer { file: RotatingFile::open(full, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
         writer.write(&led(&["a", "b"], 0), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&["c"], 4), OffsetDateTime::UNIX_EPOCH);
         assert_eq!(writer.lost, 7);
@@ -235,7 +237,7 @@ mod tests {
             let next = looks.pop().unwrap_or_else(|| led(&[], 0));
             Led { more: !looks.is_empty(), ..next }
         };
-        let file = Lines::open(&path, BOUNDS).unwrap();
+        let file = RotatingFile::open(&path, BOUNDS).unwrap();
         let mut log = LeaseLog::start(&path, file, channel(), Arc::new(pull)).unwrap();
         assert_eq!(log.end(Duration::from_millis(300)), 20_000 + 5 + 2);
         assert_eq!(log.end(Duration::from_secs(60)), 0, "a second stop returns immediately");
@@ -248,7 +250,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         let bounds = Bounds { bytes_max: 100, kept: 10 };
-        let mut writer = Writer { file: Lines::open(&path, bounds).unwrap(), lost: 0, owed: Arc::default() };
+        let mut writer =
+            Writer { file: RotatingFile::open(&path, bounds).unwrap(), lost: 0, owed: Arc::default() };
         let left = RefCell::new((0..13).collect::<Vec<u64>>());
         let pull = || {
             let mut left = left.borrow_mut();

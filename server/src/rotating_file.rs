@@ -33,7 +33,7 @@ pub(crate) struct Bounds {
 
 /// An open rotating file.
 #[derive(Debug)]
-pub(crate) struct Lines {
+pub(crate) struct RotatingFile {
     path: PathBuf,
     file: File,
     bytes: u64,
@@ -44,14 +44,14 @@ pub(crate) struct Lines {
     error_logged: bool,
 }
 
-impl Lines {
+impl RotatingFile {
     /// Opens the file for appending, creating it if necessary.
     ///
     /// # Errors
     /// The system's error.
-    pub(crate) fn open(path: &Path, bounds: Bounds) -> io::Result<Lines> {
+    pub(crate) fn open(path: &Path, bounds: Bounds) -> io::Result<RotatingFile> {
         let (file, bytes) = open(path)?;
-        Ok(Lines { path: path.to_owned(), file, bytes, bounds, renamed: false, error_logged: false })
+        Ok(RotatingFile { path: path.to_owned(), file, bytes, bounds, renamed: false, error_logged: false })
     }
 
     /// Appends one or more lines and a final newline. Returns false if they were lost.
@@ -158,7 +158,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("l");
         // Each line fills a file.
-        let mut lines = Lines::open(&path, Bounds { bytes_max: 3, kept: 3 }).unwrap();
+        let mut lines = RotatingFile::open(&path, Bounds { bytes_max: 3, kept: 3 }).unwrap();
         for line in ["l1", "l2", "l3", "l4", "l5"] {
             assert!(lines.write(line.to_owned()));
         }
@@ -177,7 +177,7 @@ mod tests {
         for name in ["l.older", "l.older.3"] {
             std::fs::write(at(name), name).unwrap();
         }
-        let mut lines = Lines::open(&at("l"), Bounds { bytes_max: 3, kept: 5 }).unwrap();
+        let mut lines = RotatingFile::open(&at("l"), Bounds { bytes_max: 3, kept: 5 }).unwrap();
         assert!(lines.write("l1".to_owned()));
         let read = |name: &str| std::fs::read_to_string(at(name)).unwrap();
         assert_eq!(["l.older", "l.older.2", "l.older.3"].map(read), ["l1\n", "l.older", "l.older.3"]);
@@ -189,7 +189,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("l");
         std::fs::create_dir_all(folder.path().join("l.older/in-the-way")).unwrap();
-        let mut lines = Lines::open(&path, Bounds { bytes_max: 3, kept: 1 }).unwrap();
+        let mut lines = RotatingFile::open(&path, Bounds { bytes_max: 3, kept: 1 }).unwrap();
         assert!(lines.write("l1".to_owned()) && lines.write("l2".to_owned()));
         assert!(lines.error_logged);
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "l1\nl2\n");

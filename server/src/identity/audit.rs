@@ -29,7 +29,7 @@ use serde::Serialize;
 
 use super::{AuthFailure, Caller, Operation, Scope};
 use crate::join_timeout::ends_within;
-use crate::rotating_file::{Bounds, Lines, STOP_WITHIN};
+use crate::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
 use crate::tls;
 
 /// Maximum characters of one text field.
@@ -166,7 +166,7 @@ impl Audit {
     /// # Errors
     /// The operating system's error.
     pub(crate) fn open(path: &Path, bytes_max: u64) -> io::Result<Audit> {
-        let file = Lines::open(path, Bounds { bytes_max, kept: 1 })?;
+        let file = RotatingFile::open(path, Bounds { bytes_max, kept: 1 })?;
         let (lines, waiting) = sync_channel(WAITING_MAX);
         let state = Arc::new(WriterState::default());
         let shared = Arc::clone(&state);
@@ -240,7 +240,7 @@ impl Drop for Audit {
     }
 }
 
-fn write(waiting: &Receiver<Message>, mut file: Lines, state: &WriterState) {
+fn write(waiting: &Receiver<Message>, mut file: RotatingFile, state: &WriterState) {
     while let Ok(message) = waiting.recv() {
         if state.reopen.swap(false, Ordering::AcqRel) {
             file.reopen();
