@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use crate::clock::MachineClock;
 use crate::config::Config;
-use crate::data::Data;
+use crate::data::DataFolder;
 use crate::error::ServeError;
 use crate::files;
 use crate::join_timeout::ends_within;
@@ -56,7 +56,7 @@ impl ReplicaThread {
     /// After a timeout the thread stays blocked, and stops by itself if the disk recovers.
     pub(crate) fn start(
         config: &Config,
-        data: &Data,
+        data: &DataFolder,
         listener: Option<PeerListener>,
         security: Security,
     ) -> Result<ReplicaThread, ServeError> {
@@ -155,7 +155,7 @@ async fn run(
     }
 }
 
-fn options(config: &Config, data: &Data) -> Options {
+fn options(config: &Config, data: &DataFolder) -> Options {
     let identity = data.identity();
     Options {
         cluster: identity.cluster,
@@ -182,7 +182,7 @@ fn first(config: &Config, joined: bool) -> First {
     }
 }
 
-fn parts(data: &Data, security: Security) -> Result<Parts<Process>, ServeError> {
+fn parts(data: &DataFolder, security: Security) -> Result<Parts<Process>, ServeError> {
     let disk = |path| {
         files::disk(path).map_err(|error| ServeError::System {
             what: "opening the folder of the log or the snapshots",

@@ -35,7 +35,7 @@ use folder::NewFolder;
 pub use folder::{HasCa, Replacement};
 
 use crate::config::Config;
-use crate::data::{Command, Data, Identity, NewDataFolder, peer_listen_of};
+use crate::data::{Command, DataFolder, Identity, NewDataFolder, peer_listen_of};
 use crate::files;
 
 /// The start of 2020, in Unix seconds.
@@ -162,7 +162,7 @@ pub fn restore(restore: &Restore) -> Result<NewCluster, RestoreError> {
 pub fn recover(recover: &Recover) -> Result<(Survivor, NewCluster), RestoreError> {
     let epoch = epoch(SystemTime::now())?;
     check_whole(&recover.survivor)?;
-    let old = Data::of_stopped(&recover.survivor)?;
+    let old = DataFolder::of_stopped(&recover.survivor)?;
     let Identity { cluster, member, begun, .. } = old.identity();
     if !begun {
         return Err(RestoreError::NeverInStep { path: recover.survivor.clone() });

@@ -49,18 +49,18 @@ use lock::Lock;
 
 /// An open data folder, locked until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Data {
+pub(crate) struct DataFolder {
     root: PathBuf,
     identity: Identity,
     _lock: Lock,
 }
 
-impl Data {
+impl DataFolder {
     /// Opens the configured folder, creating it if necessary.
     ///
     /// # Errors
     /// [`DataError`]. The folder is unchanged, except for the pid in `lock`.
-    pub(crate) fn open(config: &Config) -> Result<Data, DataError> {
+    pub(crate) fn open(config: &Config) -> Result<DataFolder, DataError> {
         let root = config.data.clone();
         mount::check(&root, config.allow_volatile_data)?;
         if !root.exists() {
@@ -83,18 +83,18 @@ impl Data {
             make_private(&root.join(inner))?;
         }
         files::sync_folder(&root).map_err(|error| DataError::io("syncing", &root, error))?;
-        Ok(Data { root, identity, _lock: lock })
+        Ok(DataFolder { root, identity, _lock: lock })
     }
 
     /// Locks the folder of a stopped member for reading. Only the pid in `lock` changes.
     ///
     /// # Errors
     /// [`DataError`] if the folder is missing, has no identity, or is in use.
-    pub(crate) fn of_stopped(root: &Path) -> Result<Data, DataError> {
+    pub(crate) fn of_stopped(root: &Path) -> Result<DataFolder, DataError> {
         let identity = identity::read(root)?;
         let lock = Lock::take(root)?;
         mark::check_none(root)?;
-        Ok(Data { root: root.to_owned(), identity, _lock: lock })
+        Ok(DataFolder { root: root.to_owned(), identity, _lock: lock })
     }
 
     /// This member's identity.

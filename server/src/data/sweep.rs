@@ -12,7 +12,7 @@ use super::*;
 
 /// Creates the folder of a member that has a vote in its log.
 fn voted(root: &Path) -> Identity {
-    let data = Data::open(&config(root)).unwrap();
+    let data = DataFolder::open(&config(root)).unwrap();
     let (disk, identity, options) = log_of(&data);
     let (_, writer) = log::open(disk, identity, options).unwrap();
     let log = Log::start(writer, Box::new(|error| panic!("{error}"))).unwrap();
@@ -26,7 +26,7 @@ fn voted(root: &Path) -> Identity {
 }
 
 /// The arguments with which a starting member opens its log.
-fn log_of(data: &Data) -> (Arc<dyn Disk>, log::Identity, Options) {
+fn log_of(data: &DataFolder) -> (Arc<dyn Disk>, log::Identity, Options) {
     let Identity { cluster, member, begun, .. } = data.identity();
     let expect = if begun { log::Expect::Log } else { log::Expect::Any };
     let options = Options { segment_bytes: 4096, expect, ..Options::default() };
@@ -34,7 +34,7 @@ fn log_of(data: &Data) -> (Arc<dyn Disk>, log::Identity, Options) {
     (disk, log::Identity { cluster, node: member, group: 0 }, options)
 }
 
-fn read_log(data: &Data) -> Result<Recovered, OpenError> {
+fn read_log(data: &DataFolder) -> Result<Recovered, OpenError> {
     let (disk, identity, options) = log_of(data);
     log::read(disk, identity, options)
 }
@@ -42,7 +42,7 @@ fn read_log(data: &Data) -> Result<Recovered, OpenError> {
 /// Whether a start is refused. An error of the folder must name the file; an error of the log must
 /// name both identities.
 fn is_refused(root: &Path, name: &str, truth: Identity, what: &str) -> bool {
-    let data = match Data::open(&config(root)) {
+    let data = match DataFolder::open(&config(root)) {
         Ok(data) => data,
         Err(error) => {
             assert!(error.to_string().contains(root.join(name).to_str().unwrap()), "{what}: {error}");
@@ -92,17 +92,17 @@ fn corrupt_identity_or_lock_is_rejected_or_harmless() {
 fn missing_or_stale_identity_or_lock_is_rejected_or_harmless() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
-    drop(Data::open(&config(&root)).unwrap());
+    drop(DataFolder::open(&config(&root)).unwrap());
     let older = fs::read(root.join("identity.toml")).unwrap();
     let truth = voted(&root);
     // With the identity from before the first vote, the existing log is still opened.
     fs::write(root.join("identity.toml"), older).unwrap();
-    let data = Data::open(&config(&root)).unwrap();
+    let data = DataFolder::open(&config(&root)).unwrap();
     assert_eq!(data.identity(), Identity { begun: false, ..truth });
     assert!(read_log(&data).is_ok());
     drop(data);
     fs::remove_file(root.join("lock")).unwrap();
-    assert!(Data::open(&config(&root)).is_ok());
+    assert!(DataFolder::open(&config(&root)).is_ok());
     fs::remove_file(root.join("identity.toml")).unwrap();
     assert!(is_refused(&root, "identity.toml", truth, "without it"));
 }

@@ -31,7 +31,7 @@ fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 fn a_new_folder_is_private_and_keeps_its_identity() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("a/b");
-    let data = Data::open(&config(&root)).unwrap();
+    let data = DataFolder::open(&config(&root)).unwrap();
     let made = data.identity();
     assert_eq!((made.member, made.begun), (1, false));
     for folder in [&root, &root.join("log"), &root.join("snapshots")] {
@@ -40,9 +40,9 @@ fn a_new_folder_is_private_and_keeps_its_identity() {
     assert_eq!(mode(&root.join("identity.toml")), 0o600);
     data.on_begun()().unwrap();
     drop(data);
-    let again = Data::open(&config(&root)).unwrap().identity();
+    let again = DataFolder::open(&config(&root)).unwrap().identity();
     assert_eq!(again, Identity { begun: true, ..made });
-    let other = Data::open(&config(&parent.path().join("c"))).unwrap().identity();
+    let other = DataFolder::open(&config(&parent.path().join("c"))).unwrap().identity();
     assert_ne!(other.cluster, made.cluster, "cluster ids are random");
 }
 
@@ -53,7 +53,7 @@ fn folder_accessible_to_others_is_rejected() {
         let root = parent.path().join(format!("{loose:o}"));
         fs::create_dir(&root).unwrap();
         fs::set_permissions(&root, Permissions::from_mode(loose)).unwrap();
-        let error = Data::open(&config(&root)).unwrap_err().to_string();
+        let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
         assert!(error.contains(&format!("has mode 0{loose:o}")) && error.contains("chmod 700"), "{error}");
         assert!(contents(&root).is_empty(), "nothing was created");
     }
@@ -68,13 +68,13 @@ fn folder_with_unrelated_files_is_rejected() {
         fs::write(root.join(name), "x").unwrap();
     }
     let before = contents(&root);
-    let error = Data::open(&config(&root)).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
     assert!(error.contains("\"a\", \"b\", \"c\", …; use an empty"), "{error}");
     assert_eq!(contents(&root), before, "nothing was created");
     let disk = parent.path().join("disk");
     DirBuilder::new().mode(0o700).create(&disk).unwrap();
     fs::create_dir(disk.join("lost+found")).unwrap();
-    Data::open(&config(&disk)).unwrap();
+    DataFolder::open(&config(&disk)).unwrap();
 }
 
 #[test]
@@ -82,9 +82,9 @@ fn unusable_path_is_reported() {
     let parent = tempfile::tempdir().unwrap();
     let file = parent.path().join("file");
     fs::write(&file, "").unwrap();
-    let error = Data::open(&config(&file)).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&file)).unwrap_err().to_string();
     assert!(error.contains("is not a folder"), "{error}");
-    let error = Data::open(&config(&file.join("data"))).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&file.join("data"))).unwrap_err().to_string();
     assert!(error.contains("file/data: reading its metadata: Not a directory"), "{error}");
     let denied =
         DataError::io("creating it", Path::new("/d"), io::ErrorKind::PermissionDenied.into()).to_string();
@@ -98,29 +98,31 @@ fn unusable_path_is_reported() {
 fn locked_folder_names_the_pid_and_is_unchanged() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
-    let data = Data::open(&config(&root)).unwrap();
+    let data = DataFolder::open(&config(&root)).unwrap();
     let before = contents(&root);
-    let error = Data::open(&config(&root)).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
     assert!(error.contains(&format!("the process with pid {}", std::process::id())), "{error}");
     assert_eq!(contents(&root), before);
     drop(data);
-    Data::open(&config(&root)).unwrap();
+    DataFolder::open(&config(&root)).unwrap();
 }
 
 #[test]
 fn another_cluster_or_member_is_refused_with_both_ids() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
-    let ours = Data::open(&config(&root)).unwrap().identity();
+    let ours = DataFolder::open(&config(&root)).unwrap().identity();
     let wanted = Config { member: Some(2), ..config(&root) };
-    let error = Data::open(&wanted).unwrap_err().to_string();
+    let error = DataFolder::open(&wanted).unwrap_err().to_string();
     let expected =
         format!("member 1 of cluster {:032x}, but the configuration says member 2 of", ours.cluster);
     assert!(error.contains(&expected), "{error}");
     let wanted = Config { cluster: Some(7), ..config(&root) };
-    let error = Data::open(&wanted).unwrap_err().to_string();
+    let error = DataFolder::open(&wanted).unwrap_err().to_string();
     assert!(error.contains("says member 1 of cluster 00000000000000000000000000000007"), "{error}");
-    assert!(Data::open(&Config { cluster: Some(ours.cluster), member: Some(1), ..config(&root) }).is_ok());
+    assert!(
+        DataFolder::open(&Config { cluster: Some(ours.cluster), member: Some(1), ..config(&root) }).is_ok()
+    );
 }
 
 /// The configuration of member 1 of cluster 7, with `others` further voters.
@@ -136,15 +138,15 @@ fn configured_cluster_bootstraps_only_with_first_start() {
     for others in [0, 2] {
         let root = parent.path().join(others.to_string());
         let plain = named(&root, others);
-        let refused = Data::open(&plain).unwrap_err();
+        let refused = DataFolder::open(&plain).unwrap_err();
         assert!(matches!(refused, DataError::NeedsFirstStart { cluster: 7, .. }), "{refused}");
         assert!(refused.to_string().contains("--first-start"), "{refused}");
         assert!(!root.exists(), "nothing may be created under an unmounted mount point");
         // An empty mount point.
         files::make_folder(&root).unwrap();
-        assert!(matches!(Data::open(&plain).unwrap_err(), DataError::NeedsFirstStart { .. }));
-        drop(Data::open(&Config { first_start: true, ..plain.clone() }).unwrap());
-        let again = Data::open(&plain).unwrap().identity();
+        assert!(matches!(DataFolder::open(&plain).unwrap_err(), DataError::NeedsFirstStart { .. }));
+        drop(DataFolder::open(&Config { first_start: true, ..plain.clone() }).unwrap());
+        let again = DataFolder::open(&plain).unwrap().identity();
         assert_eq!((again.cluster, again.begun), (7, false), "an interrupted first start resumes");
     }
 }
@@ -156,7 +158,7 @@ fn identity_from_init_allows_the_first_start() {
         let root = parent.path().join(others.to_string());
         files::make_folder(&root).unwrap();
         fs::write(root.join("identity.toml"), founder(7, 1).unwrap()).unwrap();
-        let identity = Data::open(&named(&root, others)).unwrap().identity();
+        let identity = DataFolder::open(&named(&root, others)).unwrap().identity();
         assert_eq!(identity, Identity { cluster: 7, member: 1, begun: false, joined: false });
     }
 }
@@ -165,17 +167,17 @@ fn identity_from_init_allows_the_first_start() {
 fn joining_member_needs_no_first_start() {
     let parent = tempfile::tempdir().unwrap();
     let joins = Config { peer_join: true, ..named(&parent.path().join("data"), 0) };
-    assert!(!Data::open(&joins).unwrap().identity().begun);
+    assert!(!DataFolder::open(&joins).unwrap().identity().begun);
 }
 
 #[test]
 fn a_newer_format_is_left_alone() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
-    drop(Data::open(&config(&root)).unwrap());
+    drop(DataFolder::open(&config(&root)).unwrap());
     let newer = "format = 3\nanything = \"new\"\n";
     fs::write(root.join("identity.toml"), newer).unwrap();
-    let error = Data::open(&config(&root)).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
     assert!(error.contains("has format 3, but this program reads up to 2"), "{error}");
     assert_eq!(fs::read_to_string(root.join("identity.toml")).unwrap(), newer);
 }
@@ -184,20 +186,20 @@ fn a_newer_format_is_left_alone() {
 fn damaged_or_lost_identity_is_not_recreated() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
-    drop(Data::open(&config(&root)).unwrap());
+    drop(DataFolder::open(&config(&root)).unwrap());
     let path = root.join("identity.toml");
     for damaged in
         ["", "format = 1", "format = 1\ncluster = \"12\"\nmember = 1\nbegun = false\n", "format = \"x\""]
     {
         fs::write(&path, damaged).unwrap();
-        let error = Data::open(&config(&root)).unwrap_err().to_string();
+        let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
         assert!(error.contains("identity.toml cannot be read"), "{error}");
     }
     fs::write(&path, b"\xff").unwrap();
-    assert!(Data::open(&config(&root)).unwrap_err().to_string().contains("not UTF-8"));
+    assert!(DataFolder::open(&config(&root)).unwrap_err().to_string().contains("not UTF-8"));
     fs::remove_file(&path).unwrap();
     fs::write(root.join("log/segment"), "x").unwrap();
-    let error = Data::open(&config(&root)).unwrap_err().to_string();
+    let error = DataFolder::open(&config(&root)).unwrap_err().to_string();
     assert!(error.contains("identity.toml is missing"), "{error}");
     assert!(!path.exists());
 }
@@ -247,16 +249,16 @@ fn incomplete_folder_blocks_a_start_but_not_a_retry() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("data");
     half_made(&root, (7, 1));
-    let refused = Data::open(&config(&root)).unwrap_err();
+    let refused = DataFolder::open(&config(&root)).unwrap_err();
     assert!(matches!(&refused, DataError::Unfinished { command, .. } if command == "restore"), "{refused}");
     // Interrupted again, after it wrote the identity.
     let new = NewDataFolder::begin(&root, Command::Restore, Some((8, 1)), true).unwrap();
     assert_eq!(fs::read_dir(new.log()).unwrap().count(), 0, "it starts over");
     identity::write(&root, &Identity { cluster: 8, member: 1, begun: true, joined: false }).unwrap();
     new.leave();
-    assert!(matches!(Data::open(&config(&root)).unwrap_err(), DataError::Unfinished { .. }));
+    assert!(matches!(DataFolder::open(&config(&root)).unwrap_err(), DataError::Unfinished { .. }));
     NewDataFolder::begin(&root, Command::Restore, Some((9, 1)), true).unwrap().finish(9, 1).unwrap();
-    assert_eq!(Data::open(&config(&root)).unwrap().identity().cluster, 9);
+    assert_eq!(DataFolder::open(&config(&root)).unwrap().identity().cluster, 9);
     assert!(matches!(
         NewDataFolder::begin(&root, Command::Restore, Some((9, 1)), true).err(),
         Some(DataError::NotEmpty { .. })

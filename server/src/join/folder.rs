@@ -12,7 +12,7 @@ use replica::Asks;
 
 use super::{JoinError, JoinToken};
 use crate::config::Config;
-use crate::data::{Command, Data, DataError, Identity, NewDataFolder, ResumedJoin, identity_of};
+use crate::data::{Command, DataError, DataFolder, Identity, NewDataFolder, ResumedJoin, identity_of};
 use crate::error::ServeError;
 
 /// The folder, by the state in which it was found.
@@ -22,7 +22,7 @@ pub(super) enum JoinFolder {
     /// Created by an earlier `join` that did not learn its outcome.
     Again(ResumedJoin),
     /// Belongs to a stopped member that is waiting to be added.
-    Waiting(Data),
+    Waiting(DataFolder),
     /// Belongs to a running member that is waiting to be added.
     Served,
 }
@@ -41,7 +41,7 @@ impl JoinFolder {
         }
         let is_theirs = |it: Identity| (it.cluster, it.member) == owner && !it.begun;
         let begun = || JoinError::Begun { path: config.data.clone(), member: token.member };
-        match Data::open(config) {
+        match DataFolder::open(config) {
             Ok(data) if is_theirs(data.identity()) => Ok(JoinFolder::Waiting(data)),
             Ok(_) => Err(begun()),
             Err(DataError::Locked { .. }) if identity_of(&config.data).is_some_and(is_theirs) => {
