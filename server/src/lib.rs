@@ -68,8 +68,8 @@ mod tls;
 mod welcome;
 
 pub use config::{
-    Config, ConfigError, Default, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel, Mistake, Origin,
-    Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
+    Config, ConfigError, DefaultValue, Flags, Juju, KEYS, LISTEN_DEFAULT, LogFormat, LogLevel, Mistake,
+    Origin, Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
 pub use error::{ExitKind, ServeError};

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use super::raw::{Mistake, Raws};
+use super::raw::{Mistake, RawSettings};
 use super::{CLIENT_TLS, Config, ConfigError, Flags, PEER_TLS};
 use crate::tls::{self, TlsError};
 
@@ -13,7 +13,7 @@ use crate::tls::{self, TlsError};
 /// Flags and the environment are ignored. A file that leaves the data folder to them gets
 /// [`ConfigError::NoData`].
 pub fn check_file(path: &Path) -> Vec<Mistake> {
-    let mut raws = Raws::thorough();
+    let mut raws = RawSettings::thorough();
     let flags = Flags { config: Some(path.to_owned()), ..Flags::default() };
     raws.add_all(&flags, &|_| None);
     let config = Config::checked(&raws, &flags);
@@ -29,10 +29,10 @@ pub fn check_file(path: &Path) -> Vec<Mistake> {
 }
 
 /// Records an error in a port's TLS files, at the setting that names the file.
-fn note(raws: &Raws, keys: [&'static str; 3], error: Option<TlsError>) {
+fn note(raws: &RawSettings, keys: [&'static str; 3], error: Option<TlsError>) {
     let Some(error) = error else { return };
     let key = keys.into_iter().find(|key| raws.get_path(key).as_deref() == Some(error.path()));
-    let at = key.and_then(|key| raws.winner(key)).map(|(_, origin)| origin.clone());
+    let at = key.and_then(|key| raws.effective(key)).map(|(_, origin)| origin.clone());
     raws.mistake(at, ConfigError::Tls(error));
 }
 
@@ -62,8 +62,8 @@ mod tests {
                     ConfigError::WrongValue { key, .. } => key,
                     ConfigError::Syntax { .. } => "syntax",
                     ConfigError::UnknownKey { .. } => "unknown",
-                    ConfigError::Broken { .. } => "relation",
-                    ConfigError::Half { missing, .. } => missing,
+                    ConfigError::Conflict { .. } => "relation",
+                    ConfigError::Incomplete { missing, .. } => missing,
                     other => panic!("{other}"),
                 };
                 (line.unwrap(), kind)
@@ -93,9 +93,9 @@ mod tests {
         );
         let lines: Vec<_> = found.iter().map(|(line, _)| *line).collect();
         assert_eq!(lines, [Some(3), Some(5), Some(8)], "{found:?}");
-        assert!(matches!(found[0].1, ConfigError::Broken { .. }));
+        assert!(matches!(found[0].1, ConfigError::Conflict { .. }));
         assert!(matches!(found[1].1, ConfigError::Tls(TlsError::Unreadable { .. })));
-        assert!(matches!(found[2].1, ConfigError::Half { missing: "peer.tls.key", .. }));
+        assert!(matches!(found[2].1, ConfigError::Incomplete { missing: "peer.tls.key", .. }));
     }
 
     #[test]

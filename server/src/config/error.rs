@@ -92,14 +92,14 @@ pub enum ConfigError {
         /// The value.
         value: String,
         /// A description of the valid values.
-        wanted: String,
+        expected: String,
         /// Where it was set.
         origin: Origin,
         /// The origin of the value that this one overrides.
-        beats: Option<Origin>,
+        overrides: Option<Origin>,
     },
     /// Two settings conflict.
-    Broken {
+    Conflict {
         /// The rule that they violate.
         rule: String,
         /// Both values, and where each was set.
@@ -108,7 +108,7 @@ pub enum ConfigError {
         why: &'static str,
     },
     /// A setting requires another setting, which is missing.
-    Half {
+    Incomplete {
         /// The missing setting.
         missing: &'static str,
         /// The setting that requires it.
@@ -176,21 +176,21 @@ impl ConfigError {
                 Quoted(name)
             ),
             ConfigError::NotUtf8 { name } => write!(f, "{name} is not UTF-8: correct it, or unset it"),
-            ConfigError::WrongValue { key, value, wanted, beats, .. } => {
-                write!(f, "{key} is {value}; give {wanted}")?;
-                match beats {
-                    Some(beaten) => {
+            ConfigError::WrongValue { key, value, expected, overrides, .. } => {
+                write!(f, "{key} is {value}; give {expected}")?;
+                match overrides {
+                    Some(overridden) => {
                         write!(
                             f,
-                            " (it overrides {beaten}: flags override the environment, which overrides the \
+                            " (it overrides {overridden}: flags override the environment, which overrides the \
                              file)"
                         )
                     }
                     None => Ok(()),
                 }
             }
-            ConfigError::Broken { rule, values, why } => write!(f, "{rule}, but {values}; {why}"),
-            ConfigError::Half { missing, set, origin } => {
+            ConfigError::Conflict { rule, values, why } => write!(f, "{rule}, but {values}; {why}"),
+            ConfigError::Incomplete { missing, set, origin } => {
                 write!(
                     f,
                     "{set} is set{origin}, but {missing} is not: set both, or neither; `tenure init` \

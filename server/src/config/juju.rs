@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::error::ConfigError;
-use super::raw::Raws;
+use super::raw::RawSettings;
 use super::value;
 
 /// The settings of the Juju front end.
@@ -40,7 +40,7 @@ pub struct Throttle {
 }
 
 impl Juju {
-    pub(super) fn parse(raws: &Raws) -> Juju {
+    pub(super) fn parse(raws: &RawSettings) -> Juju {
         let duration = |key, default| raws.get(key, value::duration).unwrap_or(default);
         let throttle = Throttle {
             ratelimit_max: raws.get("juju.agent_ratelimit_max", value::logins).unwrap_or(10),
@@ -61,12 +61,12 @@ impl Juju {
     }
 
     /// Checks that the minimum pause does not exceed the maximum.
-    pub(super) fn check_pauses(&self, raws: &Raws) -> Result<(), ConfigError> {
+    pub(super) fn check_pauses(&self, raws: &RawSettings) -> Result<(), ConfigError> {
         let Throttle { login_min_pause: min, login_max_pause: max, .. } = self.throttle;
         if min <= max {
             return Ok(());
         }
-        Err(ConfigError::Broken {
+        Err(ConfigError::Conflict {
             rule: "juju.agent_login_min_pause must not exceed juju.agent_login_max_pause".to_owned(),
             values: format!(
                 "juju.agent_login_min_pause is {min:?}{}, juju.agent_login_max_pause is {max:?}{}",
@@ -78,11 +78,11 @@ impl Juju {
     }
 
     /// Checks that `load_test_any_holder` is used only with `--dev`.
-    pub(super) fn check_load_test(&self, raws: &Raws, dev: bool) -> Result<(), ConfigError> {
+    pub(super) fn check_load_test(&self, raws: &RawSettings, dev: bool) -> Result<(), ConfigError> {
         if !self.load_test_any_holder || dev {
             return Ok(());
         }
-        Err(ConfigError::Broken {
+        Err(ConfigError::Conflict {
             rule: "juju.load_test_any_holder needs --dev".to_owned(),
             values: format!(
                 "juju.load_test_any_holder is true{}, and --dev is not given",
@@ -135,9 +135,9 @@ mod tests {
             ("load_test_any_holder = true", "juju.load_test_any_holder needs --dev"),
             ("agent_ratelimit_maxx = 1", "did you mean \"juju.agent_ratelimit_max\"?"),
         ];
-        for (line, wanted) in cases {
+        for (line, expected) in cases {
             let error = of(&format!("[juju]\n{line}\n")).unwrap_err();
-            assert!(error.contains(wanted), "{line}: {error}");
+            assert!(error.contains(expected), "{line}: {error}");
         }
     }
 

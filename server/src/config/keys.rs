@@ -9,12 +9,12 @@ pub struct Setting {
     /// The meaning, unit, range and default.
     pub doc: &'static str,
     /// The default, as TOML.
-    pub default: Default,
+    pub default: DefaultValue,
 }
 
 /// A setting's default, as a TOML literal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Default {
+pub enum DefaultValue {
     /// The default is always this value.
     Fixed(&'static str),
     /// There is no default, or it depends on other options such as `--dev`. The value is an
@@ -25,7 +25,7 @@ pub enum Default {
 macro_rules! keys {
     ($($key:literal = $kind:ident($value:literal): $doc:literal;)*) => {
         /// All settings.
-        pub const KEYS: &[Setting] = &[$(Setting { key: $key, doc: $doc, default: Default::$kind($value) }),*];
+        pub const KEYS: &[Setting] = &[$(Setting { key: $key, doc: $doc, default: DefaultValue::$kind($value) }),*];
     };
 }
 

@@ -33,10 +33,10 @@ use std::time::Duration;
 pub use check::check_file;
 pub use error::{ConfigError, Origin};
 pub use juju::{Juju, Throttle};
-pub use keys::{Default, KEYS, Setting, misspelt_env};
+pub use keys::{DefaultValue, KEYS, Setting, misspelt_env};
 pub use print::{print_config, print_set};
 pub use raw::Mistake;
-use raw::Raws;
+use raw::RawSettings;
 pub(crate) use value::FirstToken;
 pub use voters::parse_voters;
 
@@ -181,7 +181,7 @@ impl Config {
     }
 
     fn load_with(flags: &Flags, env: &dyn Fn(&str) -> Option<OsString>) -> Result<Config, ConfigError> {
-        let mut raws = Raws::default();
+        let mut raws = RawSettings::default();
         raws.add_all(flags, env);
         Config::of(raws, flags)
     }
@@ -190,14 +190,14 @@ impl Config {
     #[cfg(any(test, feature = "parsers"))]
     pub(crate) fn of_text(text: &str) -> Result<Config, ConfigError> {
         let (mut raws, flags) =
-            (Raws::default(), Flags { data: Some(PathBuf::from("d")), ..Flags::default() });
+            (RawSettings::default(), Flags { data: Some(PathBuf::from("d")), ..Flags::default() });
         raws.add_text(std::path::Path::new("tenure.toml"), text);
         raws.add_flags(&flags);
         Config::of(raws, &flags)
     }
 
     /// Returns the configuration, or the first mistake.
-    fn of(raws: Raws, flags: &Flags) -> Result<Config, ConfigError> {
+    fn of(raws: RawSettings, flags: &Flags) -> Result<Config, ConfigError> {
         let config = Config::checked(&raws, flags);
         match raws.into_mistakes().into_iter().next() {
             Some(mistake) => Err(mistake.error),
@@ -207,7 +207,7 @@ impl Config {
 
     /// Parses and validates the settings, and records mistakes in `raws`. If there are any, the
     /// result must not be used to serve.
-    fn checked(raws: &Raws, flags: &Flags) -> Config {
+    fn checked(raws: &RawSettings, flags: &Flags) -> Config {
         let config = Config::parse(raws, flags);
         config.check(raws);
         // Checked last, so that invalid values are reported before missing ones.
@@ -219,7 +219,7 @@ impl Config {
 
     /// Parses the settings. A missing or invalid value gets its default, and an invalid one is
     /// recorded in `raws`. A missing data folder becomes an empty path.
-    fn parse(raws: &Raws, flags: &Flags) -> Config {
+    fn parse(raws: &RawSettings, flags: &Flags) -> Config {
         let dev = flags.dev;
         let listen = raws.get("listen", value::address);
         let data = raws.get_path("data").or_else(|| dev.then(|| PathBuf::from(DEV_DATA)));

@@ -4,9 +4,9 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use super::keys::{Default, KEYS, Setting};
-use super::raw::Raws;
-use super::value::{self, Raw};
+use super::keys::{DefaultValue, KEYS, Setting};
+use super::raw::RawSettings;
+use super::value::{self, RawValue};
 use super::{CLIENT_TLS, Config, ConfigError, Flags, PEER_TLS};
 
 const HEAD: &str =
@@ -31,12 +31,12 @@ pub(super) fn print_with(
     flags: &Flags,
     env: &dyn Fn(&str) -> Option<OsString>,
 ) -> Result<String, ConfigError> {
-    let mut raws = Raws::default();
+    let mut raws = RawSettings::default();
     raws.add_all(flags, env);
     let config = Config::checked(&raws, flags);
     let mut text = HEAD.to_owned();
     for setting in KEYS {
-        let line = match raws.winner(setting.key) {
+        let line = match raws.effective(setting.key) {
             Some((_, origin)) if value::is_secret(setting.key) => {
                 format!("# {} is set by {origin}; its value is not shown.", setting.key)
             }
@@ -57,8 +57,8 @@ fn block(setting: &Setting, line: &str) -> String {
 
 fn default(setting: &Setting) -> String {
     match setting.default {
-        Default::Fixed(value) => format!("{} = {value}", setting.key),
-        Default::Varies(value) => format!("# {} = {value}", setting.key),
+        DefaultValue::Fixed(value) => format!("{} = {value}", setting.key),
+        DefaultValue::Varies(value) => format!("# {} = {value}", setting.key),
     }
 }
 
@@ -76,8 +76,8 @@ fn of_dev(setting: &Setting, config: &Config) -> Option<String> {
 
 /// Formats a value as TOML. Flags and variables are untyped, so the type is taken from the
 /// setting's default.
-fn literal(setting: &Setting, raw: &Raw, raws: &Raws) -> String {
-    let (Default::Fixed(example) | Default::Varies(example)) = setting.default;
+fn literal(setting: &Setting, raw: &RawValue, raws: &RawSettings) -> String {
+    let (DefaultValue::Fixed(example) | DefaultValue::Varies(example)) = setting.default;
     let is_path = |key| PATHS.contains(&key) || CLIENT_TLS.contains(&key) || PEER_TLS.contains(&key);
     match raw.words() {
         _ if is_path(setting.key) => raws.get_path(setting.key).map_or(String::new(), |path| quoted(&path)),

@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::error::ConfigError;
 use super::keys::{KEYS, nearest};
-use super::value::{self, Raw};
+use super::value::{self, RawValue};
 use super::{Flags, Origin};
 
 /// The maximum number of mistakes reported. A file that is not a configuration at all has
@@ -28,8 +28,8 @@ pub struct Mistake {
 
 /// All values of each setting in ascending precedence, and the mistakes found so far.
 #[derive(Debug, Default)]
-pub(super) struct Raws {
-    set: BTreeMap<&'static str, Vec<(Raw, Origin)>>,
+pub(super) struct RawSettings {
+    set: BTreeMap<&'static str, Vec<(RawValue, Origin)>>,
     /// In order of discovery; at most [`MISTAKES_MAX`].
     mistakes: RefCell<Vec<Mistake>>,
     /// Whether to continue after a syntax error.
@@ -38,10 +38,10 @@ pub(super) struct Raws {
     lost: BTreeSet<&'static str>,
 }
 
-impl Raws {
+impl RawSettings {
     /// An empty collection that continues after syntax errors.
-    pub(super) fn thorough() -> Raws {
-        Raws { recovers: true, ..Raws::default() }
+    pub(super) fn thorough() -> RawSettings {
+        RawSettings { recovers: true, ..RawSettings::default() }
     }
 
     /// Adds the configuration file (if any), the environment and `flags`, in this order.
@@ -128,7 +128,7 @@ impl Raws {
         for setting in KEYS {
             let name = setting.env();
             match env(&name).map(OsString::into_string) {
-                Some(Ok(value)) => self.add(setting.key, Raw::Word(value), Origin::Env(name)),
+                Some(Ok(value)) => self.add(setting.key, RawValue::Word(value), Origin::Env(name)),
                 Some(Err(_)) => {
                     self.mistake(Some(Origin::Env(name.clone())), ConfigError::NotUtf8 { name });
                 }
@@ -140,7 +140,7 @@ impl Raws {
     /// Adds the values of flags.
     pub(super) fn add_flags(&mut self, flags: &Flags) {
         if let Some(data) = &flags.data {
-            self.add("data", Raw::Path(data.clone()), Origin::Flag("--data"));
+            self.add("data", RawValue::Path(data.clone()), Origin::Flag("--data"));
         }
         let words = [
             ("listen", "--listen", &flags.listen),
@@ -153,7 +153,7 @@ impl Raws {
         ];
         for (key, flag, word) in words {
             if let Some(word) = word {
-                self.add(key, Raw::Word(word.clone()), Origin::Flag(flag));
+                self.add(key, RawValue::Word(word.clone()), Origin::Flag(flag));
             }
         }
         let switches = [
@@ -167,12 +167,12 @@ impl Raws {
         ];
         for (key, flag, on) in switches {
             if on {
-                self.add(key, Raw::Bool(true), Origin::Flag(flag));
+                self.add(key, RawValue::Bool(true), Origin::Flag(flag));
             }
         }
     }
 
-    fn add(&mut self, key: &'static str, raw: Raw, origin: Origin) {
+    fn add(&mut self, key: &'static str, raw: RawValue, origin: Origin) {
         self.set.entry(key).or_default().push((raw, origin));
     }
 
@@ -191,7 +191,7 @@ impl Raws {
     pub(super) fn is_mistaken(&self, key: &str) -> bool {
         let in_it = |mistake: &Mistake| match &mistake.error {
             ConfigError::WrongValue { key: wrong, .. } => *wrong == key,
-            ConfigError::Half { missing, set, .. } => [*missing, *set].contains(&key),
+            ConfigError::Incomplete { missing, set, .. } => [*missing, *set].contains(&key),
             ConfigError::File { .. } => true,
             ConfigError::Syntax { .. } => !self.recovers,
             _ => false,
@@ -203,29 +203,34 @@ impl Raws {
     ///
     /// `parse` fails with a description of the valid values, which is recorded as a mistake.
     /// Overridden values are validated too, so that a flag cannot hide a mistake in the file.
-    pub(super) fn get<T>(&self, key: &'static str, parse: impl Fn(&Raw) -> Result<T, String>) -> Option<T> {
+    pub(super) fn get<T>(
+        &self,
+        key: &'static str,
+        parse: impl Fn(&RawValue) -> Result<T, String>,
+    ) -> Option<T> {
         debug_assert!(KEYS.iter().any(|setting| setting.key == key), "{key} is not a setting");
-        let mut winner = None;
-        let mut beats = None;
+        let mut effective = None;
+        let mut overrides = None;
         for (raw, origin) in self.set.get(key).into_iter().flatten() {
             match parse(raw) {
-                Ok(value) => winner = Some(value),
-                Err(wanted) => {
-                    let (value, beats) = (raw.shown(key), beats.clone());
-                    let error = ConfigError::WrongValue { key, value, wanted, origin: origin.clone(), beats };
+                Ok(value) => effective = Some(value),
+                Err(expected) => {
+                    let (value, overrides) = (raw.shown(key), overrides.clone());
+                    let error =
+                        ConfigError::WrongValue { key, value, expected, origin: origin.clone(), overrides };
                     self.mistake(Some(origin.clone()), error);
                 }
             }
-            beats = Some(origin.clone());
+            overrides = Some(origin.clone());
         }
-        winner
+        effective
     }
 
     /// The value of `key` as a path. A path in a file is relative to that file's folder, so that
     /// the two can be moved together.
     pub(super) fn get_path(&self, key: &'static str) -> Option<PathBuf> {
         let path = self.get(key, value::path)?;
-        Some(match self.winner(key) {
+        Some(match self.effective(key) {
             Some((_, Origin::File { path: file, .. })) => {
                 file.parent().map_or(path.clone(), |folder| folder.join(path))
             }
@@ -234,13 +239,13 @@ impl Raws {
     }
 
     /// The unparsed value of `key` with the highest precedence, and its origin.
-    pub(super) fn winner(&self, key: &str) -> Option<&(Raw, Origin)> {
+    pub(super) fn effective(&self, key: &str) -> Option<&(RawValue, Origin)> {
         self.set.get(key)?.last()
     }
 
     /// The origin of the value of `key`, in parentheses.
     pub(super) fn from(&self, key: &str) -> String {
-        self.winner(key).map_or(" (the default)".to_owned(), |(_, origin)| format!(" ({origin})"))
+        self.effective(key).map_or(" (the default)".to_owned(), |(_, origin)| format!(" ({origin})"))
     }
 }
 
@@ -257,7 +262,7 @@ impl Mistake {
         self.at.as_ref()?.line()
     }
 
-    fn noted_in(self, raws: &Raws) {
+    fn noted_in(self, raws: &RawSettings) {
         let mut mistakes = raws.mistakes.borrow_mut();
         if mistakes.len() < MISTAKES_MAX {
             mistakes.push(self);
@@ -269,18 +274,18 @@ fn is_table(key: &str) -> bool {
     KEYS.iter().any(|setting| setting.key.strip_prefix(key).is_some_and(|rest| rest.starts_with('.')))
 }
 
-fn raw(value: &DeValue<'_>) -> Raw {
+fn raw(value: &DeValue<'_>) -> RawValue {
     match value {
-        DeValue::String(text) => Raw::Text(text.to_string()),
-        DeValue::Boolean(on) => Raw::Bool(*on),
+        DeValue::String(text) => RawValue::Text(text.to_string()),
+        DeValue::Boolean(on) => RawValue::Bool(*on),
         DeValue::Integer(number) => match i64::from_str_radix(number.as_str(), number.radix()) {
-            Ok(number) => Raw::Integer(number),
-            Err(_) => Raw::Other(number.as_str().to_owned()),
+            Ok(number) => RawValue::Integer(number),
+            Err(_) => RawValue::Other(number.as_str().to_owned()),
         },
-        DeValue::Float(number) => Raw::Other(number.as_str().to_owned()),
-        DeValue::Datetime(when) => Raw::Other(when.to_string()),
-        DeValue::Array(_) => Raw::Other("an array".to_owned()),
-        DeValue::Table(_) => Raw::Other("a table".to_owned()),
+        DeValue::Float(number) => RawValue::Other(number.as_str().to_owned()),
+        DeValue::Datetime(when) => RawValue::Other(when.to_string()),
+        DeValue::Array(_) => RawValue::Other("an array".to_owned()),
+        DeValue::Table(_) => RawValue::Other("a table".to_owned()),
     }
 }
 

@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use super::error::ConfigError;
-use super::raw::Raws;
+use super::raw::RawSettings;
 use super::{CLIENT_TLS, Config, PEER_TLS};
 use crate::tls::TlsFiles;
 
-type Rule = fn(&Config, &Raws) -> Result<(), ConfigError>;
+type Rule = fn(&Config, &RawSettings) -> Result<(), ConfigError>;
 
 /// The rules and their settings. A violation is reported at the first of these that is set.
 const RULES: [(&[&str], Rule); 8] = [
@@ -29,24 +29,24 @@ const RULES: [(&[&str], Rule); 8] = [
 
 impl Config {
     /// Records every violated rule.
-    pub(super) fn check(&self, raws: &Raws) {
+    pub(super) fn check(&self, raws: &RawSettings) {
         for (keys, rule) in RULES {
             if keys.iter().any(|key| raws.is_mistaken(key)) {
                 continue;
             }
             if let Err(error) = rule(self, raws) {
-                let at = keys.iter().find_map(|key| raws.winner(key)).map(|(_, origin)| origin.clone());
+                let at = keys.iter().find_map(|key| raws.effective(key)).map(|(_, origin)| origin.clone());
                 raws.mistake(at, error);
             }
         }
     }
 }
 
-fn pings(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
+fn pings(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
     if config.dead_after >= 2 * config.ping_every {
         return Ok(());
     }
-    Err(ConfigError::Broken {
+    Err(ConfigError::Conflict {
         rule: "session.dead_after must be at least twice session.ping_every".to_owned(),
         values: format!(
             "session.dead_after is {:?}{} and session.ping_every is {:?}{}",
@@ -59,11 +59,11 @@ fn pings(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
     })
 }
 
-fn logs(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
+fn logs(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
     let Some(path) = config.audit.as_deref().filter(|path| config.lease_log.as_deref() == Some(*path)) else {
         return Ok(());
     };
-    Err(ConfigError::Broken {
+    Err(ConfigError::Conflict {
         rule: "audit.lease_log must differ from audit.file".to_owned(),
         values: format!(
             "both are {}: see audit.file{} and audit.lease_log{}",
@@ -93,7 +93,7 @@ fn reach(
 }
 
 /// Checks that an initial voter knows its cluster and its own id.
-fn voters(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
+fn voters(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
     if config.peer_voters.is_empty() {
         return Ok(());
     }
@@ -102,7 +102,7 @@ fn voters(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         let voters = voters.join(", ");
         format!("peer.voters are {voters}{}, and {of} is {is}{}", raws.from("peer.voters"), raws.from(of))
     };
-    let broken = |rule: &str, values, why| Err(ConfigError::Broken { rule: rule.to_owned(), values, why });
+    let broken = |rule: &str, values, why| Err(ConfigError::Conflict { rule: rule.to_owned(), values, why });
     if config.cluster.is_none() {
         return broken(
             "peer.voters needs cluster",
@@ -122,13 +122,13 @@ fn voters(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
 }
 
 /// Checks that a joining member knows its cluster and its own id, and is not an initial voter.
-fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
+fn join(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
     let missing = match () {
         () if !config.peer_join => return Ok(()),
         () if config.cluster.is_none() => "cluster",
         () if config.member.is_none() => "member",
         () if !config.peer_voters.is_empty() => {
-            return Err(ConfigError::Broken {
+            return Err(ConfigError::Conflict {
                 rule: "peer.join and peer.voters exclude each other".to_owned(),
                 values: format!(
                     "peer.join is true{}, and peer.voters is set{}",
@@ -140,7 +140,7 @@ fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
         }
         () => return Ok(()),
     };
-    Err(ConfigError::Broken {
+    Err(ConfigError::Conflict {
         rule: format!("peer.join needs {missing}"),
         values: format!("peer.join is true{}, and {missing} is not set", raws.from("peer.join")),
         why: "a new member needs its cluster's id, and a member id that has never been used",
@@ -150,7 +150,7 @@ fn join(config: &Config, raws: &Raws) -> Result<(), ConfigError> {
 /// Returns the TLS files of one port, or records a mistake if they are incomplete. A certificate
 /// and its key require each other, and CAs require both. The peer port also requires CAs, because
 /// members always authenticate each other.
-pub(super) fn tls_files(raws: &Raws, [cert, key, ca]: [&'static str; 3]) -> Option<TlsFiles> {
+pub(super) fn tls_files(raws: &RawSettings, [cert, key, ca]: [&'static str; 3]) -> Option<TlsFiles> {
     let (cert_path, key_path, ca_path) = (raws.get_path(cert), raws.get_path(key), raws.get_path(ca));
     if [cert, key, ca].iter().any(|key| raws.is_mistaken(key)) {
         return None;
@@ -163,7 +163,7 @@ pub(super) fn tls_files(raws: &Raws, [cert, key, ca]: [&'static str; 3]) -> Opti
         (None, Some(_), _) => (cert, key),
         (None, None, Some(_)) => (cert, ca),
     };
-    let at = raws.winner(set).map(|(_, origin)| origin.clone());
-    raws.mistake(at, ConfigError::Half { missing, set, origin: raws.from(set) });
+    let at = raws.effective(set).map(|(_, origin)| origin.clone());
+    raws.mistake(at, ConfigError::Incomplete { missing, set, origin: raws.from(set) });
     None
 }

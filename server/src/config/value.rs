@@ -12,7 +12,7 @@ use crate::log::{LogFormat, LogLevel};
 
 /// An unparsed value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Raw {
+pub(super) enum RawValue {
     /// A string in the file.
     Text(String),
     /// Untyped text from the environment or the command line.
@@ -27,19 +27,19 @@ pub(super) enum Raw {
     Other(String),
 }
 
-impl fmt::Display for Raw {
+impl fmt::Display for RawValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Raw::Text(text) | Raw::Word(text) => write!(f, "{}", Quoted(text)),
-            Raw::Path(path) => write!(f, "{}", path.display()),
-            Raw::Bool(on) => write!(f, "{on}"),
-            Raw::Integer(number) => write!(f, "{number}"),
-            Raw::Other(text) => f.write_str(text),
+            RawValue::Text(text) | RawValue::Word(text) => write!(f, "{}", Quoted(text)),
+            RawValue::Path(path) => write!(f, "{}", path.display()),
+            RawValue::Bool(on) => write!(f, "{on}"),
+            RawValue::Integer(number) => write!(f, "{number}"),
+            RawValue::Other(text) => f.write_str(text),
         }
     }
 }
 
-impl Raw {
+impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
         if is_secret(key) {
@@ -50,16 +50,16 @@ impl Raw {
 
     pub(super) fn words(&self) -> Option<&str> {
         match self {
-            Raw::Text(text) | Raw::Word(text) => Some(text),
+            RawValue::Text(text) | RawValue::Word(text) => Some(text),
             _ => None,
         }
     }
 
     fn number(&self) -> Option<u64> {
         match self {
-            Raw::Integer(number) => u64::try_from(*number).ok(),
+            RawValue::Integer(number) => u64::try_from(*number).ok(),
             // `str::parse` alone would accept a sign.
-            Raw::Word(word) if word.bytes().all(|byte| byte.is_ascii_digit()) => word.parse().ok(),
+            RawValue::Word(word) if word.bytes().all(|byte| byte.is_ascii_digit()) => word.parse().ok(),
             _ => None,
         }
     }
@@ -83,7 +83,7 @@ impl fmt::Display for FirstToken {
     }
 }
 
-pub(super) fn first_token(raw: &Raw) -> Result<FirstToken, String> {
+pub(super) fn first_token(raw: &RawValue) -> Result<FirstToken, String> {
     let read = |text: &str| {
         let mut parts = text.splitn(3, '-');
         let (id, hash, name) = (parts.next()?, parts.next()?, parts.next()?);
@@ -102,34 +102,34 @@ pub(super) fn is_secret(key: &str) -> bool {
     key == "auth.first_token"
 }
 
-type Parsed<T> = Result<T, String>;
+type ParseResult<T> = Result<T, String>;
 
-pub(super) fn path(raw: &Raw) -> Parsed<PathBuf> {
+pub(super) fn path(raw: &RawValue) -> ParseResult<PathBuf> {
     match raw {
-        Raw::Text(text) | Raw::Word(text) if input::secret::is_in(text) => {
+        RawValue::Text(text) | RawValue::Word(text) if input::secret::is_in(text) => {
             Err("the path of the file, not its contents".to_owned())
         }
-        Raw::Path(path) if !path.as_os_str().is_empty() => Ok(path.clone()),
-        Raw::Text(text) | Raw::Word(text) if !text.is_empty() => Ok(PathBuf::from(text)),
+        RawValue::Path(path) if !path.as_os_str().is_empty() => Ok(path.clone()),
+        RawValue::Text(text) | RawValue::Word(text) if !text.is_empty() => Ok(PathBuf::from(text)),
         _ => Err("a path, as a string".to_owned()),
     }
 }
 
-pub(super) fn address(raw: &Raw) -> Parsed<SocketAddr> {
-    let wanted = "an IP address and a port from 0 to 65535, such as \"127.0.0.1:7400\" or \"[::1]:7400\"";
-    raw.words().and_then(|words| words.parse().ok()).ok_or_else(|| wanted.to_owned())
+pub(super) fn address(raw: &RawValue) -> ParseResult<SocketAddr> {
+    let expected = "an IP address and a port from 0 to 65535, such as \"127.0.0.1:7400\" or \"[::1]:7400\"";
+    raw.words().and_then(|words| words.parse().ok()).ok_or_else(|| expected.to_owned())
 }
 
-pub(super) fn yes_or_no(raw: &Raw) -> Parsed<bool> {
+pub(super) fn yes_or_no(raw: &RawValue) -> ParseResult<bool> {
     match raw {
-        Raw::Bool(on) => Ok(*on),
-        Raw::Word(word) if word == "true" => Ok(true),
-        Raw::Word(word) if word == "false" => Ok(false),
+        RawValue::Bool(on) => Ok(*on),
+        RawValue::Word(word) if word == "true" => Ok(true),
+        RawValue::Word(word) if word == "false" => Ok(false),
         _ => Err("true or false, without quotes".to_owned()),
     }
 }
 
-pub(super) fn level(raw: &Raw) -> Parsed<LogLevel> {
+pub(super) fn level(raw: &RawValue) -> ParseResult<LogLevel> {
     match raw.words() {
         Some("error") => Ok(LogLevel::Error),
         Some("warn") => Ok(LogLevel::Warn),
@@ -140,7 +140,7 @@ pub(super) fn level(raw: &Raw) -> Parsed<LogLevel> {
     }
 }
 
-pub(super) fn format(raw: &Raw) -> Parsed<LogFormat> {
+pub(super) fn format(raw: &RawValue) -> ParseResult<LogFormat> {
     match raw.words() {
         Some("text") => Ok(LogFormat::Text),
         Some("json") => Ok(LogFormat::Json),
@@ -148,7 +148,7 @@ pub(super) fn format(raw: &Raw) -> Parsed<LogFormat> {
     }
 }
 
-pub(super) fn cluster(raw: &Raw) -> Parsed<u128> {
+pub(super) fn cluster(raw: &RawValue) -> ParseResult<u128> {
     let digits =
         raw.words().filter(|words| words.len() == 32 && words.bytes().all(|byte| byte.is_ascii_hexdigit()));
     digits
@@ -156,19 +156,19 @@ pub(super) fn cluster(raw: &Raw) -> Parsed<u128> {
         .ok_or_else(|| "32 hexadecimal digits".to_owned())
 }
 
-pub(super) fn member(raw: &Raw) -> Parsed<u64> {
+pub(super) fn member(raw: &RawValue) -> ParseResult<u64> {
     raw.number().filter(|member| *member > 0).ok_or_else(|| "a whole number from 1".to_owned())
 }
 
-pub(super) fn connections(raw: &Raw) -> Parsed<usize> {
+pub(super) fn connections(raw: &RawValue) -> ParseResult<usize> {
     up_to(lease::CONNECTIONS_MAX, raw)
 }
 
-pub(super) fn commands(raw: &Raw) -> Parsed<usize> {
+pub(super) fn commands(raw: &RawValue) -> ParseResult<usize> {
     up_to(lease::QUEUE_MAX, raw)
 }
 
-fn up_to(most: usize, raw: &Raw) -> Parsed<usize> {
+fn up_to(most: usize, raw: &RawValue) -> ParseResult<usize> {
     let number = raw.number().and_then(|number| usize::try_from(number).ok());
     number
         .filter(|number| (1..=most).contains(number))
@@ -176,7 +176,7 @@ fn up_to(most: usize, raw: &Raw) -> Parsed<usize> {
 }
 
 /// A limit on logins; 0 means unlimited.
-pub(super) fn logins(raw: &Raw) -> Parsed<u32> {
+pub(super) fn logins(raw: &RawValue) -> ParseResult<u32> {
     const LOGINS_MAX: u32 = 1_000_000;
     let number = raw.number().and_then(|number| u32::try_from(number).ok());
     number
@@ -185,14 +185,14 @@ pub(super) fn logins(raw: &Raw) -> Parsed<u32> {
 }
 
 /// The refill interval of a rate limit: from 1 ms to 1 minute, as in Juju.
-pub(super) fn rate(raw: &Raw) -> Parsed<Duration> {
+pub(super) fn rate(raw: &RawValue) -> ParseResult<Duration> {
     let minute = Duration::from_secs(60);
-    let wanted = || "a duration with its unit (ms, s or m) from 1ms to 1m, such as \"250ms\"".to_owned();
-    duration(raw).ok().filter(|rate| *rate <= minute).ok_or_else(wanted)
+    let expected = || "a duration with its unit (ms, s or m) from 1ms to 1m, such as \"250ms\"".to_owned();
+    duration(raw).ok().filter(|rate| *rate <= minute).ok_or_else(expected)
 }
 
 /// A duration from 1 ms to 24 h, written as in flags: `20s`, `1m30s`.
-pub(super) fn duration(raw: &Raw) -> Parsed<Duration> {
+pub(super) fn duration(raw: &RawValue) -> ParseResult<Duration> {
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     raw.words()
         .and_then(|words| GoDuration::parse(words).ok()?.unsigned())
@@ -204,7 +204,7 @@ pub(super) fn duration(raw: &Raw) -> Parsed<Duration> {
 }
 
 /// A size from 1 MiB to 64 GiB: a whole number and its unit.
-pub(super) fn bytes(raw: &Raw) -> Parsed<u64> {
+pub(super) fn bytes(raw: &RawValue) -> ParseResult<u64> {
     raw.words().and_then(input::size::parse).filter(|bytes| (1 << 20..=64 << 30).contains(bytes)).ok_or_else(
         || "a size with its unit (KiB, MiB or GiB) from 1MiB to 64GiB, such as \"64MiB\"".to_owned(),
     )

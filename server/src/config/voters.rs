@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use lease::Quoted;
 use replica::{VOTERS_MAX, is_address};
 
-use super::value::Raw;
+use super::value::RawValue;
 
 const FORM: &str = "a comma-separated list of ID=HOST:PORT, such as \"1=a:7401,2=b:7401,3=c:7401\"";
 
 /// Parses the list into peer addresses by member id.
-pub(super) fn voters(raw: &Raw) -> Result<BTreeMap<u64, String>, String> {
+pub(super) fn voters(raw: &RawValue) -> Result<BTreeMap<u64, String>, String> {
     let words = raw.words().filter(|words| !words.is_empty()).ok_or_else(|| FORM.to_owned())?;
     let mut voters = BTreeMap::new();
     let mut addresses = BTreeSet::new();
@@ -47,7 +47,7 @@ pub(super) fn voters(raw: &Raw) -> Result<BTreeMap<u64, String>, String> {
 /// # Errors
 /// A description of the expected value.
 pub fn parse_voters(words: &str) -> Result<BTreeMap<u64, String>, String> {
-    voters(&Raw::Word(words.to_owned()))
+    voters(&RawValue::Word(words.to_owned()))
 }
 
 #[cfg(test)]
@@ -80,8 +80,8 @@ mod tests {
             "1=-a:1",
         ];
         for word in words {
-            let wanted = parse(&format!("7=z:1,{word}")).unwrap_err();
-            assert!(wanted.starts_with(FORM) && wanted.contains(&format!("not {word:?}")), "{wanted}");
+            let expected = parse(&format!("7=z:1,{word}")).unwrap_err();
+            assert!(expected.starts_with(FORM) && expected.contains(&format!("not {word:?}")), "{expected}");
         }
         assert_eq!(parse(""), Err(FORM.to_owned()));
     }
@@ -95,8 +95,8 @@ mod tests {
             ("1=a:1,2=a:2,3=a:3,4=a:4,5=a:5,6=a:6,7=a:7,8=a:8,9=a:9", "at most 7 voters, not 9"),
         ];
         for (words, expected) in cases {
-            let wanted = parse(words).unwrap_err();
-            assert!(wanted.contains(expected), "{wanted}");
+            let error = parse(words).unwrap_err();
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

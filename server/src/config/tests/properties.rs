@@ -3,7 +3,7 @@
 use input::duration::GoDuration;
 use proptest::prelude::*;
 
-use crate::config::value::{Raw, bytes, duration};
+use crate::config::value::{RawValue, bytes, duration};
 use crate::config::*;
 use crate::parsers;
 use crate::parsers::edits::{edited_text, edits_of_text, within_bounds};
@@ -77,7 +77,7 @@ proptest! {
     fn durations_parse_like_flags_up_to_a_day(
         text in prop_oneof!["[0-9]{1,5}(ms|s|m|h|d|us|S| s|)", "[-+0-9.eEmsh _]{0,8}", "([0-9]{1,2}h)?([0-9]{1,2}m)?([0-9]{1,2}s)?"],
     ) {
-        let read = duration(&Raw::Text(text.clone()));
+        let read = duration(&RawValue::Text(text.clone()));
         let (least, most) = (Duration::from_millis(1), Duration::from_secs(24 * 60 * 60));
         let flag = GoDuration::parse(&text).ok().and_then(GoDuration::unsigned);
         assert_eq!(read.ok(), flag.filter(|it| (least..=most).contains(it)), "{text}");
@@ -85,7 +85,7 @@ proptest! {
 
     #[test]
     fn sizes_need_a_unit_and_are_bounded(number in prop_oneof![0..70_000_000_u64, any::<u64>()], unit in "KiB|MiB|GiB|TiB|MB|B|") {
-        let read = bytes(&Raw::Word(format!("{number}{unit}")));
+        let read = bytes(&RawValue::Word(format!("{number}{unit}")));
         let size = [("KiB", 1_u128 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)].iter().find(|(name, _)| *name == unit);
         let size = size.map(|(_, size)| u128::from(number) * size).filter(|size| (1 << 20..=64 << 30).contains(size));
         assert_eq!(read.ok().map(u128::from), size);

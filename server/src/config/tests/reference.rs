@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::config::{Default, KEYS, Setting};
+use crate::config::{DefaultValue, KEYS, Setting};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/configuration.md");
 /// Everything after this line of the page is generated.
@@ -23,8 +23,8 @@ fn reference() -> String {
             &format!("\n### {title}\n\n| setting and variable | default | description |\n|---|---|---|\n");
         for setting in group {
             let default = match setting.default {
-                Default::Fixed(value) => format!("`{value}`"),
-                Default::Varies(_) => "see description".to_owned(),
+                DefaultValue::Fixed(value) => format!("`{value}`"),
+                DefaultValue::Varies(_) => "see description".to_owned(),
             };
             text += &format!("| `{}`<br>`{}` | {default} | {} |\n", setting.key, setting.env(), setting.doc);
         }
