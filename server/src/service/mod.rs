@@ -61,7 +61,6 @@ use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::NamedClaim;
 pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
-pub(crate) use lease::Quoted as Echo; // TEMP-ALIAS
 use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
 use prepare::Draft;
