@@ -93,14 +93,15 @@ impl FromStr for Name {
             .ok()
             .filter(|_| is_id)
             .ok_or(InvalidName("its cluster is not 32 hexadecimal digits in lower case"))?;
-        let (role, whose) = role.split_once('/').ok_or(InvalidName("its role is not followed by a name"))?;
-        let role = match (role, whose) {
-            ("member", _) => Role::Member(member(whose)?),
-            ("operator", _) => Role::Operator(operator(whose)?),
+        let (role, subject) =
+            role.split_once('/').ok_or(InvalidName("its role is not followed by a name"))?;
+        let role = match (role, subject) {
+            ("member", _) => Role::Member(member(subject)?),
+            ("operator", _) => Role::Operator(operator(subject)?),
             ("ca", "client") => Role::ClientCa,
             ("ca", "peer") => Role::PeerCa,
             (of, _) => match lease::Role::parse(of) {
-                Some(role) => client(role, whose)?,
+                Some(role) => client(role, subject)?,
                 None => {
                     return Err(InvalidName(
                         "its role is not member, operator, ca/client, ca/peer or a client role",
@@ -114,10 +115,10 @@ impl FromStr for Name {
 
 /// Parses a client's name. A namespace is required for units and app-admins, optional for readers,
 /// and not allowed for auditors and backups.
-fn client(role: lease::Role, whose: &str) -> Result<Role, InvalidName> {
-    let (namespace, who) = match (role, whose.split_once('/')) {
+fn client(role: lease::Role, subject: &str) -> Result<Role, InvalidName> {
+    let (namespace, who) = match (role, subject.split_once('/')) {
         (lease::Role::Auditor | lease::Role::Backup | lease::Role::Operator, _)
-        | (lease::Role::Reader, None) => (None, whose),
+        | (lease::Role::Reader, None) => (None, subject),
         (_, Some((namespace, who))) => (Some(namespace), who),
         (_, None) => return Err(InvalidName("its role needs a namespace: ROLE/NAMESPACE/WHO")),
     };

@@ -22,8 +22,8 @@ static MEMBER_REFUSED: LogLimiter = LogLimiter::new(Duration::from_secs(60));
 pub(super) fn log(ca: &'static str, der: &CertificateDer<'_>, cause: &CertificateError) {
     let limiter = if ca == PEER_CA { &MEMBER_REFUSED } else { &REFUSED };
     let Some(held_back) = limiter.pass(Instant::now()) else { return };
-    let whose = Leaf::read(der).map_or_else(|cause| cause, |leaf| leaf.to_string());
-    tracing::warn!(why = why(ca, cause), held_back, "refused {whose}");
+    let subject = Leaf::read(der).map_or_else(|cause| cause, |leaf| leaf.to_string());
+    tracing::warn!(why = why(ca, cause), held_back, "refused {subject}");
 }
 
 /// Describes a failed handshake between members, or returns `None` if `error` is not a TLS error.
