@@ -3,7 +3,7 @@
 //!
 //! ```sh
 //! tenure serve --dev &
-//! cargo run -p client --example fence_postgres -- 'host=/var/run/postgresql user=me dbname=test' alice
+//! cargo run -p tenure-client --example fence_postgres -- 'host=/var/run/postgresql user=me dbname=test' alice
 //! ```
 //!
 //! Each transaction shows its token to the function `tenure.fence` **before its first read**. From
@@ -17,7 +17,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use client::{Acquire, Endpoint, Options, Session};
+use tenure_client::{Acquire, Endpoint, Options, Session};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config, NoTls};
 

@@ -160,6 +160,6 @@ async fn higher_token_waits_for_the_transaction_under_way() {
 
 #[test]
 fn documentation_has_the_tested_function() {
-    let page = include_str!("../../docs/fencing.md");
+    let page = include_str!("../../../docs/fencing.md");
     assert!(page.contains(include_str!("../examples/fence_postgres.sql")), "copy the file into the page");
 }

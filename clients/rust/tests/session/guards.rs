@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use client::{Acquire, Guard, LostWhy, Outcome, Session, Transfer};
+use tenure_client::{Acquire, Guard, LostWhy, Outcome, Session, Transfer};
 
 use crate::member::*;
 

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use api::{Call, ClientFrame, Problem, Push, Reply, ServerFrame};
-use client::{Claim, Clock, Endpoint, Instant, Options, Session};
 use futures_util::{SinkExt, StreamExt};
+use tenure_client::{Claim, Clock, Endpoint, Instant, Options, Session};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;

@@ -4,7 +4,7 @@
 //!
 //! ```sh
 //! tenure serve --dev &
-//! cargo run -p client --example fence_http &
+//! cargo run -p tenure-client --example fence_http &
 //! tenure claim example/writer --holder me        # prints the token
 //! curl -i -X POST -H 'Fencing-Token: 1' 127.0.0.1:8080/     # 200 with that token, 409 with an older one
 //! ```
@@ -17,7 +17,7 @@
 use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use client::{Endpoint, Options, Outcome, Session};
+use tenure_client::{Endpoint, Options, Outcome, Session};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, Released, Reply};
-use client::{Grant, Outcome, Session, Step};
+use tenure_client::{Grant, Outcome, Session, Step};
 
 use crate::member::*;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, ErrorBody, Going, Problem, Push};
-use client::{Failure, Options, Outcome, Session, Unavailable};
+use tenure_client::{Failure, Options, Outcome, Session, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::member::*;

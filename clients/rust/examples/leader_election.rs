@@ -2,8 +2,8 @@
 //!
 //! ```sh
 //! tenure serve --dev &
-//! cargo run -p client --example leader_election -- alice &
-//! cargo run -p client --example leader_election -- bob
+//! cargo run -p tenure-client --example leader_election -- alice &
+//! cargo run -p tenure-client --example leader_election -- bob
 //! ```
 //!
 //! Kill the leader, with -9 or with Ctrl-C: the other process leads within the lease's ttl. A
@@ -13,7 +13,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use client::{Acquire, Endpoint, Options, Session};
+use tenure_client::{Acquire, Endpoint, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {

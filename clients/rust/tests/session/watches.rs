@@ -1,7 +1,7 @@
 //! Watches, administrative calls and reads.
 
 use api::{Call, Code, Push, Reply};
-use client::{Failure, Outcome, Revoked, Session, Unavailable, Watcher};
+use tenure_client::{Failure, Outcome, Revoked, Session, Unavailable, Watcher};
 
 use crate::member::*;
 

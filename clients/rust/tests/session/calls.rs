@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use client::{Failure, Outcome, Session, Step, Stepped, Unavailable};
+use tenure_client::{Failure, Outcome, Session, Step, Stepped, Unavailable};
 
 use crate::member::*;
 
@@ -53,7 +53,7 @@ async fn grant_is_claimed_extended_and_released() {
 #[tokio::test]
 async fn keep_extends_automatically() {
     let (_member, mut peer, session) = connected().await;
-    let short = client::Claim { ttl: Duration::from_secs(1), ..claim("a") };
+    let short = tenure_client::Claim { ttl: Duration::from_secs(1), ..claim("a") };
     let (grant, _) = tokio::join!(session.claim(short), peer.grant(7));
     let grant = grant.into_result().unwrap();
     session.keep(&grant);

@@ -2,7 +2,7 @@
 //!
 //! ```sh
 //! tenure serve --dev &
-//! for machine in a b c; do cargo run -p client --example run_once -- "backup/$(date +%F)" "$machine" & done; wait
+//! for machine in a b c; do cargo run -p tenure-client --example run_once -- "backup/$(date +%F)" "$machine" & done; wait
 //! ```
 //!
 //! The lease is named after the job and its day. The winner does not release it, but extends it for
@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use api::Code;
-use client::{Claim, Endpoint, Failure, Options, Session};
+use tenure_client::{Claim, Endpoint, Failure, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<ExitCode, Box<dyn Error>> {
