@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cell::Cell;
 use crate::handle::millis;
 use crate::machine::Foreign;
+use crate::validity::Validity;
 use crate::{Bearer, Clock, Endpoint, Grant, Tls};
 
 /// The settings of a session.
@@ -254,10 +254,10 @@ impl Step {
         }
     }
 
-    pub(crate) fn cell(&self) -> Option<Arc<Cell>> {
+    pub(crate) fn validity(&self) -> Option<Arc<Validity>> {
         match self {
             Step::Claim(_) => None,
-            Step::Extend(grant, _) | Step::Release(grant) => Some(grant.cell.clone()),
+            Step::Extend(grant, _) | Step::Release(grant) => Some(grant.validity.clone()),
         }
     }
 }

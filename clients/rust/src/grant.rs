@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cell::Cell;
+use crate::validity::Validity;
 use crate::{Clock, Instant};
 
 /// A grant that this session has won. Clones share their state, so they all end together.
@@ -17,19 +17,19 @@ pub struct Grant {
     token: u64,
     ttl: Duration,
     extend_after: Duration,
-    pub(crate) cell: Arc<Cell>,
+    pub(crate) validity: Arc<Validity>,
     clock: Arc<dyn Clock>,
 }
 
 impl Grant {
-    pub(crate) fn new(grant: api::Grant, cell: Arc<Cell>, clock: Arc<dyn Clock>) -> Grant {
+    pub(crate) fn new(grant: api::Grant, validity: Arc<Validity>, clock: Arc<dyn Clock>) -> Grant {
         Grant {
             namespace: grant.namespace.into(),
             name: grant.name.into(),
             token: grant.token,
             ttl: Duration::from_millis(grant.ttl_ms),
             extend_after: Duration::from_millis(grant.extend_after_ms),
-            cell,
+            validity,
             clock,
         }
     }
@@ -69,7 +69,7 @@ impl Grant {
     /// Until when the program may act as the holder, on the session's clock. `None` if the grant is
     /// unconfirmed or [over](Grant::is_over).
     pub fn safe_until(&self) -> Option<Instant> {
-        self.cell.safe_until()
+        self.validity.safe_until()
     }
 
     /// How much longer the program may act as the holder. Zero if the grant is not held.
@@ -83,7 +83,7 @@ impl Grant {
     /// A grant that only ran out on the local clock is not over, because the cluster does not count
     /// its own downtime. If an extend or claim returns the same grant, it is held again.
     pub fn is_over(&self) -> bool {
-        self.cell.is_over()
+        self.validity.is_over()
     }
 }
 

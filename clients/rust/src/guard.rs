@@ -27,7 +27,7 @@ pub struct Guard {
     session: Session,
     grant: Grant,
     /// Set by `into_grant`: dropping the guard must not release the lease.
-    left: bool,
+    detached: bool,
 }
 
 impl Session {
@@ -50,7 +50,7 @@ impl Session {
     /// dropping any of them ends the grant.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
-        Guard { session: self.clone(), grant, left: false }
+        Guard { session: self.clone(), grant, detached: false }
     }
 }
 
@@ -85,7 +85,7 @@ impl Guard {
     /// Why the cluster refuses to extend the grant, for example after a revoke. The grant is still
     /// held until `safe_until`. `None` if no extend was refused.
     pub fn ending(&self) -> Option<LostWhy> {
-        self.grant.cell.doomed()
+        self.grant.validity.extend_refusal()
     }
 
     /// Resolves with the reason when the lease is lost, or immediately if it already is. The future
@@ -97,7 +97,7 @@ impl Guard {
     /// Returns the grant without releasing it. The session keeps extending it until the session
     /// closes; the grant then expires.
     pub fn into_grant(mut self) -> Grant {
-        self.left = true;
+        self.detached = true;
         self.grant.clone()
     }
 
@@ -110,13 +110,13 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if self.left {
+        if self.detached {
             return;
         }
-        let gone = matches!(self.grant.cell.over(), Some(LostWhy::Released | LostWhy::Ended(_)));
-        self.grant.cell.end(LostWhy::Released);
+        let gone = matches!(self.grant.validity.over(), Some(LostWhy::Released | LostWhy::Ended(_)));
+        self.grant.validity.end(LostWhy::Released);
         if !gone {
-            let_go(&self.session.shared, &self.grant);
+            release_in_background(&self.session.shared, &self.grant);
         }
     }
 }
@@ -132,21 +132,21 @@ async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
     let token = grant.token();
     loop {
         // Register before checking, so that a change in between is not missed.
-        let told = grant.cell.told().notified();
-        if let Some(why) = grant.cell.over() {
+        let changed = grant.validity.changed().notified();
+        if let Some(why) = grant.validity.over() {
             return Lost { token, why };
         }
         let Some(until) = grant.safe_until() else {
-            told.await;
+            changed.await;
             continue;
         };
         let now = session.clock.now();
         if until <= now {
-            grant.cell.expire(now);
-            if grant.cell.is_over() {
+            grant.validity.expire(now);
+            if grant.validity.is_over() {
                 // An extend may have succeeded at this very moment. Release the grant, because the
                 // caller no longer uses it.
-                let_go(&session, &grant);
+                release_in_background(&session, &grant);
             }
             continue;
         }
@@ -154,13 +154,13 @@ async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
         // time again after each wake-up.
         tokio::select! {
             biased;
-            () = told => {}
+            () = changed => {}
             () = tokio::time::sleep(now.until(until)) => {}
         }
     }
 }
 
-fn let_go(session: &Shared, grant: &Grant) {
+fn release_in_background(session: &Shared, grant: &Grant) {
     let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
     session.mailbox.post(Letter::Disown { namespace, name, token: grant.token() });
 }
@@ -169,13 +169,13 @@ fn let_go(session: &Shared, grant: &Grant) {
 mod tests {
     use super::*;
     use crate::Clock;
-    use crate::cell::Cell;
     use crate::mailbox::Mailbox;
+    use crate::validity::Validity;
 
     /// Holder time that follows the runtime's paused clock.
-    struct Paused(tokio::time::Instant);
+    struct PausedClock(tokio::time::Instant);
 
-    impl Clock for Paused {
+    impl Clock for PausedClock {
         fn now(&self) -> Instant {
             Instant::ZERO.after(self.0.elapsed())
         }
@@ -184,12 +184,12 @@ mod tests {
     const TOKEN: u64 = 7;
 
     // A guard without a session task. The test plays the task.
-    fn guarded() -> (Arc<Mailbox>, Arc<Cell>, Guard) {
+    fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
         let mailbox = Arc::new(Mailbox::default());
-        let clock: Arc<dyn Clock> = Arc::new(Paused(tokio::time::Instant::now()));
+        let clock: Arc<dyn Clock> = Arc::new(PausedClock(tokio::time::Instant::now()));
         let shared = Arc::new(Shared { mailbox: mailbox.clone(), clock: clock.clone(), instance: 1 });
         let session = Session { shared, deadline: Duration::from_secs(5) };
-        let cell = Cell::new();
+        let validity = Validity::new();
         let grant = api::Grant {
             namespace: "default".to_owned(),
             name: "a".to_owned(),
@@ -199,14 +199,14 @@ mod tests {
             extend_after_ms: 3_000,
             confirmed: true,
         };
-        let guard = session.guard(Grant::new(grant, cell.clone(), clock));
-        (mailbox, cell, guard)
+        let guard = session.guard(Grant::new(grant, validity.clone(), clock));
+        (mailbox, validity, guard)
     }
 
-    fn held(until_ms: u64) -> (Arc<Mailbox>, Arc<Cell>, Guard) {
-        let (mailbox, cell, guard) = guarded();
-        cell.hold(Some(Instant::from_millis(until_ms)));
-        (mailbox, cell, guard)
+    fn held(until_ms: u64) -> (Arc<Mailbox>, Arc<Validity>, Guard) {
+        let (mailbox, validity, guard) = guarded();
+        validity.hold(Some(Instant::from_millis(until_ms)));
+        (mailbox, validity, guard)
     }
 
     /// Drains the mailbox. Returns the tokens to extend automatically and the tokens to release.
@@ -224,7 +224,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lost_resolves_at_safe_until() {
-        let (mailbox, _cell, guard) = held(9_000);
+        let (mailbox, _validity, guard) = held(9_000);
         assert_eq!(letters(&mailbox), (vec![TOKEN], vec![]));
         assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
         let lost = guard.lost().await;
@@ -238,11 +238,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn extend_postpones_the_loss() {
-        let (_mailbox, cell, guard) = held(9_000);
+        let (_mailbox, validity, guard) = held(9_000);
         let lost = tokio::spawn(guard.lost());
         for second in 1..=10 {
             tokio::time::sleep(Duration::from_secs(3)).await;
-            cell.hold(Some(Instant::from_millis(second * 3_000 + 9_000)));
+            validity.hold(Some(Instant::from_millis(second * 3_000 + 9_000)));
             assert!(!lost.is_finished() && guard.is_held());
         }
         assert!(lost.await.is_ok_and(|lost| lost.why == LostWhy::Expired));
@@ -251,11 +251,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn loss_reaches_current_and_later_waiters() {
-        let (mailbox, cell, guard) = held(9_000);
+        let (mailbox, validity, guard) = held(9_000);
         let waiting: Vec<_> = (0..3).map(|_| tokio::spawn(guard.lost())).collect();
         tokio::time::sleep(Duration::from_secs(1)).await;
         let why = LostWhy::Ended(api::Problem::new(api::Code::Lost, "gone"));
-        cell.end(why.clone());
+        validity.end(why.clone());
         for lost in waiting {
             assert!(lost.await.is_ok_and(|lost| lost.why == why));
         }
@@ -268,7 +268,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lost_is_cancel_safe() {
-        let (_mailbox, cell, guard) = held(9_000);
+        let (_mailbox, validity, guard) = held(9_000);
         for _ in 0..3 {
             let early = tokio::time::timeout(Duration::from_secs(1), guard.lost()).await;
             assert!(early.is_err());
@@ -276,17 +276,17 @@ mod tests {
         let waiting = tokio::spawn(guard.lost());
         tokio::task::yield_now().await;
         drop(guard.lost());
-        cell.end(LostWhy::Released);
+        validity.end(LostWhy::Released);
         assert!(waiting.await.is_ok_and(|lost| lost.why == LostWhy::Released));
     }
 
     #[tokio::test(start_paused = true)]
     async fn revoked_guard_is_held_until_safe_until() {
-        let (_mailbox, cell, guard) = held(9_000);
+        let (_mailbox, validity, guard) = held(9_000);
         assert_eq!(guard.ending(), None);
-        cell.doom(LostWhy::Revoked { reason: None });
+        validity.set_extend_refusal(LostWhy::Revoked { reason: None });
         let why = LostWhy::Revoked { reason: Some("drill".to_owned()) };
-        cell.doom(why.clone());
+        validity.set_extend_refusal(why.clone());
         assert!(guard.is_held());
         assert_eq!(guard.ending(), Some(why.clone()));
         assert_eq!(guard.lost().await.why, why);
@@ -296,19 +296,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unconfirmed_guard_expires_only_after_confirmation() {
-        let (_mailbox, cell, guard) = guarded();
+        let (_mailbox, validity, guard) = guarded();
         assert!(!guard.is_held());
         let lost = tokio::spawn(guard.lost());
         tokio::time::sleep(Duration::from_secs(100)).await;
         assert!(!lost.is_finished());
-        cell.hold(Some(Instant::from_millis(101_000)));
+        validity.hold(Some(Instant::from_millis(101_000)));
         assert!(lost.await.is_ok_and(|lost| lost.why == LostWhy::Expired));
         assert!(guard.session.now() >= Instant::from_millis(101_000));
     }
 
     #[tokio::test(start_paused = true)]
     async fn into_grant_does_not_release() {
-        let (mailbox, _cell, guard) = held(9_000);
+        let (mailbox, _validity, guard) = held(9_000);
         letters(&mailbox);
         let grant = guard.into_grant();
         assert!(grant.is_held());
@@ -318,7 +318,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn drop_ends_belief_and_releases() {
-        let (mailbox, _cell, guard) = held(9_000);
+        let (mailbox, _validity, guard) = held(9_000);
         let (grant, lost) = (guard.grant().clone(), guard.lost());
         letters(&mailbox);
         drop(guard);

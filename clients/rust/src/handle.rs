@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::cell::Cell;
 use crate::machine::{Ask, Done, OpId};
 use crate::mailbox::{Letter, Mailbox};
 use crate::task::Task;
+use crate::validity::Validity;
 use crate::{
     Belonging, Claim, Clock, Endpoint, Failure, Grant, HolderClock, Instant, LostWhy, Options, Outcome, Step,
     Stepped, Unavailable, Unknown,
@@ -119,12 +119,12 @@ impl Session {
     /// Moves the grant's deadline to at least `ttl` from now.
     pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Outcome<Grant> {
         let call = api::Call::Extend(grant.extend_call(self.shared.instance, ttl));
-        self.grant(call, Some(self.deadline), Some(grant.cell.clone())).await.into()
+        self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await.into()
     }
 
     /// Releases the lease. The program stops being the holder immediately, whatever the result.
     pub async fn release(&self, grant: &Grant) -> Outcome<()> {
-        grant.cell.end(LostWhy::Released);
+        grant.validity.end(LostWhy::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
     }
@@ -143,14 +143,14 @@ impl Session {
     /// The whole frame failed. If any step may have taken effect, the error is
     /// [`Failure::Unknown`].
     pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Outcome<Stepped>>, Failure> {
-        let cells: Vec<_> = steps.iter().map(Step::cell).collect();
+        let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
         let done = self.ask(Ask::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
         let Done::Bulk(parts) = done else { return Err(unexpected()) };
         Ok(parts
             .into_iter()
-            .zip(cells)
-            .map(|(part, cell)| part.and_then(|done| self.stepped(done, cell)).into())
+            .zip(validities)
+            .map(|(part, validity)| part.and_then(|done| self.stepped(done, validity)).into())
             .collect())
     }
 
@@ -184,21 +184,23 @@ impl Session {
         &self,
         call: api::Call,
         within: Option<Duration>,
-        cell: Option<Arc<Cell>>,
+        validity: Option<Arc<Validity>>,
     ) -> Result<Grant, Failure> {
         let done = self.ask(Ask::Call(call), within).await?;
-        match self.stepped(done, cell)? {
+        match self.stepped(done, validity)? {
             Stepped::Granted(grant) => Ok(grant),
             Stepped::Released => Err(unexpected()),
         }
     }
 
-    fn stepped(&self, done: Done, cell: Option<Arc<Cell>>) -> Result<Stepped, Failure> {
+    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<Stepped, Failure> {
         match done {
             Done::Granted { grant, safe_until } => {
-                let cell = cell.or_else(|| self.shared.mailbox.cell(grant.token)).unwrap_or_else(Cell::ended);
-                cell.hold(safe_until);
-                Ok(Stepped::Granted(Grant::new(grant, cell, self.shared.clock.clone())))
+                let validity = validity
+                    .or_else(|| self.shared.mailbox.validity(grant.token))
+                    .unwrap_or_else(Validity::ended);
+                validity.hold(safe_until);
+                Ok(Stepped::Granted(Grant::new(grant, validity, self.shared.clock.clone())))
             }
             Done::Reply(api::Reply::Released(_)) => Ok(Stepped::Released),
             _ => Err(unexpected()),

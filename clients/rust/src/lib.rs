@@ -33,7 +33,6 @@ mod backoff;
 mod bearer;
 mod belief;
 mod call;
-mod cell;
 mod clock;
 mod endpoint;
 mod fetch;
@@ -47,6 +46,7 @@ mod outcome;
 mod task;
 mod tls;
 mod transport;
+mod validity;
 mod verbs;
 mod watcher;
 

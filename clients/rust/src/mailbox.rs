@@ -12,8 +12,8 @@ use std::task::Waker;
 use futures_util::task::AtomicWaker;
 use tokio::sync::oneshot;
 
-use crate::cell::Cell;
 use crate::machine::{Ask, Done, OpId};
+use crate::validity::Validity;
 use crate::watcher::Feed;
 use crate::{Failure, Instant, LostWhy};
 
@@ -44,22 +44,22 @@ pub(crate) struct Mailbox {
     queue: Mutex<Queue>,
     waker: AtomicWaker,
     ops: AtomicU64,
-    cells: Mutex<Cells>,
+    validities: Mutex<Validities>,
     /// The id of the cluster that the session belongs to, once it is known.
     cluster: Mutex<Option<Arc<str>>>,
 }
 
 /// The validity of each grant, by token.
 #[derive(Default)]
-struct Cells {
-    living: BTreeMap<u64, Arc<Cell>>,
+struct Validities {
+    living: BTreeMap<u64, Arc<Validity>>,
     /// Grants that expired locally but may be restored. An entry is needed while a caller has the
     /// `Grant`.
-    lapsed: BTreeMap<u64, Weak<Cell>>,
+    lapsed: BTreeMap<u64, Weak<Validity>>,
     /// The size of `lapsed` after it was last pruned.
     lapsed_kept: usize,
     /// Recently ended grants. A caller that reads its response late still learns the reason.
-    ended: VecDeque<(u64, Arc<Cell>)>,
+    ended: VecDeque<(u64, Arc<Validity>)>,
 }
 
 /// Up to this size, `lapsed` is not pruned.
@@ -102,9 +102,9 @@ impl Mailbox {
     pub(crate) fn clear(&self) {
         let letters = std::mem::take(&mut self.lock().letters);
         drop(letters);
-        let living = std::mem::take(&mut self.cells().living);
-        for cell in living.values().filter(|cell| cell.safe_until().is_none()) {
-            cell.end(LostWhy::Expired);
+        let living = std::mem::take(&mut self.validities().living);
+        for validity in living.values().filter(|validity| validity.safe_until().is_none()) {
+            validity.end(LostWhy::Expired);
         }
     }
 
@@ -130,55 +130,56 @@ impl Mailbox {
     }
 
     /// The validity of a current or recently ended grant.
-    pub(crate) fn cell(&self, token: u64) -> Option<Arc<Cell>> {
-        let cells = self.cells();
-        let ended = || cells.ended.iter().rev().find(|(ended, _)| *ended == token).map(|(_, cell)| cell);
-        cells.living.get(&token).or_else(ended).cloned()
+    pub(crate) fn validity(&self, token: u64) -> Option<Arc<Validity>> {
+        let validities = self.validities();
+        let ended =
+            || validities.ended.iter().rev().find(|(ended, _)| *ended == token).map(|(_, validity)| validity);
+        validities.living.get(&token).or_else(ended).cloned()
     }
 
     /// Extends a grant's validity. A lapsed grant becomes valid again for all its existing `Grant`
     /// handles.
     pub(crate) fn hold(&self, token: u64, until: Option<Instant>) {
-        let cells = &mut *self.cells();
-        let lapsed = cells.lapsed.remove(&token).and_then(|cell| cell.upgrade());
-        cells.living.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Cell::new)).hold(until);
+        let validities = &mut *self.validities();
+        let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
+        validities.living.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Validity::new)).hold(until);
     }
 
-    pub(crate) fn doom(&self, token: u64, why: LostWhy) {
-        if let Some(cell) = self.cells().living.get(&token) {
-            cell.doom(why);
+    pub(crate) fn set_extend_refusal(&self, token: u64, why: LostWhy) {
+        if let Some(validity) = self.validities().living.get(&token) {
+            validity.set_extend_refusal(why);
         }
     }
 
     /// Records that a grant has expired locally. It may still exist in the cluster.
     pub(crate) fn lapse(&self, token: u64) {
-        let cells = &mut *self.cells();
-        let Some(cell) = cells.living.remove(&token) else { return };
-        cells.lapsed.insert(token, Arc::downgrade(&cell));
-        drop(cell);
-        if cells.lapsed.len() > LAPSED_FEW + 2 * cells.lapsed_kept {
-            cells.lapsed.retain(|_, cell| cell.strong_count() > 0);
-            cells.lapsed_kept = cells.lapsed.len();
+        let validities = &mut *self.validities();
+        let Some(validity) = validities.living.remove(&token) else { return };
+        validities.lapsed.insert(token, Arc::downgrade(&validity));
+        drop(validity);
+        if validities.lapsed.len() > LAPSED_FEW + 2 * validities.lapsed_kept {
+            validities.lapsed.retain(|_, validity| validity.strong_count() > 0);
+            validities.lapsed_kept = validities.lapsed.len();
         }
     }
 
     /// Ends a current or lapsed grant permanently.
     pub(crate) fn end(&self, token: u64, why: LostWhy) {
-        let cells = &mut *self.cells();
-        let lapsed = cells.lapsed.remove(&token).and_then(|cell| cell.upgrade());
-        let Some(cell) = cells.living.remove(&token).or(lapsed) else { return };
-        cell.end(why);
+        let validities = &mut *self.validities();
+        let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
+        let Some(validity) = validities.living.remove(&token).or(lapsed) else { return };
+        validity.end(why);
         // Keep the reason only if the caller has not received the grant yet.
-        if Arc::strong_count(&cell) == 1 {
-            cells.ended.push_back((token, cell));
-            if cells.ended.len() > ENDED_MAX {
-                cells.ended.pop_front();
+        if Arc::strong_count(&validity) == 1 {
+            validities.ended.push_back((token, validity));
+            if validities.ended.len() > ENDED_MAX {
+                validities.ended.pop_front();
             }
         }
     }
 
-    fn cells(&self) -> MutexGuard<'_, Cells> {
-        self.cells.lock().unwrap_or_else(PoisonError::into_inner)
+    fn validities(&self) -> MutexGuard<'_, Validities> {
+        self.validities.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
@@ -196,16 +197,16 @@ mod tests {
     fn lapsed_grant_can_be_restored_until_it_ends() {
         let mailbox = Mailbox::default();
         mailbox.hold(7, Some(T(10)));
-        let cell = mailbox.cell(7).unwrap();
+        let validity = mailbox.validity(7).unwrap();
         mailbox.lapse(7);
-        assert!(mailbox.cell(7).is_none() && !cell.is_over());
+        assert!(mailbox.validity(7).is_none() && !validity.is_over());
         mailbox.hold(7, Some(T(30)));
-        assert_eq!(cell.safe_until(), Some(T(30)), "the existing handle must be restored");
+        assert_eq!(validity.safe_until(), Some(T(30)), "the existing handle must be restored");
         mailbox.lapse(7);
         mailbox.end(7, LostWhy::Released);
-        assert!(cell.is_over(), "lost or released after it had lapsed");
+        assert!(validity.is_over(), "lost or released after it had lapsed");
         mailbox.hold(7, Some(T(50)));
-        assert_eq!(cell.safe_until(), None);
+        assert_eq!(validity.safe_until(), None);
     }
 
     #[test]
@@ -214,12 +215,12 @@ mod tests {
         let mut hands = Vec::new();
         for token in 0..10_000 {
             mailbox.hold(token, Some(T(10)));
-            hands.push(mailbox.cell(token).unwrap());
+            hands.push(mailbox.validity(token).unwrap());
             mailbox.lapse(token);
             if hands.len() > 50 {
                 hands.clear();
             }
         }
-        assert!(mailbox.cells().lapsed.len() < 200, "{} are kept", mailbox.cells().lapsed.len());
+        assert!(mailbox.validities().lapsed.len() < 200, "{} are kept", mailbox.validities().lapsed.len());
     }
 }

@@ -11,7 +11,7 @@ impl Session {
     /// immediately, whatever the result. If the transfer is refused, for example because the target
     /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Outcome<()> {
-        grant.cell.end(LostWhy::Released);
+        grant.validity.end(LostWhy::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
     }

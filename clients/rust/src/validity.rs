@@ -11,16 +11,17 @@ use tokio::sync::Notify;
 use crate::{Instant, LostWhy};
 
 #[derive(Debug)]
-pub(crate) struct Cell {
+pub(crate) struct Validity {
+    /// `OVER`, `UNCONFIRMED`, or `safe_until` in nanoseconds.
     until: AtomicU64,
-    news: Mutex<News>,
-    told: Notify,
+    reasons: Mutex<Reasons>,
+    changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct News {
+struct Reasons {
     /// Why the grant can no longer be extended. This becomes the reason when the belief expires.
-    doom: Option<LostWhy>,
+    extend_refusal: Option<LostWhy>,
     /// Why the belief has ended permanently.
     over: Option<LostWhy>,
 }
@@ -28,20 +29,20 @@ struct News {
 const OVER: u64 = 0;
 const UNCONFIRMED: u64 = 1;
 
-impl Cell {
-    pub(crate) fn new() -> Arc<Cell> {
-        Arc::new(Cell {
+impl Validity {
+    pub(crate) fn new() -> Arc<Validity> {
+        Arc::new(Validity {
             until: AtomicU64::new(UNCONFIRMED),
-            news: Mutex::new(News::default()),
-            told: Notify::new(),
+            reasons: Mutex::new(Reasons::default()),
+            changed: Notify::new(),
         })
     }
 
     /// The validity of a grant that has already ended.
-    pub(crate) fn ended() -> Arc<Cell> {
-        let cell = Cell::new();
-        cell.end(LostWhy::Expired);
-        cell
+    pub(crate) fn ended() -> Arc<Validity> {
+        let validity = Validity::new();
+        validity.end(LostWhy::Expired);
+        validity
     }
 
     /// Extends the belief, unless it has ended permanently.
@@ -52,50 +53,50 @@ impl Cell {
         });
         if before == Ok(UNCONFIRMED) {
             // Waiting tasks now have a deadline to sleep until.
-            self.told.notify_waiters();
+            self.changed.notify_waiters();
         }
     }
 
     /// Records why the grant can no longer be extended.
-    pub(crate) fn doom(&self, why: LostWhy) {
-        self.news().doom = Some(why);
-        self.told.notify_waiters();
+    pub(crate) fn set_extend_refusal(&self, why: LostWhy) {
+        self.reasons().extend_refusal = Some(why);
+        self.changed.notify_waiters();
     }
 
     /// Ends the belief permanently. Only the first reason is kept.
     pub(crate) fn end(&self, why: LostWhy) {
-        self.news().over.get_or_insert(why);
+        self.reasons().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
-        self.told.notify_waiters();
+        self.changed.notify_waiters();
     }
 
     /// Ends the belief permanently if it has expired at `now`. A concurrent extend either comes
     /// first and prevents this, or has no effect.
     pub(crate) fn expire(&self, now: Instant) {
-        let mut news = self.news();
+        let mut reasons = self.reasons();
         let ended = self.until.fetch_update(Ordering::AcqRel, Ordering::Acquire, |until| {
             (until != UNCONFIRMED && until <= now.as_nanos()).then_some(OVER)
         });
         if ended.is_ok_and(|until| until != OVER) {
-            let why = news.doom.clone().unwrap_or(LostWhy::Expired);
-            news.over.get_or_insert(why);
-            self.told.notify_waiters();
+            let why = reasons.extend_refusal.clone().unwrap_or(LostWhy::Expired);
+            reasons.over.get_or_insert(why);
+            self.changed.notify_waiters();
         }
     }
 
     /// Why the belief has ended permanently, if it has.
     pub(crate) fn over(&self) -> Option<LostWhy> {
-        self.news().over.clone()
+        self.reasons().over.clone()
     }
 
     /// Why the grant can no longer be extended, if that is so.
-    pub(crate) fn doomed(&self) -> Option<LostWhy> {
-        self.news().doom.clone()
+    pub(crate) fn extend_refusal(&self) -> Option<LostWhy> {
+        self.reasons().extend_refusal.clone()
     }
 
     /// Notified when the grant is confirmed, can no longer be extended, or ends.
-    pub(crate) fn told(&self) -> &Notify {
-        &self.told
+    pub(crate) fn changed(&self) -> &Notify {
+        &self.changed
     }
 
     pub(crate) fn is_over(&self) -> bool {
@@ -110,8 +111,8 @@ impl Cell {
         }
     }
 
-    fn news(&self) -> MutexGuard<'_, News> {
-        self.news.lock().unwrap_or_else(PoisonError::into_inner)
+    fn reasons(&self) -> MutexGuard<'_, Reasons> {
+        self.reasons.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -123,30 +124,30 @@ mod tests {
 
     #[test]
     fn validity_only_grows_until_it_ends() {
-        let cell = Cell::new();
-        assert!(!cell.is_over() && cell.safe_until().is_none());
-        cell.hold(T(10));
-        cell.hold(T(5));
-        assert_eq!(cell.safe_until(), T(10));
-        cell.end(LostWhy::Released);
-        cell.hold(T(100));
-        cell.end(LostWhy::Expired);
-        assert!(cell.is_over() && cell.safe_until().is_none());
-        assert_eq!(cell.over(), Some(LostWhy::Released), "the first reason stands");
+        let validity = Validity::new();
+        assert!(!validity.is_over() && validity.safe_until().is_none());
+        validity.hold(T(10));
+        validity.hold(T(5));
+        assert_eq!(validity.safe_until(), T(10));
+        validity.end(LostWhy::Released);
+        validity.hold(T(100));
+        validity.end(LostWhy::Expired);
+        assert!(validity.is_over() && validity.safe_until().is_none());
+        assert_eq!(validity.over(), Some(LostWhy::Released), "the first reason stands");
     }
 
     #[test]
     fn expiry_reports_the_extend_refusal() {
-        let cell = Cell::new();
-        cell.expire(Instant::from_millis(100));
-        assert!(!cell.is_over(), "an unconfirmed grant does not expire");
-        cell.hold(T(10));
-        cell.expire(Instant::from_nanos(9_999_999));
-        assert!(!cell.is_over());
+        let validity = Validity::new();
+        validity.expire(Instant::from_millis(100));
+        assert!(!validity.is_over(), "an unconfirmed grant does not expire");
+        validity.hold(T(10));
+        validity.expire(Instant::from_nanos(9_999_999));
+        assert!(!validity.is_over());
         let revoked = LostWhy::Revoked { reason: Some("drill".to_owned()) };
-        cell.doom(revoked.clone());
-        assert!(!cell.is_over());
-        cell.expire(Instant::from_millis(10));
-        assert_eq!(cell.over(), Some(revoked));
+        validity.set_extend_refusal(revoked.clone());
+        assert!(!validity.is_over());
+        validity.expire(Instant::from_millis(10));
+        assert_eq!(validity.over(), Some(revoked));
     }
 }
