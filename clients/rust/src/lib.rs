@@ -30,7 +30,6 @@
 )]
 
 mod backoff;
-mod bearer;
 mod belief;
 mod call;
 mod clock;
@@ -45,12 +44,12 @@ mod mailbox;
 mod outcome;
 mod task;
 mod tls;
+mod token;
 mod transport;
 mod validity;
 mod verbs;
 mod watcher;
 
-pub use bearer::{BEARER_START, Bearer, InvalidToken};
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
@@ -62,4 +61,5 @@ pub use lost::{Lost, LostWhy};
 pub use machine::Foreign;
 pub use outcome::*;
 pub use tls::{OwnFiles, Tls, TlsError, TlsFiles};
+pub use token::{BEARER_START, Bearer, InvalidToken};
 pub use watcher::Watcher;
