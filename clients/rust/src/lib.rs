@@ -41,13 +41,13 @@ mod handle;
 mod lost;
 pub mod machine;
 mod mailbox;
+mod operations;
 mod outcome;
 mod task;
 mod tls;
 mod token;
 mod transport;
 mod validity;
-mod verbs;
 mod watcher;
 
 pub use call::*;
