@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::handle::millis;
 use crate::machine::Foreign;
+use crate::session::millis;
 use crate::validity::Validity;
 use crate::{Bearer, Clock, Endpoint, Grant, Tls};
 
@@ -55,7 +55,7 @@ impl Options {
 
 impl std::fmt::Debug for Options {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Options({})", crate::handle::listed(&self.endpoints))
+        write!(f, "Options({})", crate::session::listed(&self.endpoints))
     }
 }
 

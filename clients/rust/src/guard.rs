@@ -13,8 +13,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::handle::{Shared, WAIT_SLACK};
 use crate::mailbox::Letter;
+use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Grant, Instant, Lost, LostWhy, Outcome, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
@@ -128,7 +128,7 @@ impl std::fmt::Debug for Guard {
 }
 
 // Cancel safe: the future holds nothing that other futures wait for.
-async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
+async fn lost(session: Arc<SessionState>, grant: Grant) -> Lost {
     let token = grant.token();
     loop {
         // Register before checking, so that a change in between is not missed.
@@ -160,7 +160,7 @@ async fn lost(session: Arc<Shared>, grant: Grant) -> Lost {
     }
 }
 
-fn release_in_background(session: &Shared, grant: &Grant) {
+fn release_in_background(session: &SessionState, grant: &Grant) {
     let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
     session.mailbox.post(Letter::Disown { namespace, name, token: grant.token() });
 }
@@ -187,7 +187,7 @@ mod tests {
     fn guarded() -> (Arc<Mailbox>, Arc<Validity>, Guard) {
         let mailbox = Arc::new(Mailbox::default());
         let clock: Arc<dyn Clock> = Arc::new(PausedClock(tokio::time::Instant::now()));
-        let shared = Arc::new(Shared { mailbox: mailbox.clone(), clock: clock.clone(), instance: 1 });
+        let shared = Arc::new(SessionState { mailbox: mailbox.clone(), clock: clock.clone(), instance: 1 });
         let session = Session { shared, deadline: Duration::from_secs(5) };
         let validity = Validity::new();
         let grant = api::Grant {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::handle::unexpected;
 use crate::machine::Ask;
+use crate::session::unexpected;
 use crate::{Failure, Grant, LostWhy, Outcome, Revoked, Session, Transfer};
 
 impl Session {
@@ -76,9 +76,9 @@ impl Session {
         timeout: Option<Duration>,
     ) -> Outcome<api::Free> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        let timeout_ms = timeout.map(crate::handle::millis);
+        let timeout_ms = timeout.map(crate::session::millis);
         let call = api::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
-        let within = timeout.map(|timeout| timeout.saturating_add(crate::handle::WAIT_SLACK));
+        let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
         self.reply(call, within).await.and_then(free).into()
     }
 

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
-use crate::handle::disown;
 use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
 use crate::mailbox::{Letter, Mailbox};
+use crate::session::disown;
 use crate::transport::{Event, Wire};
 use crate::watcher::Feed;
 use crate::{

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, oneshot};
 
-use crate::handle::unexpected;
 use crate::machine::{Done, OpId};
 use crate::mailbox::Letter;
+use crate::session::unexpected;
 use crate::{Failure, Outcome, Session, Unavailable};
 
 /// The maximum number of unread events.

@@ -15,7 +15,7 @@ use super::ops::{Op, Purpose};
 use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
 use crate::belief::Belief;
-use crate::handle::millis;
+use crate::session::millis;
 use crate::{Failure, Instant};
 
 /// How long a check, or the release of an unwanted grant, may take.

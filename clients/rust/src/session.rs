@@ -23,17 +23,17 @@ use crate::{
 /// never unknown.
 #[derive(Clone)]
 pub struct Session {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<SessionState>,
     pub(crate) deadline: Duration,
 }
 
-pub(crate) struct Shared {
+pub(crate) struct SessionState {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) instance: u64,
 }
 
-impl Drop for Shared {
+impl Drop for SessionState {
     fn drop(&mut self) {
         self.mailbox.close();
     }
@@ -85,7 +85,7 @@ impl Session {
         let deadline = options.deadline;
         let (seed, task_clock) = (rand::random(), clock.clone());
         tokio::spawn(Task::new((options, belonging), instance, seed, task_clock, mailbox.clone()));
-        Ok(Session { shared: Arc::new(Shared { mailbox, clock, instance }), deadline })
+        Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 
     /// Returns a handle to the same session with a different timeout for its calls.
@@ -222,7 +222,7 @@ impl Session {
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
-        let mut waiting = Waiting { mailbox: &self.shared.mailbox, op, answered, is_read: false };
+        let mut waiting = PendingCall { mailbox: &self.shared.mailbox, op, answered, is_read: false };
         let has_effect = matches!(&ask, Ask::Call(call) if call.has_effect());
         let posted = self.shared.mailbox.post(Letter::Ask { op, ask, ends, answer });
         let result = (&mut waiting.answered).await;
@@ -249,14 +249,14 @@ pub(crate) const WAIT_SLACK: Duration = Duration::from_secs(2);
 
 // Cleans up if the caller drops its future, for example in `select!`: the session must then release
 // any grant that the call wins.
-struct Waiting<'a> {
+struct PendingCall<'a> {
     mailbox: &'a Mailbox,
     op: OpId,
     answered: oneshot::Receiver<Result<Done, Failure>>,
     is_read: bool,
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for PendingCall<'_> {
     fn drop(&mut self) {
         if self.is_read {
             return;
