@@ -15,7 +15,7 @@ use hyper::body::{Body as _, Bytes, Incoming};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::outcome::{Failure, Try, Unavailable};
+use crate::error::{Failure, Try, Unavailable};
 use crate::tls::{self, Tls};
 use crate::{Bearer, Endpoint};
 
