@@ -10,11 +10,11 @@
 //! One reload runs at a time, on a detached thread. Other connections use the old configuration
 //! meanwhile. A hung file system therefore fails at most one connection attempt per minute.
 
+mod errors;
 mod files;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod words;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -25,9 +25,9 @@ use std::time::{Duration, Instant};
 use rustls::{ClientConfig, RootCertStore, version};
 use tokio::sync::oneshot;
 
+pub(crate) use errors::cause;
 use files::{Stamps, certificates, private_key};
 pub(crate) use stream::{Stream, secure};
-pub(crate) use words::cause;
 
 /// A reload is abandoned after this time. A new one may succeed if the file system has been
 /// replaced.

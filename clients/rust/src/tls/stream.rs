@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{Tls, words};
+use super::{Tls, errors};
 use crate::Endpoint;
 
 /// A connection to a member.
@@ -36,7 +36,7 @@ pub(crate) async fn secure(tcp: TcpStream, endpoint: &Endpoint, tls: Option<&Tls
     })?;
     match TlsConnector::from(tls.config().await).connect(name, tcp).await {
         Ok(stream) => Ok(Stream::Secured(Box::new(stream))),
-        Err(error) => Err(words::cause(&error, Some(tls))),
+        Err(error) => Err(errors::cause(&error, Some(tls))),
     }
 }
 

@@ -19,12 +19,12 @@ const NAMES_MAX: usize = 8;
 pub(crate) fn cause(error: &Error, tls: Option<&Tls>) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<TlsFailure>());
     match (inner, tls) {
-        (Some(failure), Some(tls)) => of_tls(failure, tls),
-        _ => of_socket(error),
+        (Some(failure), Some(tls)) => describe_tls_error(failure, tls),
+        _ => describe_socket_error(error),
     }
 }
 
-fn of_socket(error: &Error) -> String {
+fn describe_socket_error(error: &Error) -> String {
     match error.kind() {
         ErrorKind::ConnectionRefused => "connection refused".to_owned(),
         ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => "connection reset".to_owned(),
@@ -34,19 +34,19 @@ fn of_socket(error: &Error) -> String {
     }
 }
 
-fn of_tls(failure: &TlsFailure, tls: &Tls) -> String {
+fn describe_tls_error(failure: &TlsFailure, tls: &Tls) -> String {
     match failure {
         TlsFailure::InvalidMessage(_) => {
             "it does not speak TLS: if that is intended, use http:// instead of https://".to_owned()
         }
-        TlsFailure::InvalidCertificate(cause) => of_theirs(cause, &tls.files.ca),
-        TlsFailure::AlertReceived(alert) => of_ours(*alert, tls.files.own.as_ref()),
+        TlsFailure::InvalidCertificate(cause) => describe_server_certificate(cause, &tls.files.ca),
+        TlsFailure::AlertReceived(alert) => describe_alert(*alert, tls.files.own.as_ref()),
         failure => failure.to_string(),
     }
 }
 
 /// Describes an error in the member's certificate.
-fn of_theirs(cause: &CertificateError, ca: &Path) -> String {
+fn describe_server_certificate(cause: &CertificateError, ca: &Path) -> String {
     match cause {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => format!(
             "the CA in {} did not issue its certificate: use that cluster's CA, or check which server \
@@ -80,7 +80,7 @@ fn of_theirs(cause: &CertificateError, ca: &Path) -> String {
 }
 
 /// Describes an alert from the member. An alert is only a code; the member's log has the details.
-fn of_ours(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
+fn describe_alert(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
     let Some(OwnFiles { cert, .. }) = own else {
         return match alert {
             AlertDescription::CertificateRequired => {
