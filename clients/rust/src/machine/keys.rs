@@ -18,7 +18,7 @@
 //!   it.
 //! * A session has at most one claim or grant per lease.
 //!
-//! The timers of a lease, its automatic extends and its checks are in `upkeep`.
+//! The timers of a lease, its automatic extends and its checks are in `keep_alive`.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -36,6 +36,7 @@ mod answers;
 mod belonging;
 mod input;
 mod judge;
+mod keep_alive;
 mod keys;
 mod links;
 mod ops;
@@ -43,7 +44,6 @@ mod part;
 mod spelling;
 mod timed;
 mod timers;
-mod upkeep;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ pub struct Machine {
     ops: BTreeMap<OpId, Box<Op>>,
     /// Which call and link each unanswered frame belongs to.
     frames: BTreeMap<u64, (OpId, LinkId)>,
-    /// The leases that a call or a grant of this session names; `upkeep` removes unused ones.
+    /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
     links: Links,
     clusters: Clusters,
