@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api::{Call, Code, Kind, Problem, Reply, ServerFrame};
 
 use super::judge::{Verdict, judge};
-use super::keys::LeaseName;
+use super::leases::LeaseName;
 use super::ops::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::{Ask, Done, LinkId, Machine, OpId, Timer};

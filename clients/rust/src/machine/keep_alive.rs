@@ -4,13 +4,13 @@
 //! * It checks for an unwanted grant after a claim or release without a response, and releases it.
 //! * It reads why an operator revoked a grant.
 //!
-//! `keys` defines the terms, and the state of a lease that these calls change.
+//! `leases` defines the terms, and the state of a lease that these calls change.
 
 use std::time::Duration;
 
 use api::{Call, Code, Kind, Problem, Reply};
 
-use super::keys::{Cleanup, LeaseName};
+use super::leases::{Cleanup, LeaseName};
 use super::ops::{Op, Purpose};
 use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use api::Call;
 
-use super::keys::{LeaseName, Names};
+use super::leases::{LeaseName, Names};
 use super::timed::{ACQUIRE_DEADLINE, not_after, timed};
 use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Failure, Instant, Unavailable, Unknown};

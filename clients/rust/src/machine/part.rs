@@ -5,7 +5,7 @@
 
 use api::{Call, Step};
 
-use super::keys::LeaseName;
+use super::leases::LeaseName;
 
 /// A part of a call.
 #[derive(Clone, Copy, Debug)]
