@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use api::{Call, Code, Kind, Problem, Reply, ServerFrame};
 
-use super::judge::{Verdict, judge};
 use super::leases::LeaseName;
 use super::ops::{Attempt, Stage};
 use super::part::{Part, parts};
+use super::reply_classifier::{ReplyClass, classify};
 use super::{Ask, Done, LinkId, Machine, OpId, Timer};
 use crate::{Failure, Instant, Unavailable, Unknown, backoff, belief};
 
@@ -60,35 +60,35 @@ impl Machine {
             self.watching(id, link, frame, watching.clone());
             return;
         }
-        match judge(Part::from(call), reply, others_since, now) {
-            Verdict::Done(reply) => {
+        match classify(Part::from(call), reply, others_since, now) {
+            ReplyClass::Done(reply) => {
                 let attempt = op.attempts.remove(at);
                 self.done(now, id, &attempt, reply, others_since);
             }
-            Verdict::Refused(problem) => {
+            ReplyClass::Refused(problem) => {
                 let attempt = op.attempts.remove(at);
                 self.refused(now, id, &attempt, problem.clone(), Failure::Refused(problem));
             }
-            Verdict::Unprovable(problem) if op.may_ask_again(now, &problem) => {
+            ReplyClass::RefusedRetry(problem) if op.may_ask_again(now, &problem) => {
                 op.attempts.remove(at);
                 self.pump(now, id);
             }
-            Verdict::Unprovable(problem) => {
+            ReplyClass::RefusedRetry(problem) => {
                 let attempt = op.attempts.remove(at);
                 let unanswered = u32::try_from(op.attempts.len()).unwrap_or(u32::MAX);
                 let unknown = Unknown { unanswered, last: Some(problem.clone()) };
                 self.refused(now, id, &attempt, problem, Failure::Unknown(unknown));
             }
-            Verdict::Again(problem) => {
+            ReplyClass::Retry(problem) => {
                 op.attempts.remove(at);
                 self.again(now, id, frame, link, problem);
             }
             // The server does not know the outcome, so the attempt still counts as unanswered.
-            Verdict::Doubt(problem) => {
+            ReplyClass::Unknown(problem) => {
                 op.cancelled(now, frame);
                 self.again(now, id, frame, link, problem);
             }
-            Verdict::Nonsense => {
+            ReplyClass::Mismatch => {
                 // Treat the attempt as unanswered, like all others on this connection.
                 self.frames.insert(frame, (id, link));
                 self.break_link(now, link, "a reply that does not match its call");
@@ -155,31 +155,31 @@ impl Machine {
             }
         };
         let unknown = |last| Failure::Unknown(Unknown { unanswered: 1, last });
-        match judge(part, reply, others_since, now) {
-            Verdict::Done(Reply::Granted(grant)) if self.is_ended_grant(part, name, &grant) => {
+        match classify(part, reply, others_since, now) {
+            ReplyClass::Done(Reply::Granted(grant)) if self.is_ended_grant(part, name, &grant) => {
                 // An unanswered attempt may still win a later grant.
                 match others_since {
                     None => Err(Failure::Unavailable(Unavailable::LetGo { token: grant.token })),
                     Some(_) => Err(unknown(None)),
                 }
             }
-            Verdict::Done(reply) => Ok(self.believe(now, attempt, name, reply)),
-            Verdict::Refused(problem) => {
+            ReplyClass::Done(reply) => Ok(self.believe(now, attempt, name, reply)),
+            ReplyClass::Refused(problem) => {
                 self.record_refusal(now, attempt, part, name, &problem);
                 Err(Failure::Refused(problem))
             }
-            Verdict::Unprovable(problem) => {
+            ReplyClass::RefusedRetry(problem) => {
                 self.record_refusal(now, attempt, part, name, &problem);
                 Err(unknown(Some(problem)))
             }
-            Verdict::Again(problem) if others_since.is_none() => {
+            ReplyClass::Retry(problem) if others_since.is_none() => {
                 Err(Failure::Unavailable(Unavailable::Answered(problem)))
             }
-            Verdict::Again(problem) | Verdict::Doubt(problem) => {
+            ReplyClass::Retry(problem) | ReplyClass::Unknown(problem) => {
                 record_unanswered(self);
                 Err(unknown(Some(problem)))
             }
-            Verdict::Nonsense => {
+            ReplyClass::Mismatch => {
                 record_unanswered(self);
                 Err(unknown(None))
             }

@@ -57,7 +57,7 @@ impl Clusters {
 
     /// Checks a member's cluster, and updates the binding. Returns `None` if the session may use
     /// the member.
-    fn judge(&mut self, endpoint: &str, welcome: Welcome) -> Option<Foreign> {
+    fn classify(&mut self, endpoint: &str, welcome: Welcome) -> Option<Foreign> {
         let Welcome { cluster, predecessors, .. } = welcome;
         let is_foreign = |own: &&str| *own != cluster && !predecessors.iter().any(|it| it == own);
         let Some(own) = self.cluster.as_deref().filter(is_foreign) else {
@@ -94,10 +94,12 @@ impl Machine {
     /// Handles the reply to a hello.
     pub(super) fn welcomed(&mut self, now: Instant, link: LinkId, endpoint: usize, reply: Reply) {
         match reply {
-            Reply::Welcome(welcome) => match self.clusters.judge(&self.config.endpoints[endpoint], welcome) {
-                None => self.accept(now, link),
-                Some(foreign) => self.break_link(now, link, &foreign.to_string()),
-            },
+            Reply::Welcome(welcome) => {
+                match self.clusters.classify(&self.config.endpoints[endpoint], welcome) {
+                    None => self.accept(now, link),
+                    Some(foreign) => self.break_link(now, link, &foreign.to_string()),
+                }
+            }
             // A connection in use stays open, so that its calls receive the error themselves.
             Reply::Error(problem) if self.links.is_candidate(link) => {
                 self.break_link(now, link, &problem.to_string());

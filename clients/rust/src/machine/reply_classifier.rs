@@ -8,40 +8,45 @@ use crate::Instant;
 
 /// What a reply says about its call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ReplyClass {
     /// This attempt or an earlier one succeeded.
     Done(Reply),
     /// The call was refused. No attempt had or will have an effect.
     Refused(Problem),
     /// This attempt had no effect, and a retry may succeed.
-    Again(Problem),
+    Retry(Problem),
     /// The server does not know whether this attempt had an effect.
-    Doubt(Problem),
+    Unknown(Problem),
     /// This attempt was refused, but an earlier one may have succeeded.
-    Unprovable(Problem),
+    RefusedRetry(Problem),
     /// The reply does not match the call.
-    Nonsense,
+    Mismatch,
 }
 
 /// Classifies `reply`. `others_since` is the send time of the oldest other unanswered attempt, if
 /// any.
-pub(super) fn judge(call: Part<'_>, reply: Reply, others_since: Option<Instant>, now: Instant) -> Verdict {
+pub(super) fn classify(
+    call: Part<'_>,
+    reply: Reply,
+    others_since: Option<Instant>,
+    now: Instant,
+) -> ReplyClass {
     let problem = match reply {
         Reply::Error(problem) => problem,
-        reply if fits(call, &reply) => return Verdict::Done(reply),
-        _ => return Verdict::Nonsense,
+        reply if fits(call, &reply) => return ReplyClass::Done(reply),
+        _ => return ReplyClass::Mismatch,
     };
     // Another attempt of the same acquire replaced this one in the queue, for example after a
     // reconnect.
     if matches!((call, problem.code), (Part::Acquire(_), Code::Queued)) {
-        return Verdict::Again(problem);
+        return ReplyClass::Retry(problem);
     }
     match problem.code.kind() {
-        Kind::Unavailable => Verdict::Again(problem),
-        Kind::Unknown if call.has_effect() => Verdict::Doubt(problem),
-        Kind::Unknown => Verdict::Again(problem),
+        Kind::Unavailable => ReplyClass::Retry(problem),
+        Kind::Unknown if call.has_effect() => ReplyClass::Unknown(problem),
+        Kind::Unknown => ReplyClass::Retry(problem),
         Kind::Refused | Kind::Usage => match others_since.filter(|_| call.has_effect()) {
-            None => Verdict::Refused(problem),
+            None => ReplyClass::Refused(problem),
             Some(since) => refused_repeat(call, problem, since, now),
         },
     }
@@ -87,29 +92,29 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
 
 // The refusal of a retry may be caused by an earlier attempt: `held` by the grant that it won, or
 // `lost` by its release. Such a refusal proves something only in the cases below.
-fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant) -> Verdict {
+fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant) -> ReplyClass {
     // A malformed request was malformed in every attempt.
     if matches!(problem.code, Code::BadRequest | Code::BadName | Code::TooLarge | Code::NotFound) {
-        return Verdict::Refused(problem);
+        return ReplyClass::Refused(problem);
     }
     match call {
         Part::Release(release) => ended_once(release.token, "released", problem),
         Part::Transfer(transfer) => ended_once(transfer.token, "transferred", problem),
         Part::Extend(extend) => match end_of(extend.token, &problem) {
-            Some(end) if ended_before(end.ago_ms, since, now) => Verdict::Refused(problem),
-            _ => Verdict::Unprovable(problem),
+            Some(end) if ended_before(end.ago_ms, since, now) => ReplyClass::Refused(problem),
+            _ => ReplyClass::RefusedRetry(problem),
         },
-        _ => Verdict::Unprovable(problem),
+        _ => ReplyClass::RefusedRetry(problem),
     }
 }
 
 // A grant ends only once. If it ended in the requested way, the call succeeded. Otherwise no
 // attempt had an effect.
-fn ended_once(token: u64, asked: &str, problem: Problem) -> Verdict {
+fn ended_once(token: u64, asked: &str, problem: Problem) -> ReplyClass {
     match end_of(token, &problem) {
-        Some(end) if end.why == asked => Verdict::Done(Reply::Released(api::Released { token })),
-        Some(_) => Verdict::Refused(problem),
-        None => Verdict::Unprovable(problem),
+        Some(end) if end.why == asked => ReplyClass::Done(Reply::Released(api::Released { token })),
+        Some(_) => ReplyClass::Refused(problem),
+        None => ReplyClass::RefusedRetry(problem),
     }
 }
 
