@@ -32,7 +32,6 @@
 //! | `deadlines`, `timers` | the deadlines of attempts; wake-ups |
 
 mod acquire;
-mod answers;
 mod belonging;
 mod input;
 mod keep_alive;
@@ -41,6 +40,7 @@ mod links;
 mod ops;
 mod part;
 mod reply_classifier;
+mod responses;
 mod spelling;
 mod timed;
 mod timers;

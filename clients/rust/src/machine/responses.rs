@@ -81,12 +81,12 @@ impl Machine {
             }
             ReplyClass::Retry(problem) => {
                 op.attempts.remove(at);
-                self.again(now, id, frame, link, problem);
+                self.retry(now, id, frame, link, problem);
             }
             // The server does not know the outcome, so the attempt still counts as unanswered.
             ReplyClass::Unknown(problem) => {
                 op.cancelled(now, frame);
-                self.again(now, id, frame, link, problem);
+                self.retry(now, id, frame, link, problem);
             }
             ReplyClass::Mismatch => {
                 // Treat the attempt as unanswered, like all others on this connection.
@@ -112,20 +112,20 @@ impl Machine {
         let of_call = names.first().and_then(Option::as_ref);
         let end = match (call, reply) {
             (call, Reply::Granted(grant)) if self.is_ended_grant(Part::from(call), of_call, &grant) => {
-                Answered::LetGo(grant.token)
+                NextStep::LetGo(grant.token)
             }
             (Call::Acquire(_), Reply::Granted(grant))
                 if of_call.is_some() && Self::must_confirm(now, attempt, &grant) =>
             {
-                Answered::Unconfirmed(grant)
+                NextStep::Unconfirmed(grant)
             }
             (Call::Bulk(_), Reply::Bulk(replies)) => {
                 let parts = parts(call).zip(&names).zip(replies).map(|((part, name), reply)| {
                     self.part(now, attempt, (part, name.as_ref()), reply, others_since)
                 });
-                Answered::Done(Done::Bulk(parts.collect()))
+                NextStep::Done(Done::Bulk(parts.collect()))
             }
-            (_, reply) => Answered::Done(self.believe(now, attempt, of_call, reply)),
+            (_, reply) => NextStep::Done(self.believe(now, attempt, of_call, reply)),
         };
         if let Some(op) = self.ops.get_mut(&id) {
             op.names = names;
@@ -133,9 +133,9 @@ impl Machine {
         // Drop this reference, so that `Arc::make_mut` does not clone the call.
         drop(ask);
         match end {
-            Answered::LetGo(token) => self.granted_what_was_let_go(now, id, token),
-            Answered::Unconfirmed(grant) => self.confirm(now, id, &grant),
-            Answered::Done(done) => self.finish(now, id, Ok(done)),
+            NextStep::LetGo(token) => self.retry_after_release(now, id, token),
+            NextStep::Unconfirmed(grant) => self.confirm(now, id, &grant),
+            NextStep::Done(done) => self.finish(now, id, Ok(done)),
         }
     }
 
@@ -210,7 +210,7 @@ impl Machine {
 
     // Schedules a retry after an unavailable or unknown response, on another endpoint if that can
     // help.
-    fn again(&mut self, now: Instant, id: OpId, frame: u64, link: LinkId, problem: Problem) {
+    fn retry(&mut self, now: Instant, id: OpId, frame: u64, link: LinkId, problem: Problem) {
         let several = self.endpoints() > 1;
         let Some(op) = self.ops.get_mut(&id) else { return };
         let present = matches!(op.stage, Stage::Flying { frame: flying, .. } if flying == frame);
@@ -287,7 +287,7 @@ impl Machine {
 }
 
 /// How a call continues after a successful response.
-enum Answered {
+enum NextStep {
     Done(Done),
     /// The response returned a grant that the session has already given up.
     LetGo(u64),
@@ -296,7 +296,7 @@ enum Answered {
 }
 
 impl Machine {
-    fn granted_what_was_let_go(&mut self, now: Instant, id: OpId, token: u64) {
+    fn retry_after_release(&mut self, now: Instant, id: OpId, token: u64) {
         self.renumber(id);
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(name) = op.name().cloned() else { return };
