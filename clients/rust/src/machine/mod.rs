@@ -32,7 +32,7 @@
 //! | `deadlines`, `timers` | the deadlines of attempts; wake-ups |
 
 mod acquire;
-mod belonging;
+mod cluster_binding;
 mod input;
 mod keep_alive;
 mod leases;
@@ -48,8 +48,8 @@ mod watch;
 
 use std::collections::BTreeMap;
 
-use belonging::Clusters;
-pub use belonging::Foreign;
+use cluster_binding::Clusters;
+pub use cluster_binding::Foreign;
 pub use input::*;
 use leases::{LeaseName, LeaseState};
 use links::Links;

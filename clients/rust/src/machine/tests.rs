@@ -2,9 +2,9 @@
 
 mod acquires;
 mod belief;
-mod belonging;
 mod claims;
 mod cluster;
+mod cluster_binding;
 mod links;
 mod model;
 mod releases;

@@ -23,9 +23,9 @@ pub(super) struct Clusters {
     /// `None` until the session is bound.
     cluster: Option<Box<str>>,
     /// Foreign endpoints that `take_foreign` has not returned yet.
-    news: Vec<Foreign>,
+    unreported: Vec<Foreign>,
     /// All foreign endpoints found so far.
-    told: Vec<Foreign>,
+    foreign: Vec<Foreign>,
 }
 
 /// An endpoint that belongs to a different cluster than the session.
@@ -67,9 +67,9 @@ impl Clusters {
         let foreign = Foreign { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
         // The session keeps trying the endpoint, because its server may be replaced. Report it only
         // once.
-        if !self.told.contains(&foreign) {
-            self.told.push(foreign.clone());
-            self.news.push(foreign.clone());
+        if !self.foreign.contains(&foreign) {
+            self.foreign.push(foreign.clone());
+            self.unreported.push(foreign.clone());
         }
         Some(foreign)
     }
@@ -88,7 +88,7 @@ impl Machine {
 
     /// Returns each endpoint of another cluster once.
     pub fn take_foreign(&mut self) -> Option<Foreign> {
-        self.clusters.news.pop()
+        self.clusters.unreported.pop()
     }
 
     /// Handles the reply to a hello.
