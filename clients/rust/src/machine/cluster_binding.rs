@@ -101,7 +101,7 @@ impl Machine {
                 }
             }
             // A connection in use stays open, so that its calls receive the error themselves.
-            Reply::Error(problem) if self.links.is_candidate(link) => {
+            Reply::Error(problem) if self.connections.is_candidate(link) => {
                 self.break_link(now, link, &problem.to_string());
             }
             _ => {}

@@ -33,10 +33,10 @@
 
 mod acquire;
 mod cluster_binding;
+mod connections;
 mod input;
 mod keep_alive;
 mod leases;
-mod links;
 mod ops;
 mod part;
 mod reply_classifier;
@@ -50,9 +50,9 @@ use std::collections::BTreeMap;
 
 use cluster_binding::Clusters;
 pub use cluster_binding::Foreign;
+use connections::Connections;
 pub use input::*;
 use leases::{LeaseName, LeaseState};
-use links::Links;
 use ops::Op;
 use timers::{Timer, Timers};
 
@@ -71,7 +71,7 @@ pub struct Machine {
     frames: BTreeMap<u64, (OpId, LinkId)>,
     /// The leases that a call or a grant of this session names; `keep_alive` removes unused ones.
     leases: BTreeMap<LeaseName, Box<LeaseState>>,
-    links: Links,
+    connections: Connections,
     clusters: Clusters,
     timers: Timers,
     frame_last: u64,
@@ -89,7 +89,7 @@ impl Machine {
         assert!(!config.endpoints.is_empty(), "a session needs an endpoint");
         Machine {
             chance: Chance::new(config.seed),
-            links: Links::new(config.endpoints.len()),
+            connections: Connections::new(config.endpoints.len()),
             config,
             ops: BTreeMap::new(),
             frames: BTreeMap::new(),
@@ -106,7 +106,7 @@ impl Machine {
     /// Handles one input, and appends the resulting effects in order. `now` must never decrease.
     pub fn step(&mut self, now: Instant, input: Input, effects: &mut Vec<Effect>) {
         let told = self.timers.first();
-        self.links.forget_closed();
+        self.connections.forget_closed();
         match input {
             Input::Ask { op, ask, ends } => self.ask(now, op, ask, ends),
             Input::Abandon { op } => self.abandon(now, op),
@@ -116,7 +116,7 @@ impl Machine {
             Input::Keep { namespace, name, token } => self.keep(now, &LeaseName::new(namespace, name), token),
             Input::Opened { link } => self.opened(now, link),
             Input::Lost { link, cause } => self.lost(now, link, &cause),
-            Input::Heard { link } => self.links.heard(now, link),
+            Input::Heard { link } => self.connections.heard(now, link),
             Input::Answer { link, frame } => self.answer(now, link, frame),
             Input::Wake => {}
             Input::Close => self.close(),
@@ -155,8 +155,8 @@ impl Machine {
             match timer {
                 Timer::Op(op) => self.op_due(now, op),
                 Timer::Lease(name) => self.lease_due(now, &name),
-                Timer::Link(link) => self.link_due(now, link),
-                Timer::Seek => self.seek_due(now),
+                Timer::Connection(link) => self.link_due(now, link),
+                Timer::Connect => self.connect_due(now),
                 Timer::Home => self.home_due(now),
             }
         }

@@ -167,7 +167,7 @@ impl Op {
 impl Machine {
     pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Ask, ends: Option<Instant>) {
         debug_assert!(!self.ops.contains_key(&id), "call id {} was used twice", id.0);
-        if ask == Ask::Ready && self.links.current().is_some() {
+        if ask == Ask::Ready && self.connections.current().is_some() {
             self.out.push(Effect::Done { op: id, result: Ok(Done::Ready) });
             return;
         }
@@ -221,7 +221,7 @@ impl Machine {
 
     /// Sends the call if there is a usable connection. Otherwise starts connecting.
     pub(super) fn pump(&mut self, now: Instant, id: OpId) {
-        let current = self.links.current();
+        let current = self.connections.current();
         let Some(op) = self.ops.get_mut(&id) else { return };
         if *op.ask == Ask::Ready && current.is_some() {
             self.finish_ready(id);
@@ -235,7 +235,7 @@ impl Machine {
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
-                self.seek(now);
+                self.schedule_connect(now);
             }
         }
         self.arm_op(id);
@@ -369,7 +369,7 @@ impl Machine {
     }
 
     pub(super) fn finish_ready(&mut self, id: OpId) {
-        let result = match self.links.current() {
+        let result = match self.connections.current() {
             Some(_) => Ok(Done::Ready),
             None => Err(Failure::Unavailable(Unavailable::Unreachable(self.tries()))),
         };
@@ -422,11 +422,11 @@ impl Machine {
             (None, Some(problem)) => Unavailable::Answered(problem.clone()),
             // The unanswered attempts of a read do not matter, so report why there is no
             // connection.
-            (None, None) if self.links.current().is_none() && in_doubt(op).is_none() => {
+            (None, None) if self.connections.current().is_none() && in_doubt(op).is_none() => {
                 Unavailable::Unreachable(self.tries())
             }
             (None, None) => {
-                let endpoint = self.config.endpoints[self.links.endpoint()].clone();
+                let endpoint = self.config.endpoints[self.connections.endpoint()].clone();
                 Unavailable::Unanswered { endpoint, waited: op.began.until(now) }
             }
         }

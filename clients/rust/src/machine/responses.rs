@@ -13,7 +13,7 @@ use crate::{Failure, Instant, Unavailable, Unknown, backoff, belief};
 
 impl Machine {
     pub(super) fn answer(&mut self, now: Instant, link: LinkId, frame: ServerFrame) {
-        self.links.heard(now, link);
+        self.connections.heard(now, link);
         match frame {
             ServerFrame { push: Some(api::Push::Going(going)), .. } => self.going(now, link, &going),
             ServerFrame { push: Some(api::Push::Events(events)), .. } => self.events(link, events),
@@ -27,7 +27,7 @@ impl Machine {
     }
 
     fn reply(&mut self, now: Instant, link: LinkId, frame: u64, reply: Reply) {
-        if let Some(endpoint) = self.links.take_hello(link, frame) {
+        if let Some(endpoint) = self.connections.take_hello(link, frame) {
             return self.welcomed(now, link, endpoint, reply);
         }
         // Ignore a reply to a call that has already ended.

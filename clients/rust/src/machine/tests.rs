@@ -5,7 +5,7 @@ mod belief;
 mod claims;
 mod cluster;
 mod cluster_binding;
-mod links;
+mod connections;
 mod model;
 mod releases;
 mod retries;

@@ -11,8 +11,8 @@ use crate::Instant;
 pub(super) enum Timer {
     Op(OpId),
     Lease(LeaseName),
-    Link(LinkId),
-    Seek,
+    Connection(LinkId),
+    Connect,
     Home,
 }
 

@@ -9,8 +9,8 @@
 )]
 
 mod calls;
+mod connections;
 mod guards;
 mod lapse;
-mod links;
 mod member;
 mod watches;

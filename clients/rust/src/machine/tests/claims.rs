@@ -36,8 +36,8 @@ fn refusal_of_the_only_attempt_is_definite() {
     assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::Held));
 }
 
-// The claim that was sent on two links: the first attempt unanswered, the second answered with
-// `reply`.
+// The claim that was sent on two connections: the first attempt unanswered, the second answered
+// with `reply`.
 fn repeated(reply: api::Reply) -> (Rig, OpId, u64, u64) {
     let mut rig = Rig::connected(2);
     let op = rig.ask(claim(12_000), 8_000);

@@ -23,23 +23,23 @@ use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Instant, Try, backoff};
 
 /// A connection is pinged after this much silence.
-const IDLE: Duration = Duration::from_secs(20);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// A connection is closed if a ping has no response for this long.
-const PONG: Duration = Duration::from_secs(10);
+const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a replaced connection stays open for outstanding responses.
-const DRAIN: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many times the delay before returning home can double.
 const AWAY_DOUBLINGS: u32 = 4;
 /// The jitter before a reconnect, for sessions that lose a member at the same time.
-const SPREAD: Duration = Duration::from_millis(250);
+const RECONNECT_JITTER: Duration = Duration::from_millis(250);
 /// How long a member may take to say which cluster it belongs to.
-const WELCOME: Duration = Duration::from_secs(2);
+const WELCOME_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
-pub(super) struct Links {
-    current: Option<Link>,
-    candidate: Option<Link>,
-    draining: Option<Link>,
+pub(super) struct Connections {
+    current: Option<Connection>,
+    candidate: Option<Connection>,
+    draining: Option<Connection>,
     /// The index of the next endpoint to try.
     cursor: usize,
     /// Whether the candidate is an attempt to return home.
@@ -58,7 +58,7 @@ pub(super) struct Links {
 }
 
 #[derive(Clone, Debug)]
-struct Link {
+struct Connection {
     id: LinkId,
     endpoint: usize,
     heard_at: Instant,
@@ -67,9 +67,9 @@ struct Link {
     hello: Option<u64>,
 }
 
-impl Links {
-    pub(super) fn new(endpoints: usize) -> Links {
-        Links {
+impl Connections {
+    pub(super) fn new(endpoints: usize) -> Connections {
+        Connections {
             current: None,
             candidate: None,
             draining: None,
@@ -110,11 +110,11 @@ impl Links {
         self.link_last += 1;
         let (id, endpoint) = (LinkId(self.link_last), self.cursor);
         self.cursor = (self.cursor + 1) % self.causes.len();
-        self.candidate = Some(Link { id, endpoint, heard_at: now, pinged_at: None, hello: None });
+        self.candidate = Some(Connection { id, endpoint, heard_at: now, pinged_at: None, hello: None });
         (id, endpoint)
     }
 
-    fn link(&mut self, id: LinkId) -> Option<&mut Link> {
+    fn link(&mut self, id: LinkId) -> Option<&mut Connection> {
         [&mut self.current, &mut self.draining].into_iter().flatten().find(|link| link.id == id)
     }
 
@@ -137,23 +137,23 @@ impl Links {
 
 impl Machine {
     /// Schedules a new connection. Backs off after each round in which all endpoints have failed.
-    pub(super) fn seek(&mut self, now: Instant) {
-        if self.links.candidate.is_some() || self.timers.is_set(&Timer::Seek) {
+    pub(super) fn schedule_connect(&mut self, now: Instant) {
+        if self.connections.candidate.is_some() || self.timers.is_set(&Timer::Connect) {
             return;
         }
         let round = u32::try_from(self.endpoints()).unwrap_or(u32::MAX);
-        let after = if self.links.failures > 0 && self.links.failures.is_multiple_of(round) {
+        let after = if self.connections.failures > 0 && self.connections.failures.is_multiple_of(round) {
             let ttl = self.ttl_at_stake();
-            backoff::pause(self.links.failures / round, ttl, &mut self.chance)
+            backoff::pause(self.connections.failures / round, ttl, &mut self.chance)
         } else {
             Duration::ZERO
         };
-        self.timers.set(Timer::Seek, Some(now.after(after)));
+        self.timers.set(Timer::Connect, Some(now.after(after)));
     }
 
-    pub(super) fn seek_due(&mut self, now: Instant) {
-        if self.links.candidate.is_none() {
-            let (link, endpoint) = self.links.open(now);
+    pub(super) fn connect_due(&mut self, now: Instant) {
+        if self.connections.candidate.is_none() {
+            let (link, endpoint) = self.connections.open(now);
             self.out.push(Effect::Open { link, endpoint });
         }
     }
@@ -162,66 +162,69 @@ impl Machine {
     fn home_at(&mut self, now: Instant) -> Instant {
         // Back off from a member that keeps asking sessions to leave, as a draining member does.
         let after =
-            self.config.home_after * (1 << self.links.sent_away.saturating_sub(1).min(AWAY_DOUBLINGS));
+            self.config.home_after * (1 << self.connections.sent_away.saturating_sub(1).min(AWAY_DOUBLINGS));
         now.after(after).after(self.chance.up_to(after))
     }
 
     pub(super) fn home_due(&mut self, now: Instant) {
-        if self.links.current.is_none() || self.links.candidate.is_some() || self.links.draining.is_some() {
+        if self.connections.current.is_none()
+            || self.connections.candidate.is_some()
+            || self.connections.draining.is_some()
+        {
             let home_at = self.home_at(now);
             return self.timers.set(Timer::Home, Some(home_at));
         }
-        self.links.cursor = 0;
-        self.links.homing = true;
-        self.seek_due(now);
+        self.connections.cursor = 0;
+        self.connections.homing = true;
+        self.connect_due(now);
     }
 
     /// The connection on which calls are sent, if any.
     pub fn link(&self) -> Option<LinkId> {
-        self.links.current()
+        self.connections.current()
     }
 
     /// Why the machine closed this link in its last step.
     pub fn why_closed(&self, link: LinkId) -> Option<&str> {
-        self.links.closed.iter().find(|(closed, _)| *closed == link).map(|(_, why)| why.as_str())
+        self.connections.closed.iter().find(|(closed, _)| *closed == link).map(|(_, why)| why.as_str())
     }
 
     pub(super) fn opened(&mut self, now: Instant, id: LinkId) {
-        if !self.links.is_candidate(id) {
+        if !self.connections.is_candidate(id) {
             return;
         }
         let hello = self.greet(id);
-        self.links.candidate.iter_mut().for_each(|link| link.hello = hello);
+        self.connections.candidate.iter_mut().for_each(|link| link.hello = hello);
         if hello.is_none() || !self.clusters.is_known() {
             return self.accept(now, id);
         }
-        let within = self.ttl_at_stake().map_or(WELCOME, |ttl| WELCOME.min(ttl / 2));
-        self.timers.set(Timer::Link(id), Some(now.after(within)));
+        let within = self.ttl_at_stake().map_or(WELCOME_TIMEOUT, |ttl| WELCOME_TIMEOUT.min(ttl / 2));
+        self.timers.set(Timer::Connection(id), Some(now.after(within)));
     }
 
     /// Makes the candidate the current connection.
     pub(super) fn accept(&mut self, now: Instant, id: LinkId) {
-        let Some(mut link) = self.links.candidate.take_if(|link| link.id == id) else { return };
+        let Some(mut link) = self.connections.candidate.take_if(|link| link.id == id) else { return };
         link.heard_at = now;
         let at_home = link.endpoint == 0;
-        self.links.homing = false;
-        if self.links.home_since.is_some_and(|since| since.after(self.config.home_after) <= now) {
+        self.connections.homing = false;
+        if self.connections.home_since.is_some_and(|since| since.after(self.config.home_after) <= now) {
             // Home kept the session for a full period, so reset the backoff.
-            self.links.sent_away = 0;
+            self.connections.sent_away = 0;
         }
-        self.links.home_since = at_home.then_some(now);
-        self.links.failures = 0;
-        self.links.causes.fill(None);
-        if let Some(before) = self.links.draining.take() {
+        self.connections.home_since = at_home.then_some(now);
+        self.connections.failures = 0;
+        self.connections.causes.fill(None);
+        if let Some(before) = self.connections.draining.take() {
             self.drop_link(now, before.id);
         }
-        self.links.draining = self.links.current.replace(link);
-        self.timers.set(Timer::Link(id), Some(now.after(IDLE)));
+        self.connections.draining = self.connections.current.replace(link);
+        self.timers.set(Timer::Connection(id), Some(now.after(IDLE_TIMEOUT)));
         let home_at = (!at_home).then(|| self.home_at(now));
         self.timers.set(Timer::Home, home_at);
-        if let Some(before) = &self.links.draining {
+        if let Some(before) = &self.connections.draining {
             let before = before.id;
-            self.timers.set(Timer::Link(before), Some(now.after(DRAIN)));
+            self.timers.set(Timer::Connection(before), Some(now.after(DRAIN_TIMEOUT)));
             self.move_waits(before);
         }
         self.pump_all(now);
@@ -229,28 +232,28 @@ impl Machine {
     }
 
     pub(super) fn lost(&mut self, now: Instant, id: LinkId, cause: &str) {
-        self.timers.set(Timer::Link(id), None);
-        if let Some(link) = self.links.candidate.take_if(|link| link.id == id) {
-            self.links.causes[link.endpoint] = Some(cause.to_owned());
+        self.timers.set(Timer::Connection(id), None);
+        if let Some(link) = self.connections.candidate.take_if(|link| link.id == id) {
+            self.connections.causes[link.endpoint] = Some(cause.to_owned());
             // A failed return home does not count as a failure while another connection works.
-            if std::mem::take(&mut self.links.homing) && self.links.current.is_some() {
+            if std::mem::take(&mut self.connections.homing) && self.connections.current.is_some() {
                 let home_at = self.home_at(now);
                 self.timers.set(Timer::Home, Some(home_at));
             } else {
-                self.links.failures = self.links.failures.saturating_add(1);
+                self.connections.failures = self.connections.failures.saturating_add(1);
             }
             self.candidate_lost(now);
-        } else if let Some(link) = self.links.current.take_if(|link| link.id == id) {
-            self.links.causes[link.endpoint] = Some(cause.to_owned());
-            self.strand(now, id);
+        } else if let Some(link) = self.connections.current.take_if(|link| link.id == id) {
+            self.connections.causes[link.endpoint] = Some(cause.to_owned());
+            self.requeue_calls(now, id);
             // Add jitter, because thousands of sessions may have lost the same member.
-            if !self.timers.is_set(&Timer::Seek) && self.links.candidate.is_none() {
-                let most = self.ttl_at_stake().map_or(SPREAD, |ttl| SPREAD.min(ttl / 8));
+            if !self.timers.is_set(&Timer::Connect) && self.connections.candidate.is_none() {
+                let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
                 let after = self.chance.up_to(most);
-                self.timers.set(Timer::Seek, Some(now.after(after)));
+                self.timers.set(Timer::Connect, Some(now.after(after)));
             }
-        } else if self.links.draining.take_if(|link| link.id == id).is_some() {
-            self.strand(now, id);
+        } else if self.connections.draining.take_if(|link| link.id == id).is_some() {
+            self.requeue_calls(now, id);
             self.pump_all(now);
         }
     }
@@ -258,46 +261,46 @@ impl Machine {
     // Calls that wanted to avoid the current connection now use it anyway. A slow member is better
     // than none.
     fn candidate_lost(&mut self, now: Instant) {
-        if self.links.current.is_some() {
+        if self.connections.current.is_some() {
             self.ops.values_mut().for_each(|op| op.avoid = None);
             self.pump_all(now);
             return;
         }
-        if self.links.failures as usize >= self.endpoints() {
+        if self.connections.failures as usize >= self.endpoints() {
             self.fail_ready();
         }
-        self.seek(now);
+        self.schedule_connect(now);
     }
 
     pub(super) fn link_due(&mut self, now: Instant, id: LinkId) {
-        if self.links.draining.as_ref().is_some_and(|link| link.id == id) {
+        if self.connections.draining.as_ref().is_some_and(|link| link.id == id) {
             self.drop_link(now, id);
             return;
         }
-        if self.links.is_candidate(id) {
+        if self.connections.is_candidate(id) {
             return self.break_link(now, id, "the member did not identify its cluster in time");
         }
-        let Some(link) = self.links.link(id) else { return };
+        let Some(link) = self.connections.link(id) else { return };
         let due = match link.pinged_at {
-            Some(pinged_at) if pinged_at.after(PONG) <= now => {
+            Some(pinged_at) if pinged_at.after(PONG_TIMEOUT) <= now => {
                 self.drop_silent(now, id);
                 return;
             }
-            Some(pinged_at) => pinged_at.after(PONG),
-            None if link.heard_at.after(IDLE) <= now => {
+            Some(pinged_at) => pinged_at.after(PONG_TIMEOUT),
+            None if link.heard_at.after(IDLE_TIMEOUT) <= now => {
                 link.pinged_at = Some(now);
                 self.out.push(Effect::Ping { link: id });
-                now.after(PONG)
+                now.after(PONG_TIMEOUT)
             }
-            None => link.heard_at.after(IDLE),
+            None => link.heard_at.after(IDLE_TIMEOUT),
         };
-        self.timers.set(Timer::Link(id), Some(due));
+        self.timers.set(Timer::Connection(id), Some(due));
     }
 
     /// Pings the only endpoint when an attempt is overdue. Resending on a working connection would
     /// not help, but replacing a dead one does. Returns true if the connection is gone.
     pub(super) fn probe(&mut self, now: Instant, id: LinkId, sent_at: Instant, patience: Duration) -> bool {
-        let Some(link) = self.links.link(id) else { return true };
+        let Some(link) = self.connections.link(id) else { return true };
         if link.heard_at > sent_at {
             return false;
         }
@@ -305,7 +308,7 @@ impl Machine {
             None => {
                 link.pinged_at = Some(now);
                 self.out.push(Effect::Ping { link: id });
-                self.timers.set(Timer::Link(id), Some(now.after(PONG)));
+                self.timers.set(Timer::Connection(id), Some(now.after(PONG_TIMEOUT)));
                 false
             }
             Some(pinged_at) if pinged_at.after(patience) <= now => {
@@ -319,26 +322,27 @@ impl Machine {
     pub(super) fn going(&mut self, now: Instant, id: LinkId, going: &api::Going) {
         // With only one endpoint, the session stays until the member closes the connection.
         let nowhere = self.endpoints() == 1;
-        if nowhere || self.links.current() != Some(id) || self.links.candidate.is_some() {
+        if nowhere || self.connections.current() != Some(id) || self.connections.candidate.is_some() {
             return;
         }
-        if !self.timers.is_set(&Timer::Seek)
-            && let Some(since) = self.links.home_since.take()
+        if !self.timers.is_set(&Timer::Connect)
+            && let Some(since) = self.connections.home_since.take()
         {
             let stayed = since.after(self.config.home_after) <= now;
-            self.links.sent_away = if stayed { 1 } else { self.links.sent_away.saturating_add(1) };
+            self.connections.sent_away =
+                if stayed { 1 } else { self.connections.sent_away.saturating_add(1) };
         }
         let said = Duration::from_millis(going.reconnect_after_ms);
         let after = self.ttl_at_stake().map_or(said, |ttl| said.min(ttl / 8));
-        self.timers.set(Timer::Seek, Some(now.after(after)));
+        self.timers.set(Timer::Connect, Some(now.after(after)));
     }
 
     pub(super) fn close_drained(&mut self) {
-        let Some(link) = &self.links.draining else { return };
+        let Some(link) = &self.connections.draining else { return };
         let id = link.id;
         if !self.frames.values().any(|(_, on)| *on == id) {
-            self.links.draining = None;
-            self.timers.set(Timer::Link(id), None);
+            self.connections.draining = None;
+            self.timers.set(Timer::Connection(id), None);
             self.out.push(Effect::Close { link: id });
         }
     }
@@ -346,7 +350,7 @@ impl Machine {
     /// Closes a connection and treats it as lost.
     pub(super) fn break_link(&mut self, now: Instant, id: LinkId, cause: &str) {
         self.out.push(Effect::Close { link: id });
-        self.links.closed.push((id, cause.to_owned()));
+        self.connections.closed.push((id, cause.to_owned()));
         self.lost(now, id, cause);
     }
 
@@ -356,7 +360,7 @@ impl Machine {
 
     /// The endpoints that have failed since the last successful connection.
     pub(super) fn tries(&self) -> Vec<Try> {
-        let named = self.config.endpoints.iter().zip(&self.links.causes);
+        let named = self.config.endpoints.iter().zip(&self.connections.causes);
         named
             .filter_map(|(endpoint, cause)| Some(Try { endpoint: endpoint.clone(), cause: cause.clone()? }))
             .collect()
@@ -371,7 +375,7 @@ impl Machine {
     }
 
     // Marks the calls in flight on a lost connection for resending.
-    fn strand(&mut self, now: Instant, id: LinkId) {
+    fn requeue_calls(&mut self, now: Instant, id: LinkId) {
         let stranded = |(_, on): &(OpId, LinkId)| *on == id;
         let frames: Vec<u64> =
             self.frames.iter().filter(|(_, at)| stranded(at)).map(|(frame, _)| *frame).collect();
