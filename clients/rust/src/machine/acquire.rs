@@ -19,9 +19,9 @@ use std::time::Duration;
 
 use api::{Call, Code, Problem};
 
+use super::deadlines::not_after_cancel;
 use super::ops::{Attempt, Op, Purpose, Stage, is_cancelled};
 use super::part::Part;
-use super::timed::not_after_cancel;
 use super::{Ask, Done, Effect, Machine, OpId};
 use crate::{Failure, Instant, Unavailable, belief};
 

@@ -34,6 +34,7 @@
 mod acquire;
 mod cluster_binding;
 mod connections;
+mod deadlines;
 mod input;
 mod keep_alive;
 mod leases;
@@ -42,7 +43,6 @@ mod part;
 mod reply_classifier;
 mod responses;
 mod spelling;
-mod timed;
 mod timers;
 mod watch;
 

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use api::Call;
 
+use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::leases::{LeaseName, Names};
-use super::timed::{ACQUIRE_DEADLINE, not_after, timed};
 use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Failure, Instant, Unavailable, Unknown};
 
@@ -318,7 +318,7 @@ impl Machine {
             Purpose::Confirm { .. } => Some(now.after(ACQUIRE_DEADLINE)),
             _ => op.ends,
         };
-        let (call, deadline) = timed(call, now, op.began, ends);
+        let (call, deadline) = with_deadline(call, now, op.began, ends);
         let not_after = match call {
             Call::Acquire(_) => NEVER,
             _ => not_after(now, deadline),

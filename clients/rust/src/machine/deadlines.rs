@@ -34,7 +34,12 @@ pub(super) fn not_after_cancel(now: Instant) -> Instant {
 
 /// Returns a copy of the call with its remaining time as the deadline, so that no attempt outlives
 /// the caller's timeout. Also returns that deadline.
-pub(super) fn timed(call: &Call, now: Instant, began: Instant, ends: Option<Instant>) -> (Call, Duration) {
+pub(super) fn with_deadline(
+    call: &Call,
+    now: Instant,
+    began: Instant,
+    ends: Option<Instant>,
+) -> (Call, Duration) {
     let most = Duration::from_nanos(api::rules::DEADLINE_MAX.as_nanos());
     let least = Duration::from_millis(1);
     let deadline = ends.map_or(most, |ends| now.until(ends)).clamp(least, most);
