@@ -20,7 +20,7 @@ use std::time::Duration;
 use api::{Call, Code, Problem};
 
 use super::deadlines::not_after_cancel;
-use super::ops::{Attempt, Op, Purpose, Stage, is_cancelled};
+use super::dispatch::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
 use super::{Ask, Done, Effect, Machine, OpId};
 use crate::{Failure, Instant, Unavailable, belief};
@@ -103,7 +103,7 @@ impl Machine {
 
     /// Forgets the open attempts of a finished call, and cancels them at the member if possible.
     pub(super) fn cancel_attempts(&mut self, now: Instant, op: &mut Op) {
-        let cancelled = op.call().is_some_and(is_cancelled);
+        let cancelled = op.call().is_some_and(is_cancellable);
         let frames: Vec<u64> = op.attempts.iter().map(|attempt| attempt.frame).collect();
         for frame in frames {
             let Some((_, link)) = self.frames.remove(&frame) else { continue };
@@ -142,7 +142,7 @@ impl Machine {
     // acquire needs a new one.
     fn wait_again(&mut self, now: Instant, id: OpId) {
         self.renumber(id);
-        self.pump(now, id);
+        self.dispatch(now, id);
     }
 }
 

@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use super::ops::Stage;
+use super::dispatch::Stage;
 use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Instant, Try, backoff};
 
@@ -227,7 +227,7 @@ impl Machine {
             self.timers.set(Timer::Connection(before), Some(now.after(DRAIN_TIMEOUT)));
             self.move_waits(before);
         }
-        self.pump_all(now);
+        self.dispatch_all(now);
         self.close_drained();
     }
 
@@ -254,7 +254,7 @@ impl Machine {
             }
         } else if self.connections.draining.take_if(|link| link.id == id).is_some() {
             self.requeue_calls(now, id);
-            self.pump_all(now);
+            self.dispatch_all(now);
         }
     }
 
@@ -263,7 +263,7 @@ impl Machine {
     fn candidate_lost(&mut self, now: Instant) {
         if self.connections.current.is_some() {
             self.ops.values_mut().for_each(|op| op.avoid = None);
-            self.pump_all(now);
+            self.dispatch_all(now);
             return;
         }
         if self.connections.failures as usize >= self.endpoints() {
@@ -299,7 +299,13 @@ impl Machine {
 
     /// Pings the only endpoint when an attempt is overdue. Resending on a working connection would
     /// not help, but replacing a dead one does. Returns true if the connection is gone.
-    pub(super) fn probe(&mut self, now: Instant, id: LinkId, sent_at: Instant, patience: Duration) -> bool {
+    pub(super) fn probe(
+        &mut self,
+        now: Instant,
+        id: LinkId,
+        sent_at: Instant,
+        attempt_timeout: Duration,
+    ) -> bool {
         let Some(link) = self.connections.link(id) else { return true };
         if link.heard_at > sent_at {
             return false;
@@ -311,7 +317,7 @@ impl Machine {
                 self.timers.set(Timer::Connection(id), Some(now.after(PONG_TIMEOUT)));
                 false
             }
-            Some(pinged_at) if pinged_at.after(patience) <= now => {
+            Some(pinged_at) if pinged_at.after(attempt_timeout) <= now => {
                 self.drop_silent(now, id);
                 true
             }
@@ -383,7 +389,7 @@ impl Machine {
             let Some((id, _)) = self.frames.remove(&frame) else { continue };
             let Some(op) = self.ops.get_mut(&id) else { continue };
             op.cancelled(now, frame);
-            if matches!(op.stage, Stage::Flying { frame: present, .. } if present == frame) {
+            if matches!(op.stage, Stage::InFlight { frame: present, .. } if present == frame) {
                 op.stage = Stage::Unsent;
                 // The timeout of a wait or acquire may have passed already.
                 self.arm_op(id);

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use api::{Call, Code, Kind, Problem, Reply};
 
+use super::dispatch::{Op, Purpose};
 use super::leases::{Cleanup, LeaseName};
-use super::ops::{Op, Purpose};
 use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
 use crate::belief::Belief;
@@ -239,7 +239,7 @@ impl Machine {
                 // A claim that was answered with the unwanted grant is paused until that grant is
                 // gone.
                 if let Some(claim_op) = lease.claim_op {
-                    self.pump_rested(now, claim_op);
+                    self.end_backoff(now, claim_op);
                 }
             }
             Err(_) => lease.check_at = lease.check_at.max(Some(now.after(CHECK_RETRY))),

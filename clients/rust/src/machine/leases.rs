@@ -29,7 +29,7 @@ use std::time::Duration;
 use api::rules::planted;
 use api::{Call, Code, Problem};
 
-use super::ops::{Attempt, Purpose};
+use super::dispatch::{Attempt, Purpose};
 use super::part::{Part, parts};
 use super::{Effect, End, Machine, OpId, spelling};
 use crate::Instant;

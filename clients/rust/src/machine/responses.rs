@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::{Call, Code, Kind, Problem, Reply, ServerFrame};
 
+use super::dispatch::{Attempt, Stage};
 use super::leases::LeaseName;
-use super::ops::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
 use super::{Ask, Done, LinkId, Machine, OpId, Timer};
@@ -71,7 +71,7 @@ impl Machine {
             }
             ReplyClass::RefusedRetry(problem) if op.may_ask_again(now, &problem) => {
                 op.attempts.remove(at);
-                self.pump(now, id);
+                self.dispatch(now, id);
             }
             ReplyClass::RefusedRetry(problem) => {
                 let attempt = op.attempts.remove(at);
@@ -213,7 +213,7 @@ impl Machine {
     fn retry(&mut self, now: Instant, id: OpId, frame: u64, link: LinkId, problem: Problem) {
         let several = self.endpoints() > 1;
         let Some(op) = self.ops.get_mut(&id) else { return };
-        let present = matches!(op.stage, Stage::Flying { frame: flying, .. } if flying == frame);
+        let present = matches!(op.stage, Stage::InFlight { frame: flying, .. } if flying == frame);
         let (code, retry_after_ms) = (problem.code, problem.retry_after_ms);
         op.last = Some(problem);
         if !present {
@@ -234,7 +234,7 @@ impl Machine {
             None if code == Code::Late && tries == 1 => std::time::Duration::ZERO,
             None => backoff::pause(tries, at_stake, &mut self.chance),
         };
-        self.rest(now, id, pause);
+        self.back_off(now, id, pause);
     }
 
     // Gives a claim a new sequence number. `late` can mean that an earlier attempt with the old
@@ -278,9 +278,9 @@ impl Machine {
         let settled = std::mem::replace(&mut self.out, before);
         #[cfg(planted)]
         if api::rules::planted::is(api::rules::planted::Bug::ToldTwice) && id.0 % 8 == 7 {
-            self.tell(id, &op, result.clone());
+            self.report(id, &op, result.clone());
         }
-        self.tell(id, &op, result);
+        self.report(id, &op, result);
         self.out.extend(settled);
         self.close_drained();
     }
@@ -300,10 +300,10 @@ impl Machine {
         self.renumber(id);
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Some(name) = op.name().cloned() else { return };
-        op.let_go = Some(token);
+        op.releasing_token = Some(token);
         op.tries = op.tries.saturating_add(1);
         let pause = backoff::pause(op.tries, op.ttl, &mut self.chance);
-        self.rest(now, id, pause);
+        self.back_off(now, id, pause);
         self.release_unwanted(now, &name, token);
     }
 }

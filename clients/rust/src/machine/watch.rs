@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use api::{Call, Reply};
 
-use super::ops::Stage;
+use super::dispatch::Stage;
 use super::{Ask, Done, Effect, LinkId, Machine, OpId};
 
 impl Machine {
@@ -22,7 +22,7 @@ impl Machine {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let Ask::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
         watch.after.get_or_insert(watching.revision);
-        if let Stage::Flying { give_up_at, .. } = &mut op.stage {
+        if let Stage::InFlight { give_up_at, .. } = &mut op.stage {
             *give_up_at = None;
         }
         // A running watch has no deadline.

@@ -37,7 +37,7 @@ impl World {
         let before = self.line.len();
         self.line.retain(|_, place| place.link != link || place.frame != frame);
         if self.line.len() < before {
-            self.tell(link, frame, Reply::Error(Problem::new(Code::StillHeld, "simulated error")));
+            self.report(link, frame, Reply::Error(Problem::new(Code::StillHeld, "simulated error")));
         }
     }
 
@@ -46,7 +46,7 @@ impl World {
         for (name, place) in self.line.clone() {
             if let Some(reply) = self.cluster.succeed(self.now, &place.acquire) {
                 self.line.remove(&name);
-                self.tell(place.link, place.frame, reply);
+                self.report(place.link, place.frame, reply);
             }
         }
     }
@@ -75,7 +75,7 @@ impl World {
         }
     }
 
-    fn tell(&mut self, link: LinkId, id: u64, reply: Reply) {
+    fn report(&mut self, link: LinkId, id: u64, reply: Reply) {
         let slow = if self.one_in(8) { 6_000 } else { 50 };
         self.soon(slow, Event::Answered { link, frame: ServerFrame::reply(id, reply) });
     }

@@ -20,7 +20,7 @@ use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Failure, Instant, Unavailable, Unknown};
 
 /// The longest timeout of one attempt. The call is then sent to another endpoint.
-const PATIENCE_MAX: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
 const NEVER: Instant = Instant::from_nanos(u64::MAX);
@@ -48,7 +48,7 @@ pub(super) struct Op {
     /// The number of responses that caused a retry.
     pub(super) tries: u32,
     pub(super) last: Option<api::Problem>,
-    pub(super) let_go: Option<u64>,
+    pub(super) releasing_token: Option<u64>,
     pub(super) abandoned: bool,
     /// Whether this is a watch and its start has been reported to the caller.
     pub(super) watching: bool,
@@ -84,12 +84,12 @@ pub(super) struct Attempt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     Unsent,
-    Flying {
+    InFlight {
         frame: u64,
         link: LinkId,
         give_up_at: Option<Instant>,
     },
-    Resting {
+    Backoff {
         until: Instant,
     },
     /// The acquire has won `token`, and the call `by` is confirming it.
@@ -125,42 +125,42 @@ impl Op {
         matches!(self.call(), Some(Call::Extend(_))) || matches!(self.purpose, Purpose::Confirm { .. })
     }
 
-    fn patience(&self) -> Option<Duration> {
+    fn attempt_timeout(&self) -> Option<Duration> {
         match (self.call(), &self.purpose) {
             (Some(Call::Wait(_) | Call::Acquire(_)), _) => None,
             // Leaves time for a second attempt, and is long enough for a round trip across a
             // continent.
             (_, Purpose::Confirm { window, .. }) => Some(*window / 3),
-            _ => Some(self.ttl.map_or(PATIENCE_MAX, |ttl| PATIENCE_MAX.min(ttl / 6))),
+            _ => Some(self.ttl.map_or(ATTEMPT_TIMEOUT_MAX, |ttl| ATTEMPT_TIMEOUT_MAX.min(ttl / 6))),
         }
     }
 
     fn due(&self) -> Option<Instant> {
         let stage = match self.stage {
             Stage::Unsent | Stage::Confirming { .. } => None,
-            Stage::Flying { give_up_at, .. } => give_up_at,
-            Stage::Resting { until } => Some(until),
+            Stage::InFlight { give_up_at, .. } => give_up_at,
+            Stage::Backoff { until } => Some(until),
         };
-        [stage, self.over_at()].into_iter().flatten().min()
+        [stage, self.timeout_at()].into_iter().flatten().min()
     }
 
     /// When the call times out.
-    fn over_at(&self) -> Option<Instant> {
-        [self.ends, self.waited_at()].into_iter().flatten().min()
+    fn timeout_at(&self) -> Option<Instant> {
+        [self.ends, self.wait_timeout_at()].into_iter().flatten().min()
     }
 
     /// When the timeout of a wait or acquire ends the call. `None` while a response is expected,
     /// because the member then enforces the timeout. A new attempt after this time could only win
     /// an unwanted grant.
-    fn waited_at(&self) -> Option<Instant> {
+    fn wait_timeout_at(&self) -> Option<Instant> {
         let (Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(api::Acquire { timeout_ms, .. })) =
             self.call()?
         else {
             return None;
         };
-        let waited_at = self.began.after(Duration::from_millis((*timeout_ms)?));
-        let is_asked = matches!(self.stage, Stage::Flying { .. } | Stage::Confirming { .. });
-        (!is_asked).then_some(waited_at)
+        let wait_timeout_at = self.began.after(Duration::from_millis((*timeout_ms)?));
+        let is_asked = matches!(self.stage, Stage::InFlight { .. } | Stage::Confirming { .. });
+        (!is_asked).then_some(wait_timeout_at)
     }
 }
 
@@ -211,24 +211,24 @@ impl Machine {
             avoid: None,
             tries: 0,
             last: None,
-            let_go: None,
+            releasing_token: None,
             abandoned: false,
             watching: false,
         };
         self.ops.insert(id, Box::new(op));
-        self.pump(now, id);
+        self.dispatch(now, id);
     }
 
     /// Sends the call if there is a usable connection. Otherwise starts connecting.
-    pub(super) fn pump(&mut self, now: Instant, id: OpId) {
+    pub(super) fn dispatch(&mut self, now: Instant, id: OpId) {
         let current = self.connections.current();
         let Some(op) = self.ops.get_mut(&id) else { return };
         if *op.ask == Ask::Ready && current.is_some() {
             self.finish_ready(id);
             return;
         }
-        if op.waited_at().is_some_and(|waited_at| waited_at < now) {
-            self.finish_by_time(now, id);
+        if op.wait_timeout_at().is_some_and(|wait_timeout_at| wait_timeout_at < now) {
+            self.time_out(now, id);
             return;
         }
         match current.filter(|link| op.avoid != Some(*link)) {
@@ -242,29 +242,29 @@ impl Machine {
     }
 
     /// Ends a call's backoff early.
-    pub(super) fn pump_rested(&mut self, now: Instant, id: OpId) {
+    pub(super) fn end_backoff(&mut self, now: Instant, id: OpId) {
         let stage = self.ops.get(&id).map(|op| op.stage);
-        if matches!(stage, Some(Stage::Resting { .. })) {
-            self.pump(now, id);
+        if matches!(stage, Some(Stage::Backoff { .. })) {
+            self.dispatch(now, id);
         }
     }
 
-    pub(super) fn pump_all(&mut self, now: Instant) {
+    pub(super) fn dispatch_all(&mut self, now: Instant) {
         let unsent = self.ops.iter().filter(|(_, op)| op.stage == Stage::Unsent).map(|(id, _)| *id);
         for id in unsent.collect::<Vec<_>>() {
-            self.pump(now, id);
+            self.dispatch(now, id);
         }
     }
 
     pub(super) fn op_due(&mut self, now: Instant, id: OpId) {
         let Some(op) = self.ops.get(&id) else { return };
-        if op.over_at().is_some_and(|over_at| over_at <= now) {
-            self.finish_by_time(now, id);
+        if op.timeout_at().is_some_and(|timeout_at| timeout_at <= now) {
+            self.time_out(now, id);
             return;
         }
         match op.stage {
-            Stage::Flying { link, give_up_at: Some(at), .. } if at <= now => self.give_up(now, id, link),
-            Stage::Resting { until } if until <= now => self.pump(now, id),
+            Stage::InFlight { link, give_up_at: Some(at), .. } if at <= now => self.give_up(now, id, link),
+            Stage::Backoff { until } if until <= now => self.dispatch(now, id),
             _ => self.arm_op(id),
         }
     }
@@ -279,7 +279,7 @@ impl Machine {
     /// a response to its older attempt still counts.
     pub(super) fn move_waits(&mut self, from: LinkId) {
         for op in self.ops.values_mut() {
-            let Stage::Flying { frame, link, .. } = op.stage else { continue };
+            let Stage::InFlight { frame, link, .. } = op.stage else { continue };
             if link != from {
                 continue;
             }
@@ -297,12 +297,12 @@ impl Machine {
 
     /// Retries the call after `pause`. Fails it now if the pause would pass its deadline and no
     /// response is outstanding.
-    pub(super) fn rest(&mut self, now: Instant, id: OpId, pause: Duration) {
+    pub(super) fn back_off(&mut self, now: Instant, id: OpId, pause: Duration) {
         let until = now.after(pause);
         let Some(op) = self.ops.get_mut(&id) else { return };
-        op.stage = Stage::Resting { until };
-        if op.attempts.is_empty() && op.over_at().is_some_and(|over_at| over_at <= until) {
-            self.finish_by_time(now, id);
+        op.stage = Stage::Backoff { until };
+        if op.attempts.is_empty() && op.timeout_at().is_some_and(|timeout_at| timeout_at <= until) {
+            self.time_out(now, id);
             return;
         }
         self.arm_op(id);
@@ -328,8 +328,8 @@ impl Machine {
         } else {
             op.attempts = vec![Attempt { frame, sent_at: now, not_after }];
         }
-        let give_up_at = op.patience().map(|patience| now.after(patience));
-        op.stage = Stage::Flying { frame, link, give_up_at };
+        let give_up_at = op.attempt_timeout().map(|attempt_timeout| now.after(attempt_timeout));
+        op.stage = Stage::InFlight { frame, link, give_up_at };
         self.frames.insert(frame, (id, link));
         self.out.push(Effect::Send { link, frame: api::ClientFrame { id: frame, call } });
     }
@@ -340,18 +340,18 @@ impl Machine {
                 op.stage = Stage::Unsent;
                 op.avoid = Some(link);
             }
-            self.pump(now, id);
+            self.dispatch(now, id);
             return;
         }
         let Some(op) = self.ops.get(&id) else { return };
-        let patience = op.patience().unwrap_or(PATIENCE_MAX);
+        let attempt_timeout = op.attempt_timeout().unwrap_or(ATTEMPT_TIMEOUT_MAX);
         let sent_at = op.attempts.last().map_or(now, |attempt| attempt.sent_at);
-        if self.probe(now, link, sent_at, patience) {
-            self.pump(now, id);
+        if self.probe(now, link, sent_at, attempt_timeout) {
+            self.dispatch(now, id);
             return;
         }
-        if let Some(Stage::Flying { give_up_at, .. }) = self.ops.get_mut(&id).map(|op| &mut op.stage) {
-            *give_up_at = Some(now.after(patience));
+        if let Some(Stage::InFlight { give_up_at, .. }) = self.ops.get_mut(&id).map(|op| &mut op.stage) {
+            *give_up_at = Some(now.after(attempt_timeout));
         }
         self.arm_op(id);
     }
@@ -361,7 +361,7 @@ impl Machine {
     pub(super) fn abandon(&mut self, now: Instant, id: OpId) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         op.abandoned = true;
-        let goes_on = op.call().is_some_and(|call| call.has_effect() && !is_cancelled(call));
+        let goes_on = op.call().is_some_and(|call| call.has_effect() && !is_cancellable(call));
         if goes_on && !op.attempts.is_empty() {
             return;
         }
@@ -385,14 +385,14 @@ impl Machine {
                 Some(unknown) => Failure::Unknown(unknown),
                 None => Failure::Unavailable(Unavailable::Closed),
             };
-            self.tell(id, &op, Err(failure));
+            self.report(id, &op, Err(failure));
         }
         self.frames.clear();
         self.timers = super::Timers::default();
     }
 
     /// Reports the outcome if a caller is waiting for it.
-    pub(super) fn tell(&mut self, id: OpId, op: &Op, result: Result<Done, Failure>) {
+    pub(super) fn report(&mut self, id: OpId, op: &Op, result: Result<Done, Failure>) {
         if op.purpose != Purpose::Caller || op.abandoned {
             return;
         }
@@ -402,7 +402,7 @@ impl Machine {
         });
     }
 
-    fn finish_by_time(&mut self, now: Instant, id: OpId) {
+    fn time_out(&mut self, now: Instant, id: OpId) {
         let Some(op) = self.ops.get(&id) else { return };
         if *op.ask == Ask::Ready {
             self.finish_ready(id);
@@ -417,7 +417,7 @@ impl Machine {
 
     fn why_unavailable(&self, now: Instant, op: &Op) -> Unavailable {
         // A member's error, such as `no_leader`, is more informative than a failure to connect.
-        match (op.let_go, &op.last) {
+        match (op.releasing_token, &op.last) {
             (Some(token), _) => Unavailable::LetGo { token },
             (None, Some(problem)) => Unavailable::Answered(problem.clone()),
             // The unanswered attempts of a read do not matter, so report why there is no
@@ -444,6 +444,6 @@ pub(super) fn in_doubt(op: &Op) -> Option<Unknown> {
 }
 
 /// Whether the call must be cancelled at the member when it ends early.
-pub(super) fn is_cancelled(call: &Call) -> bool {
+pub(super) fn is_cancellable(call: &Call) -> bool {
     matches!(call, Call::Wait(_) | Call::Acquire(_) | Call::Watch(_))
 }
