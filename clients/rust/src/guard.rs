@@ -13,7 +13,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::mailbox::Letter;
+use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
 use crate::{Acquire, Grant, Instant, Lost, LostWhy, Outcome, Session};
 
@@ -162,7 +162,7 @@ async fn lost(session: Arc<SessionState>, grant: Grant) -> Lost {
 
 fn release_in_background(session: &SessionState, grant: &Grant) {
     let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
-    session.mailbox.post(Letter::Disown { namespace, name, token: grant.token() });
+    session.mailbox.post(Command::Disown { namespace, name, token: grant.token() });
 }
 
 #[cfg(test)]
@@ -210,12 +210,12 @@ mod tests {
     }
 
     /// Drains the mailbox. Returns the tokens to extend automatically and the tokens to release.
-    fn letters(mailbox: &Mailbox) -> (Vec<u64>, Vec<u64>) {
+    fn commands(mailbox: &Mailbox) -> (Vec<u64>, Vec<u64>) {
         let (mut kept, mut disowned) = (Vec::new(), Vec::new());
-        for letter in mailbox.take() {
-            match letter {
-                Letter::Keep { token, .. } => kept.push(token),
-                Letter::Disown { token, .. } => disowned.push(token),
+        for command in mailbox.take() {
+            match command {
+                Command::Keep { token, .. } => kept.push(token),
+                Command::Disown { token, .. } => disowned.push(token),
                 _ => panic!("another letter"),
             }
         }
@@ -225,7 +225,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lost_resolves_at_safe_until() {
         let (mailbox, _validity, guard) = held(9_000);
-        assert_eq!(letters(&mailbox), (vec![TOKEN], vec![]));
+        assert_eq!(commands(&mailbox), (vec![TOKEN], vec![]));
         assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
         let lost = guard.lost().await;
         assert_eq!(lost, Lost { token: TOKEN, why: LostWhy::Expired });
@@ -233,7 +233,7 @@ mod tests {
         assert!(guard.session.now() < Instant::from_millis(9_010));
         assert!(!guard.is_held() && guard.safe_until().is_none());
         // The session must release the grant, in case a late extend succeeds.
-        assert_eq!(letters(&mailbox), (vec![], vec![TOKEN]));
+        assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
     }
 
     #[tokio::test(start_paused = true)]
@@ -261,9 +261,9 @@ mod tests {
         }
         assert_eq!(guard.lost().await.why, why);
         assert_eq!(guard.session.now(), Instant::from_millis(1_000));
-        letters(&mailbox);
+        commands(&mailbox);
         drop(guard);
-        assert_eq!(letters(&mailbox), (vec![], vec![]), "there is nothing to release");
+        assert_eq!(commands(&mailbox), (vec![], vec![]), "there is nothing to release");
     }
 
     #[tokio::test(start_paused = true)]
@@ -309,21 +309,21 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn into_grant_does_not_release() {
         let (mailbox, _validity, guard) = held(9_000);
-        letters(&mailbox);
+        commands(&mailbox);
         let grant = guard.into_grant();
         assert!(grant.is_held());
         drop(grant);
-        assert_eq!(letters(&mailbox), (vec![], vec![]));
+        assert_eq!(commands(&mailbox), (vec![], vec![]));
     }
 
     #[tokio::test(start_paused = true)]
     async fn drop_ends_belief_and_releases() {
         let (mailbox, _validity, guard) = held(9_000);
         let (grant, lost) = (guard.grant().clone(), guard.lost());
-        letters(&mailbox);
+        commands(&mailbox);
         drop(guard);
         assert!(!grant.is_held() && grant.is_over());
         assert_eq!(lost.await.why, LostWhy::Released);
-        assert_eq!(letters(&mailbox), (vec![], vec![TOKEN]));
+        assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
     }
 }

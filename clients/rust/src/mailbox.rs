@@ -18,7 +18,7 @@ use crate::watcher::Feed;
 use crate::{Failure, Instant, LostWhy};
 
 /// A message from a caller to the session's task.
-pub(crate) enum Letter {
+pub(crate) enum Command {
     /// Perform a request and return its result.
     Ask { op: OpId, ask: Ask, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Failure>> },
     /// Start a watch. The result reports its start, and the events go to `feed`.
@@ -52,7 +52,7 @@ pub(crate) struct Mailbox {
 /// The validity of each grant, by token.
 #[derive(Default)]
 struct Validities {
-    living: BTreeMap<u64, Arc<Validity>>,
+    current: BTreeMap<u64, Arc<Validity>>,
     /// Grants that expired locally but may be restored. An entry is needed while a caller has the
     /// `Grant`.
     lapsed: BTreeMap<u64, Weak<Validity>>,
@@ -69,7 +69,7 @@ const ENDED_MAX: usize = 16;
 
 #[derive(Default)]
 struct Queue {
-    letters: VecDeque<Letter>,
+    commands: VecDeque<Command>,
     closed: bool,
 }
 
@@ -80,12 +80,12 @@ impl Mailbox {
     }
 
     /// Queues a message. If the session has closed, drops the message and returns false.
-    pub(crate) fn post(&self, letter: Letter) -> bool {
+    pub(crate) fn post(&self, command: Command) -> bool {
         let mut queue = self.lock();
         if queue.closed {
             return false;
         }
-        queue.letters.push_back(letter);
+        queue.commands.push_back(command);
         drop(queue);
         self.waker.wake();
         true
@@ -100,10 +100,10 @@ impl Mailbox {
     /// Drops the queued messages when the task ends. Confirmed grants stay valid until
     /// `safe_until`; unconfirmed grants end now.
     pub(crate) fn clear(&self) {
-        let letters = std::mem::take(&mut self.lock().letters);
-        drop(letters);
-        let living = std::mem::take(&mut self.validities().living);
-        for validity in living.values().filter(|validity| validity.safe_until().is_none()) {
+        let commands = std::mem::take(&mut self.lock().commands);
+        drop(commands);
+        let current = std::mem::take(&mut self.validities().current);
+        for validity in current.values().filter(|validity| validity.safe_until().is_none()) {
             validity.end(LostWhy::Expired);
         }
     }
@@ -121,8 +121,8 @@ impl Mailbox {
     }
 
     /// Takes all messages together with their buffer, so that the memory of a burst is freed.
-    pub(crate) fn take(&self) -> VecDeque<Letter> {
-        std::mem::take(&mut self.lock().letters)
+    pub(crate) fn take(&self) -> VecDeque<Command> {
+        std::mem::take(&mut self.lock().commands)
     }
 
     pub(crate) fn register(&self, waker: &Waker) {
@@ -134,7 +134,7 @@ impl Mailbox {
         let validities = self.validities();
         let ended =
             || validities.ended.iter().rev().find(|(ended, _)| *ended == token).map(|(_, validity)| validity);
-        validities.living.get(&token).or_else(ended).cloned()
+        validities.current.get(&token).or_else(ended).cloned()
     }
 
     /// Extends a grant's validity. A lapsed grant becomes valid again for all its existing `Grant`
@@ -142,11 +142,11 @@ impl Mailbox {
     pub(crate) fn hold(&self, token: u64, until: Option<Instant>) {
         let validities = &mut *self.validities();
         let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
-        validities.living.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Validity::new)).hold(until);
+        validities.current.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Validity::new)).hold(until);
     }
 
     pub(crate) fn set_extend_refusal(&self, token: u64, why: LostWhy) {
-        if let Some(validity) = self.validities().living.get(&token) {
+        if let Some(validity) = self.validities().current.get(&token) {
             validity.set_extend_refusal(why);
         }
     }
@@ -154,7 +154,7 @@ impl Mailbox {
     /// Records that a grant has expired locally. It may still exist in the cluster.
     pub(crate) fn lapse(&self, token: u64) {
         let validities = &mut *self.validities();
-        let Some(validity) = validities.living.remove(&token) else { return };
+        let Some(validity) = validities.current.remove(&token) else { return };
         validities.lapsed.insert(token, Arc::downgrade(&validity));
         drop(validity);
         if validities.lapsed.len() > LAPSED_FEW + 2 * validities.lapsed_kept {
@@ -167,7 +167,7 @@ impl Mailbox {
     pub(crate) fn end(&self, token: u64, why: LostWhy) {
         let validities = &mut *self.validities();
         let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
-        let Some(validity) = validities.living.remove(&token).or(lapsed) else { return };
+        let Some(validity) = validities.current.remove(&token).or(lapsed) else { return };
         validity.end(why);
         // Keep the reason only if the caller has not received the grant yet.
         if Arc::strong_count(&validity) == 1 {

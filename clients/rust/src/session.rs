@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use crate::machine::{Ask, Done, OpId};
-use crate::mailbox::{Letter, Mailbox};
+use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
@@ -133,7 +133,7 @@ impl Session {
     /// is no longer held. If a manual extend later restores the grant, call this again.
     pub fn keep(&self, grant: &Grant) {
         let (namespace, name) = (grant.namespace().to_owned(), grant.name().to_owned());
-        self.shared.mailbox.post(Letter::Keep { namespace, name, token: grant.token() });
+        self.shared.mailbox.post(Command::Keep { namespace, name, token: grant.token() });
     }
 
     /// Sends up to 10,000 steps in one frame of at most 1 MiB. Returns one result per step, in
@@ -176,7 +176,7 @@ impl Session {
     /// unknown.
     pub async fn close(self) {
         let (done, closed) = oneshot::channel();
-        self.shared.mailbox.post(Letter::Close { done });
+        self.shared.mailbox.post(Command::Close { done });
         let _ = closed.await;
     }
 
@@ -224,7 +224,7 @@ impl Session {
         let op = self.shared.mailbox.next_op();
         let mut waiting = PendingCall { mailbox: &self.shared.mailbox, op, answered, is_read: false };
         let has_effect = matches!(&ask, Ask::Call(call) if call.has_effect());
-        let posted = self.shared.mailbox.post(Letter::Ask { op, ask, ends, answer });
+        let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
         let result = (&mut waiting.answered).await;
         waiting.is_read = true;
         match result {
@@ -265,7 +265,7 @@ impl Drop for PendingCall<'_> {
         match self.answered.try_recv() {
             Ok(result) => disown(self.mailbox, result),
             Err(_) => {
-                self.mailbox.post(Letter::Abandon { op: self.op });
+                self.mailbox.post(Command::Abandon { op: self.op });
             }
         }
     }
@@ -275,7 +275,7 @@ impl Drop for PendingCall<'_> {
 pub(crate) fn disown(mailbox: &Mailbox, result: Result<Done, Failure>) {
     match result {
         Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
-            mailbox.post(Letter::Disown { namespace, name, token });
+            mailbox.post(Command::Disown { namespace, name, token });
         }
         Ok(Done::Bulk(parts)) => parts.into_iter().for_each(|part| disown(mailbox, part)),
         _ => {}

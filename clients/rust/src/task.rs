@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
 use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
-use crate::mailbox::{Letter, Mailbox};
+use crate::mailbox::{Command, Mailbox};
 use crate::session::disown;
 use crate::transport::{Event, Wire};
 use crate::watcher::Feed;
@@ -83,31 +83,31 @@ impl Task {
         }
     }
 
-    fn read_mail(&mut self) {
-        for letter in self.mailbox.take() {
-            match letter {
-                Letter::Ask { op, ask, ends, answer } => {
+    fn read_commands(&mut self) {
+        for command in self.mailbox.take() {
+            match command {
+                Command::Ask { op, ask, ends, answer } => {
                     self.answers.insert(op, answer);
                     self.inputs.push_back(Input::Ask { op, ask, ends });
                 }
-                Letter::Watch { op, watch, ends, answer, feed } => {
+                Command::Watch { op, watch, ends, answer, feed } => {
                     self.answers.insert(op, answer);
                     self.feeds.insert(op, feed);
                     let ask = Ask::Call(api::Call::Watch(watch));
                     self.inputs.push_back(Input::Ask { op, ask, ends });
                 }
-                Letter::Abandon { op } => {
+                Command::Abandon { op } => {
                     self.answers.remove(&op);
                     self.feeds.remove(&op);
                     self.inputs.push_back(Input::Abandon { op });
                 }
-                Letter::Keep { namespace, name, token } => {
+                Command::Keep { namespace, name, token } => {
                     self.inputs.push_back(Input::Keep { namespace, name, token });
                 }
-                Letter::Disown { namespace, name, token } => {
+                Command::Disown { namespace, name, token } => {
                     self.inputs.push_back(Input::Disown { namespace, name, token });
                 }
-                Letter::Close { done } => self.end(Some(done)),
+                Command::Close { done } => self.end(Some(done)),
             }
         }
         if self.mailbox.is_closed() {
@@ -331,7 +331,7 @@ impl Future for Task {
         let task = self.get_mut();
         task.mailbox.register(cx.waker());
         while task.ending.is_none() {
-            task.read_mail();
+            task.read_commands();
             task.read_wires(cx);
             task.read_timer(cx);
             if task.inputs.is_empty() {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
 
 use crate::machine::{Done, OpId};
-use crate::mailbox::Letter;
+use crate::mailbox::Command;
 use crate::session::unexpected;
 use crate::{Failure, Outcome, Session, Unavailable};
 
@@ -39,7 +39,7 @@ impl Session {
         let (op, feed) = (self.shared.mailbox.next_op(), Arc::new(Feed::default()));
         // Create the watcher first, so that dropping this future cancels the watch.
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
-        self.shared.mailbox.post(Letter::Watch { op, watch, ends, answer, feed });
+        self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Failure::Unavailable(Unavailable::Closed));
         let begun = answered.await.unwrap_or(closed).and_then(|done| match done {
             Done::Reply(api::Reply::Watching(watching)) => Ok(after.unwrap_or(watching.revision)),
@@ -74,7 +74,7 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        self.session.shared.mailbox.post(Letter::Abandon { op: self.op });
+        self.session.shared.mailbox.post(Command::Abandon { op: self.op });
     }
 }
 
