@@ -7,11 +7,11 @@ const LAST: Duration = Duration::from_secs(10);
 
 /// A seeded random number generator, so that a session can be replayed.
 #[derive(Clone, Debug)]
-pub(crate) struct Chance(u64);
+pub(crate) struct Rng(u64);
 
-impl Chance {
-    pub(crate) fn new(seed: u64) -> Chance {
-        Chance(seed)
+impl Rng {
+    pub(crate) fn new(seed: u64) -> Rng {
+        Rng(seed)
     }
 
     /// A random duration between zero and `most`.
@@ -35,11 +35,11 @@ impl Chance {
 /// The upper bound starts at 250 ms and doubles up to 10 s. If a grant could expire meanwhile, the
 /// bound is at most an eighth of its `ttl`. The delay is a random time between half the bound and
 /// the bound.
-pub(crate) fn pause(tries: u32, ttl: Option<Duration>, chance: &mut Chance) -> Duration {
+pub(crate) fn pause(tries: u32, ttl: Option<Duration>, rng: &mut Rng) -> Duration {
     let doubled = FIRST.saturating_mul(1 << tries.saturating_sub(1).min(10));
     // Several retries must fit into half a ttl.
     let most = ttl.map_or(LAST, |ttl| LAST.min(ttl / 8)).min(doubled);
-    most / 2 + chance.up_to(most / 2)
+    most / 2 + rng.up_to(most / 2)
 }
 
 #[cfg(test)]
@@ -48,11 +48,11 @@ mod tests {
 
     #[test]
     fn backoff_doubles_from_250_ms_to_10_s() {
-        let mut chance = Chance::new(1);
+        let mut rng = Rng::new(1);
         for (tries, most) in [(1, 250), (2, 500), (3, 1_000), (6, 8_000), (7, 10_000), (4_000_000, 10_000)] {
             let most = Duration::from_millis(most);
             for _ in 0..100 {
-                let pause = pause(tries, None, &mut chance);
+                let pause = pause(tries, None, &mut rng);
                 assert!(pause >= most / 2 && pause <= most, "try {tries}: {pause:?}");
             }
         }
@@ -60,17 +60,17 @@ mod tests {
 
     #[test]
     fn backoff_is_capped_by_the_ttl() {
-        let mut chance = Chance::new(2);
+        let mut rng = Rng::new(2);
         for tries in 1..40 {
-            assert!(pause(tries, Some(Duration::from_secs(4)), &mut chance) <= Duration::from_millis(500));
+            assert!(pause(tries, Some(Duration::from_secs(4)), &mut rng) <= Duration::from_millis(500));
         }
     }
 
     #[test]
     fn the_same_seed_gives_the_same_pauses() {
         let run = |seed| {
-            let mut chance = Chance::new(seed);
-            (1..9).map(|tries| pause(tries, None, &mut chance)).collect::<Vec<_>>()
+            let mut rng = Rng::new(seed);
+            (1..9).map(|tries| pause(tries, None, &mut rng)).collect::<Vec<_>>()
         };
         assert_eq!(run(5), run(5));
         assert_ne!(run(5), run(6));

@@ -144,7 +144,7 @@ impl Machine {
         let round = u32::try_from(self.endpoints()).unwrap_or(u32::MAX);
         let after = if self.connections.failures > 0 && self.connections.failures.is_multiple_of(round) {
             let ttl = self.ttl_at_stake();
-            backoff::pause(self.connections.failures / round, ttl, &mut self.chance)
+            backoff::pause(self.connections.failures / round, ttl, &mut self.rng)
         } else {
             Duration::ZERO
         };
@@ -163,7 +163,7 @@ impl Machine {
         // Back off from a member that keeps asking sessions to leave, as a draining member does.
         let after =
             self.config.home_after * (1 << self.connections.sent_away.saturating_sub(1).min(AWAY_DOUBLINGS));
-        now.after(after).after(self.chance.up_to(after))
+        now.after(after).after(self.rng.up_to(after))
     }
 
     pub(super) fn home_due(&mut self, now: Instant) {
@@ -249,7 +249,7 @@ impl Machine {
             // Add jitter, because thousands of sessions may have lost the same member.
             if !self.timers.is_set(&Timer::Connect) && self.connections.candidate.is_none() {
                 let most = self.ttl_at_stake().map_or(RECONNECT_JITTER, |ttl| RECONNECT_JITTER.min(ttl / 8));
-                let after = self.chance.up_to(most);
+                let after = self.rng.up_to(most);
                 self.timers.set(Timer::Connect, Some(now.after(after)));
             }
         } else if self.connections.draining.take_if(|link| link.id == id).is_some() {

@@ -57,13 +57,13 @@ use leases::{LeaseName, LeaseState};
 use timers::{Timer, Timers};
 
 use crate::Instant;
-use crate::backoff::Chance;
+use crate::backoff::Rng;
 
 /// One session, without its sockets.
 #[derive(Debug)]
 pub struct Machine {
     config: Config,
-    chance: Chance,
+    rng: Rng,
     // Boxed, because a B-tree node reserves space for eleven values. That would be most of the
     // memory of a session with one call.
     ops: BTreeMap<OpId, Box<Op>>,
@@ -88,7 +88,7 @@ impl Machine {
     pub fn new(config: Config) -> Machine {
         assert!(!config.endpoints.is_empty(), "a session needs an endpoint");
         Machine {
-            chance: Chance::new(config.seed),
+            rng: Rng::new(config.seed),
             connections: Connections::new(config.endpoints.len()),
             config,
             ops: BTreeMap::new(),

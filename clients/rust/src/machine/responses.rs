@@ -232,7 +232,7 @@ impl Machine {
         let pause = match retry_after_ms.map(std::time::Duration::from_millis) {
             Some(said) => at_stake.map_or(said, |ttl| said.min(ttl / 8)),
             None if code == Code::Late && tries == 1 => std::time::Duration::ZERO,
-            None => backoff::pause(tries, at_stake, &mut self.chance),
+            None => backoff::pause(tries, at_stake, &mut self.rng),
         };
         self.back_off(now, id, pause);
     }
@@ -302,7 +302,7 @@ impl Machine {
         let Some(name) = op.name().cloned() else { return };
         op.releasing_token = Some(token);
         op.tries = op.tries.saturating_add(1);
-        let pause = backoff::pause(op.tries, op.ttl, &mut self.chance);
+        let pause = backoff::pause(op.tries, op.ttl, &mut self.rng);
         self.back_off(now, id, pause);
         self.release_unwanted(now, &name, token);
     }

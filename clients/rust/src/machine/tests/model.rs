@@ -17,7 +17,7 @@ use proptest::prelude::*;
 
 use super::cluster::{Cluster, RIVAL};
 use super::rig::INSTANCE;
-use crate::backoff::Chance;
+use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
 use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId};
 use crate::{Failure, Instant};
@@ -75,7 +75,7 @@ enum Event {
 
 struct World {
     now: Instant,
-    chance: Chance,
+    rng: Rng,
     machine: Machine,
     cluster: Cluster,
     queue: BTreeMap<(Instant, u64), Event>,
@@ -113,7 +113,7 @@ impl World {
         };
         let mut world = World {
             now: Instant::ZERO,
-            chance: Chance::new(!seed),
+            rng: Rng::new(!seed),
             machine: Machine::new(config),
             cluster: Cluster::default(),
             queue: BTreeMap::new(),
@@ -137,7 +137,7 @@ impl World {
     }
 
     fn below(&mut self, n: u64) -> u64 {
-        let nanos = self.chance.up_to(Duration::from_nanos(n * 1_000_000)).as_nanos();
+        let nanos = self.rng.up_to(Duration::from_nanos(n * 1_000_000)).as_nanos();
         u64::try_from(nanos / 1_000_000).unwrap_or(0).min(n - 1)
     }
 
@@ -146,7 +146,7 @@ impl World {
     }
 
     fn soon(&mut self, within_ms: u64, event: Event) {
-        let after = self.chance.up_to(Duration::from_millis(within_ms));
+        let after = self.rng.up_to(Duration::from_millis(within_ms));
         self.queued += 1;
         self.queue.insert((self.now.after(after), self.queued), event);
     }
