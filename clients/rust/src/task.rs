@@ -13,7 +13,7 @@ use tokio::time::Sleep;
 use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
 use crate::mailbox::{Command, Mailbox};
 use crate::session::disown;
-use crate::transport::{Event, Wire};
+use crate::transport::{Event, Transport};
 use crate::watcher::Feed;
 use crate::{
     Bearer, Belonging, Clock, Endpoint, Failure, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The timeout for closing the WebSockets when the session ends.
-const GOODBYE: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) struct Task {
     machine: Machine,
@@ -33,15 +33,15 @@ pub(crate) struct Task {
     connect_timeout: Duration,
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
-    wires: Vec<Wire>,
+    transports: Vec<Transport>,
     answers: BTreeMap<OpId, oneshot::Sender<Result<Done, Failure>>>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     inputs: VecDeque<Input>,
     timer: Option<(Instant, Pin<Box<Sleep>>)>,
-    ending: Option<Ending>,
+    shutdown: Option<Shutdown>,
 }
 
-struct Ending {
+struct Shutdown {
     done: Vec<oneshot::Sender<()>>,
     timeout: Pin<Box<Sleep>>,
 }
@@ -74,12 +74,12 @@ impl Task {
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
             on_foreign: belonging.on_foreign,
-            wires: Vec::new(),
+            transports: Vec::new(),
             answers: BTreeMap::new(),
             feeds: BTreeMap::new(),
             inputs: VecDeque::new(),
             timer: None,
-            ending: None,
+            shutdown: None,
         }
     }
 
@@ -115,10 +115,10 @@ impl Task {
         }
     }
 
-    fn read_wires(&mut self, cx: &mut Context<'_>) {
-        for wire in &mut self.wires {
-            let link = wire.id;
-            while let Poll::Ready(event) = wire.poll(cx) {
+    fn read_transports(&mut self, cx: &mut Context<'_>) {
+        for transport in &mut self.transports {
+            let link = transport.id;
+            while let Poll::Ready(event) = transport.poll(cx) {
                 let lost = matches!(event, Event::Lost(_));
                 self.inputs.push_back(match event {
                     Event::Opened => Input::Opened { link },
@@ -166,7 +166,7 @@ impl Task {
         match &input {
             Input::Lost { link, cause } => {
                 tracing::debug!(link = link.0, cause, "link lost");
-                self.drop_wire(*link, cause);
+                self.drop_transport(*link, cause);
             }
             Input::Opened { link } => tracing::debug!(link = link.0, "link open"),
             _ => {}
@@ -179,17 +179,17 @@ impl Task {
             self.carry_out(effect, cx);
         }
         if let Some(link) = self.machine.link().filter(|link| Some(*link) != linked) {
-            self.tell_reached(link);
+            self.report_connected(link);
         }
         if is_welcome {
             self.take_cluster();
         }
     }
 
-    fn tell_reached(&self, link: LinkId) {
-        let wire = self.wires.iter().find(|wire| wire.id == link);
-        if let (Some(tell), Some(wire)) = (&self.on_link, wire) {
-            tell(LinkNews::Reached { endpoint: &wire.endpoint.to_string() });
+    fn report_connected(&self, link: LinkId) {
+        let transport = self.transports.iter().find(|transport| transport.id == link);
+        if let (Some(callback), Some(transport)) = (&self.on_link, transport) {
+            callback(LinkNews::Reached { endpoint: &transport.endpoint.to_string() });
         }
     }
 
@@ -200,7 +200,7 @@ impl Task {
         }
         while let Some(foreign) = self.machine.take_foreign() {
             tracing::warn!("{foreign}");
-            self.on_foreign.iter().for_each(|tell| tell(&foreign));
+            self.on_foreign.iter().for_each(|callback| callback(&foreign));
         }
     }
 
@@ -209,22 +209,22 @@ impl Task {
         match effect {
             Effect::Open { link, endpoint } => {
                 let endpoint = self.endpoints[endpoint].clone();
-                let who = (self.tls.clone(), self.token.clone());
-                self.wires.push(Wire::open(link, endpoint, who, self.connect_timeout));
+                let credentials = (self.tls.clone(), self.token.clone());
+                self.transports.push(Transport::open(link, endpoint, credentials, self.connect_timeout));
             }
             Effect::Send { link, frame } => self.send(link, &frame),
             Effect::Ping { link } => {
-                if let Some(wire) = self.wire(link) {
-                    wire.ping();
+                if let Some(transport) = self.transport(link) {
+                    transport.ping();
                 }
             }
             Effect::Close { link } => {
-                if let Some(wire) = self.wire(link) {
+                if let Some(transport) = self.transport(link) {
                     // Best effort: do not wait for the peer to accept the close frame.
-                    let _ = wire.poll_close(cx);
+                    let _ = transport.poll_close(cx);
                 }
                 let cause = self.machine.why_closed(link).unwrap_or("not needed any more").to_owned();
-                self.drop_wire(link, &cause);
+                self.drop_transport(link, &cause);
             }
             Effect::Done { op, result } => {
                 if let Some(answer) = self.answers.remove(&op)
@@ -253,12 +253,12 @@ impl Task {
         }
     }
 
-    fn drop_wire(&mut self, link: LinkId, cause: &str) {
-        let Some(at) = self.wires.iter().position(|wire| wire.id == link) else { return };
-        let wire = self.wires.remove(at);
+    fn drop_transport(&mut self, link: LinkId, cause: &str) {
+        let Some(at) = self.transports.iter().position(|transport| transport.id == link) else { return };
+        let transport = self.transports.remove(at);
         let is_cut_off = self.machine.link().is_none_or(|linked| linked == link);
-        if let Some(tell) = self.on_link.as_ref().filter(|_| is_cut_off) {
-            tell(LinkNews::Lost { endpoint: &wire.endpoint.to_string(), cause });
+        if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off) {
+            callback(LinkNews::Lost { endpoint: &transport.endpoint.to_string(), cause });
         }
     }
 
@@ -266,8 +266,8 @@ impl Task {
         let limit = api::rules::FRAME_BYTES_MAX;
         let problem = match serde_json::to_string(frame) {
             Ok(text) if text.len() <= limit => {
-                if let Some(wire) = self.wire(link) {
-                    wire.send(text);
+                if let Some(transport) = self.transport(link) {
+                    transport.send(text);
                 }
                 return;
             }
@@ -285,33 +285,33 @@ impl Task {
         self.inputs.push_back(Input::Answer { link, frame });
     }
 
-    fn write_wires(&mut self, cx: &mut Context<'_>) {
-        for wire in &mut self.wires {
-            if let Poll::Ready(Err(cause)) = wire.poll_write(cx) {
-                self.inputs.push_back(Input::Lost { link: wire.id, cause });
+    fn write_transports(&mut self, cx: &mut Context<'_>) {
+        for transport in &mut self.transports {
+            if let Poll::Ready(Err(cause)) = transport.poll_write(cx) {
+                self.inputs.push_back(Input::Lost { link: transport.id, cause });
             }
         }
     }
 
-    fn wire(&mut self, link: LinkId) -> Option<&mut Wire> {
-        self.wires.iter_mut().find(|wire| wire.id == link)
+    fn transport(&mut self, link: LinkId) -> Option<&mut Transport> {
+        self.transports.iter_mut().find(|transport| transport.id == link)
     }
 
     fn end(&mut self, done: Option<oneshot::Sender<()>>) {
         self.mailbox.close();
         self.inputs.push_back(Input::Close);
-        let ending = self.ending.get_or_insert_with(|| Ending {
+        let shutdown = self.shutdown.get_or_insert_with(|| Shutdown {
             done: Vec::new(),
-            timeout: Box::pin(tokio::time::sleep(GOODBYE)),
+            timeout: Box::pin(tokio::time::sleep(CLOSE_TIMEOUT)),
         });
-        ending.done.extend(done);
+        shutdown.done.extend(done);
     }
 
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.wires.retain_mut(|wire| wire.poll_close(cx).is_pending());
-        let Some(ending) = &mut self.ending else { return Poll::Pending };
-        if self.wires.is_empty() || ending.timeout.as_mut().poll(cx).is_ready() {
-            for done in ending.done.drain(..) {
+        self.transports.retain_mut(|transport| transport.poll_close(cx).is_pending());
+        let Some(shutdown) = &mut self.shutdown else { return Poll::Pending };
+        if self.transports.is_empty() || shutdown.timeout.as_mut().poll(cx).is_ready() {
+            for done in shutdown.done.drain(..) {
                 let _ = done.send(());
             }
             return Poll::Ready(());
@@ -330,9 +330,9 @@ impl Future for Task {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let task = self.get_mut();
         task.mailbox.register(cx.waker());
-        while task.ending.is_none() {
+        while task.shutdown.is_none() {
             task.read_commands();
-            task.read_wires(cx);
+            task.read_transports(cx);
             task.read_timer(cx);
             if task.inputs.is_empty() {
                 return Poll::Pending;
@@ -340,7 +340,7 @@ impl Future for Task {
             while let Some(input) = task.inputs.pop_front() {
                 task.step(input, cx);
             }
-            task.write_wires(cx);
+            task.write_transports(cx);
         }
         task.poll_end(cx)
     }

@@ -30,18 +30,18 @@ const WRITE_BUFFER: usize = 4 * 1024;
 
 type Socket = WebSocketStream<Stream>;
 /// The TLS configuration and the bearer token.
-pub(crate) type Who = (Option<Tls>, Option<Bearer>);
-type Connecting = Pin<Box<dyn Future<Output = Result<Socket, String>> + Send>>;
+pub(crate) type Credentials = (Option<Tls>, Option<Bearer>);
+type Handshake = Pin<Box<dyn Future<Output = Result<Socket, String>> + Send>>;
 
 /// One connection, including its handshake.
-pub(crate) struct Wire {
+pub(crate) struct Transport {
     pub(crate) id: LinkId,
     pub(crate) endpoint: Endpoint,
     state: State,
 }
 
 enum State {
-    Connecting(Connecting),
+    Handshake(Handshake),
     Open { socket: Box<Socket>, outbox: VecDeque<Message>, flushing: bool },
     Gone,
 }
@@ -56,10 +56,15 @@ pub(crate) enum Event {
     Lost(String),
 }
 
-impl Wire {
-    pub(crate) fn open(id: LinkId, endpoint: Endpoint, who: Who, within: Duration) -> Wire {
-        let state = State::Connecting(Box::pin(connect(endpoint.clone(), who, within)));
-        Wire { id, endpoint, state }
+impl Transport {
+    pub(crate) fn open(
+        id: LinkId,
+        endpoint: Endpoint,
+        credentials: Credentials,
+        within: Duration,
+    ) -> Transport {
+        let state = State::Handshake(Box::pin(connect(endpoint.clone(), credentials, within)));
+        Transport { id, endpoint, state }
     }
 
     /// Queues a text frame.
@@ -80,7 +85,7 @@ impl Wire {
     /// Polls for the next event. `Lost` is the last one.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
         match &mut self.state {
-            State::Connecting(connecting) => match ready!(connecting.as_mut().poll(cx)) {
+            State::Handshake(connecting) => match ready!(connecting.as_mut().poll(cx)) {
                 Ok(socket) => {
                     self.state =
                         State::Open { socket: Box::new(socket), outbox: VecDeque::new(), flushing: false };
@@ -166,7 +171,7 @@ fn write(
     Poll::Ready(Ok(()))
 }
 
-async fn connect(endpoint: Endpoint, (tls, token): Who, within: Duration) -> Result<Socket, String> {
+async fn connect(endpoint: Endpoint, (tls, token): Credentials, within: Duration) -> Result<Socket, String> {
     let handshake = async {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port()))
             .await
