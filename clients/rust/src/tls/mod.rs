@@ -31,7 +31,7 @@ pub(crate) use stream::{Stream, secure};
 
 /// A reload is abandoned after this time. A new one may succeed if the file system has been
 /// replaced.
-const LOOK_LOST: Duration = Duration::from_secs(60);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The paths of the PEM files for TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,21 +55,21 @@ pub struct OwnFiles {
 #[derive(Clone)]
 pub struct Tls {
     files: Arc<TlsFiles>,
-    read: Arc<Mutex<Read>>,
+    read: Arc<Mutex<LoadedConfig>>,
     /// When the running reload started, if there is one.
-    looked_at: Arc<Mutex<Option<Instant>>>,
+    reload_started: Arc<Mutex<Option<Instant>>>,
 }
 
 /// The configuration from the last successful load.
-struct Read {
+struct LoadedConfig {
     config: Arc<ClientConfig>,
     stamps: Stamps,
     /// The last reload error that was logged.
-    complaint: Option<TlsError>,
+    last_error: Option<TlsError>,
 }
 
 /// The right to reload the files. Dropping it allows the next reload, even if this one never ran.
-struct Look {
+struct Reload {
     tls: Tls,
     since: Instant,
 }
@@ -87,35 +87,35 @@ impl Tls {
     /// # Errors
     /// A file is unreadable or invalid, or the key's permissions are too open.
     pub fn load(files: TlsFiles) -> Result<Tls, TlsError> {
-        let read = Read::of(&files)?;
-        Ok(Tls { files: Arc::new(files), read: Arc::new(Mutex::new(read)), looked_at: Arc::default() })
+        let read = LoadedConfig::of(&files)?;
+        Ok(Tls { files: Arc::new(files), read: Arc::new(Mutex::new(read)), reload_started: Arc::default() })
     }
 
     /// Reloads changed files and returns the configuration. Returns the previous one if the files
     /// are unusable or another reload is running.
     pub(crate) async fn config(&self) -> Arc<ClientConfig> {
-        if let Some(look) = self.begin_look() {
-            let (done, looked) = oneshot::channel::<()>();
+        if let Some(reload) = self.begin_reload() {
+            let (done, finished) = oneshot::channel::<()>();
             let thread = thread::Builder::new().name("certificates".to_owned()).spawn(move || {
-                look.make();
+                reload.run();
                 drop(done);
             });
             // Wait for the thread to end. If it could not start, use the previous configuration.
-            drop((thread, looked.await));
+            drop((thread, finished.await));
         }
         Arc::clone(&self.read().config)
     }
 
-    fn begin_look(&self) -> Option<Look> {
-        let (mut looked_at, now) = (lock(&self.looked_at), Instant::now());
-        if looked_at.is_some_and(|since| now.duration_since(since) < LOOK_LOST) {
+    fn begin_reload(&self) -> Option<Reload> {
+        let (mut reload_started, now) = (lock(&self.reload_started), Instant::now());
+        if reload_started.is_some_and(|since| now.duration_since(since) < RELOAD_TIMEOUT) {
             return None;
         }
-        *looked_at = Some(now);
-        Some(Look { tls: self.clone(), since: now })
+        *reload_started = Some(now);
+        Some(Reload { tls: self.clone(), since: now })
     }
 
-    fn read(&self) -> MutexGuard<'_, Read> {
+    fn read(&self) -> MutexGuard<'_, LoadedConfig> {
         lock(&self.read)
     }
 }
@@ -124,40 +124,40 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Look {
+impl Reload {
     /// Holds no lock during file I/O, which may hang.
-    fn make(self) {
+    fn run(self) {
         let Tls { files, .. } = &self.tls;
         let stamps = Stamps::of(files);
         if self.tls.read().stamps == stamps {
             return;
         }
-        let again = Read::of(files);
+        let again = LoadedConfig::of(files);
         let mut read = self.tls.read();
         match again {
             // This reload was abandoned, and a later one may have read newer files.
-            _ if *lock(&self.tls.looked_at) != Some(self.since) => {}
+            _ if *lock(&self.tls.reload_started) != Some(self.since) => {}
             Ok(again) => *read = again,
             // Log an error once, but keep retrying. A fix such as `chmod` does not change the
             // stamps.
-            Err(error) if read.complaint.as_ref() == Some(&error) => {}
+            Err(error) if read.last_error.as_ref() == Some(&error) => {}
             Err(error) => {
                 tracing::warn!(%error, "the changed certificates cannot be used; keeping the previous ones");
-                read.complaint = Some(error);
+                read.last_error = Some(error);
             }
         }
     }
 }
 
-impl Drop for Look {
+impl Drop for Reload {
     fn drop(&mut self) {
-        let mut looked_at = lock(&self.tls.looked_at);
-        *looked_at = looked_at.filter(|since| *since != self.since);
+        let mut reload_started = lock(&self.tls.reload_started);
+        *reload_started = reload_started.filter(|since| *since != self.since);
     }
 }
 
-impl Read {
-    fn of(files: &TlsFiles) -> Result<Read, TlsError> {
+impl LoadedConfig {
+    fn of(files: &TlsFiles) -> Result<LoadedConfig, TlsError> {
         // Take the stamps first, so that the next reload detects a change during this read.
         let stamps = Stamps::of(files);
         let wrong = |path: &Path, why: String| TlsError { path: path.to_owned(), why };
@@ -190,7 +190,7 @@ impl Read {
         };
         // The WebSocket upgrade needs HTTP/1.1.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Read { config: Arc::new(config), stamps, complaint: None })
+        Ok(LoadedConfig { config: Arc::new(config), stamps, last_error: None })
     }
 }
 

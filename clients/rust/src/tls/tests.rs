@@ -89,7 +89,7 @@ async fn hung_file_blocks_only_one_connection() {
     assert!(Arc::ptr_eq(&first, &tls.config().await), "the previous configuration must be used");
     // Only one reload is running, so one writer is enough.
     tokio::task::spawn_blocking(move || fs::write(&own.cert, pem)).await.unwrap().unwrap();
-    while lock(&tls.looked_at).is_some() {
+    while lock(&tls.reload_started).is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(!Arc::ptr_eq(&first, &tls.read().config), "the late result must be used");
@@ -109,14 +109,14 @@ async fn hung_certificate_read_is_abandoned() {
     fs::remove_file(&own.cert).unwrap();
     fs::write(&own.cert, &pem).unwrap();
     let first = tls.config().await;
-    let lost = Instant::now().checked_sub(LOOK_LOST).unwrap();
-    let hung = lock(&tls.looked_at).replace(lost).unwrap();
+    let lost = Instant::now().checked_sub(RELOAD_TIMEOUT).unwrap();
+    let hung = lock(&tls.reload_started).replace(lost).unwrap();
     let second = tls.config().await;
     assert!(!Arc::ptr_eq(&first, &second), "a new reload must have run");
-    assert_eq!(*lock(&tls.looked_at), None);
+    assert_eq!(*lock(&tls.reload_started), None);
     // The abandoned reload finishes, and its result is discarded.
     fs::write(&own.cert, &pem).unwrap();
-    Look { tls: tls.clone(), since: hung }.make();
+    Reload { tls: tls.clone(), since: hung }.run();
     assert!(Arc::ptr_eq(&second, &tls.read().config));
     tokio::task::spawn_blocking(move || fs::write(pipe, pem)).await.unwrap().unwrap();
 }
