@@ -18,7 +18,7 @@ async fn won(session: &Session, peer: &mut Peer) -> Grant {
 }
 
 /// Makes a read, so that the session's task wakes up and sees the new time.
-async fn look(session: &Session, peer: &mut Peer) {
+async fn wake_session(session: &Session, peer: &mut Peer) {
     let server = async {
         let (id, _) = peer.call().await;
         peer.reply(id, lease("b")).await;
@@ -29,10 +29,10 @@ async fn look(session: &Session, peer: &mut Peer) {
 
 #[tokio::test]
 async fn extend_restores_a_lapsed_grant() {
-    let (clock, _member, mut peer, session) = connected_by_hand().await;
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let grant = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     assert!(!grant.is_held() && !grant.is_over(), "a lapsed grant can be restored");
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
     let extended = extended.into_result().unwrap();
@@ -53,27 +53,27 @@ async fn extend_restores_a_lapsed_grant() {
 
 #[tokio::test]
 async fn claim_restores_a_lapsed_grant() {
-    let (clock, _member, mut peer, session) = connected_by_hand().await;
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let before = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     let after = won(&session, &mut peer).await;
     assert!(before.is_held() && after.is_held());
 }
 
 #[tokio::test]
 async fn restored_grant_is_not_extended_automatically() {
-    let (clock, _member, mut peer, session) = connected_by_hand().await;
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let grant = won(&session, &mut peer).await;
     session.keep(&grant);
     clock.pass(OUTAGE);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     assert!(!grant.is_held() && !grant.is_over());
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
     assert!(extended.into_result().unwrap().is_held() && grant.is_held());
     // No automatic extend is sent after a third of the ttl: the member's next call is the read.
     clock.pass(TTL / 2);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     session.keep(&grant);
     let (_, call) = peer.call().await;
     assert!(matches!(call, Call::Extend(extend) if extend.token == 7), "kept again");
@@ -81,10 +81,10 @@ async fn restored_grant_is_not_extended_automatically() {
 
 #[tokio::test]
 async fn released_or_lost_grant_is_not_restored() {
-    let (clock, _member, mut peer, session) = connected_by_hand().await;
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let grant = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     // Even after a refused release, a successful extend must not restore the grant.
     let server = async {
         let (id, _) = peer.call().await;
@@ -95,10 +95,10 @@ async fn released_or_lost_grant_is_not_restored() {
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
     assert!(!extended.into_result().unwrap().is_held() && !grant.is_held());
 
-    let (clock, _member, mut peer, session) = connected_by_hand().await;
+    let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let grant = won(&session, &mut peer).await;
     clock.pass(OUTAGE);
-    look(&session, &mut peer).await;
+    wake_session(&session, &mut peer).await;
     let server = async {
         let (id, _) = peer.call().await;
         peer.reply(id, no(Code::Lost)).await;

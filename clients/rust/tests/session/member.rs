@@ -155,23 +155,23 @@ pub(crate) async fn connected() -> (Member, Peer, Session) {
 }
 
 /// A clock that the test advances.
-pub(crate) struct Hand(AtomicU64);
+pub(crate) struct ManualClock(AtomicU64);
 
-impl Hand {
+impl ManualClock {
     pub(crate) fn pass(&self, length: Duration) {
         self.0.fetch_add(u64::try_from(length.as_nanos()).unwrap(), Ordering::SeqCst);
     }
 }
 
-impl Clock for Hand {
+impl Clock for ManualClock {
     fn now(&self) -> Instant {
         Instant::from_nanos(self.0.load(Ordering::SeqCst))
     }
 }
 
 /// A connected session with a manual clock.
-pub(crate) async fn connected_by_hand() -> (Arc<Hand>, Member, Peer, Session) {
-    let (member, clock) = (Member::start().await, Arc::new(Hand(AtomicU64::new(0))));
+pub(crate) async fn connected_with_manual_clock() -> (Arc<ManualClock>, Member, Peer, Session) {
+    let (member, clock) = (Member::start().await, Arc::new(ManualClock(AtomicU64::new(0))));
     let options = Options { clock: Some(clock.clone()), ..options(vec![member.endpoint()]) };
     let (peer, session) = tokio::join!(member.accept(), Session::connect(options));
     (clock, member, peer, session.unwrap())

@@ -21,10 +21,10 @@ use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
 use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId};
 use crate::{Failure, Instant};
-use line::Place;
+use waiters::Waiter;
 
 mod caller;
-mod line;
+mod waiters;
 
 const _: () = assert!(RIVAL != INSTANCE, "the rival needs its own instance");
 const NAMES: [&str; 2] = ["a", "b"];
@@ -89,14 +89,14 @@ struct World {
     results: BTreeMap<OpId, Result<Done, Failure>>,
     pending: BTreeSet<OpId>,
     /// The session's newest waiting acquire for each lease.
-    line: BTreeMap<String, Place>,
+    waiters: BTreeMap<String, Waiter>,
     /// The cancelled frames.
     given_up: BTreeSet<u64>,
     /// For each acquire, the lease and the highest token before it started.
     acquires: BTreeMap<OpId, (String, u64)>,
     tokens: BTreeMap<&'static str, u64>,
     /// The tokens that were returned to callers.
-    told: BTreeSet<u64>,
+    delivered: BTreeSet<u64>,
     /// The tokens for which a release was requested.
     gone: BTreeSet<u64>,
 }
@@ -124,11 +124,11 @@ impl World {
             applied: BTreeMap::new(),
             results: BTreeMap::new(),
             pending: BTreeSet::new(),
-            line: BTreeMap::new(),
+            waiters: BTreeMap::new(),
             given_up: BTreeSet::new(),
             acquires: BTreeMap::new(),
             tokens: BTreeMap::new(),
-            told: BTreeSet::new(),
+            delivered: BTreeSet::new(),
             gone: BTreeSet::new(),
         };
         world.soon(10, Event::Caller);
@@ -158,7 +158,7 @@ impl World {
             }
             self.now = self.now.max(at);
             self.happen(event);
-            self.serve_line();
+            self.serve_waiters();
             self.check_beliefs();
         }
         self.check_end();
@@ -271,7 +271,7 @@ impl World {
                 let safe_until = safe_until.filter(|until| *until > self.now);
                 assert!(safe_until <= deadline, "token {}: told {safe_until:?} of {deadline:?}", grant.token);
                 let name = NAMES.into_iter().find(|name| *name == grant.name);
-                self.told.insert(grant.token);
+                self.delivered.insert(grant.token);
                 self.tokens.extend(name.map(|name| (name, grant.token)));
             }
             Ok(Done::Bulk(parts)) => parts.iter().for_each(|part| self.note_tokens(part)),
@@ -306,7 +306,7 @@ impl World {
         let forgetful = self.one_in(3);
         let (reply, applied) = self.cluster.decide(self.now, not_after, &frame.call, forgetful);
         if let (Call::Acquire(acquire), true) = (&frame.call, is_held(&reply)) {
-            self.line_up(link, frame.id, acquire.clone());
+            self.enqueue(link, frame.id, acquire.clone());
             return;
         }
         if let Some(op) = self.attempts.get(&frame.id) {
@@ -351,7 +351,7 @@ impl World {
         for name in NAMES {
             let Some(token) = self.cluster.holds(self.now, name, INSTANCE) else { continue };
             // The caller is responsible for a grant that it received and did not release.
-            let known = self.told.contains(&token) && !self.gone.contains(&token);
+            let known = self.delivered.contains(&token) && !self.gone.contains(&token);
             assert!(known, "{name} is held under {token} without the caller's knowledge");
         }
     }

@@ -112,7 +112,7 @@ impl Rig {
     }
 
     /// The revisions delivered to a watch, in order.
-    pub(super) fn told(&self, op: OpId) -> Vec<u64> {
+    pub(super) fn delivered(&self, op: OpId) -> Vec<u64> {
         let events = self.seen.iter().filter_map(|effect| match effect {
             Effect::Events { op: of, events } if *of == op => Some(events.iter().map(|event| event.revision)),
             _ => None,

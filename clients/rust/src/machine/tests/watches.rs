@@ -33,7 +33,7 @@ fn running_watch_delivers_in_order_without_a_deadline() {
     rig.push(1, frame, [11, 12]);
     assert!(rig.at(19_000).opens().is_empty() && rig.sent().is_empty());
     rig.push(1, frame, [13]);
-    assert_eq!(rig.told(op), [11, 12, 13]);
+    assert_eq!(rig.delivered(op), [11, 12, 13]);
     assert_eq!(rig.watch_over(op), None);
 }
 
@@ -47,7 +47,7 @@ fn watch_resumes_without_duplicates() {
     assert_eq!(after(&call), Some(12));
     rig.answer(link, frame, watching(12));
     rig.push(link, frame, [12, 13, 14]);
-    assert_eq!(rig.told(op), [11, 12, 13, 14]);
+    assert_eq!(rig.delivered(op), [11, 12, 13, 14]);
     assert_eq!(rig.result(op), Some(Ok(Done::Reply(watching(10)))), "the start is reported only once");
 }
 
@@ -70,10 +70,10 @@ fn events_on_a_replaced_connection_are_ignored() {
         sent.iter().find(|(_, _, call)| matches!(call, Call::Watch(_))).cloned().unwrap();
     assert_eq!(after(&call), Some(10));
     rig.push(1, frame, [11, 12]);
-    assert!(rig.told(op).is_empty());
+    assert!(rig.delivered(op).is_empty());
     rig.push(link, again, [11, 12]);
     rig.push(1, again, [13]);
-    assert_eq!(rig.told(op), [11, 12]);
+    assert_eq!(rig.delivered(op), [11, 12]);
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn abandoned_watch_is_cancelled() {
     rig.input(Input::Abandon { op });
     assert!(matches!(rig.sent_one().2, Call::Cancel(cancel) if cancel.id == frame));
     rig.push(1, frame, [11]);
-    assert!(rig.told(op).is_empty() && rig.watch_over(op).is_none());
+    assert!(rig.delivered(op).is_empty() && rig.watch_over(op).is_none());
 }
 
 #[test]

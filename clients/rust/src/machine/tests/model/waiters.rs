@@ -9,14 +9,14 @@ use crate::machine::{Done, LinkId, OpId};
 
 /// A waiting acquire.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct Waiter {
     link: LinkId,
     frame: u64,
     acquire: api::Acquire,
 }
 
 impl World {
-    pub(super) fn line_up(&mut self, link: LinkId, frame: u64, acquire: api::Acquire) {
+    pub(super) fn enqueue(&mut self, link: LinkId, frame: u64, acquire: api::Acquire) {
         // A member does not queue a call that was cancelled or has lost its connection.
         if !self.open.contains(&link) || self.given_up.contains(&frame) {
             return;
@@ -25,28 +25,29 @@ impl World {
         self.queued += 1;
         let at = self.now.after(Duration::from_millis(timeout_ms));
         self.queue.insert((at, self.queued), Event::StillHeld { link, frame });
-        self.line.insert(acquire.name.clone(), Place { link, frame, acquire });
+        self.waiters.insert(acquire.name.clone(), Waiter { link, frame, acquire });
     }
 
     pub(super) fn gone(&mut self, link: LinkId, frame: Option<u64>) {
         self.given_up.extend(frame);
-        self.line.retain(|_, place| place.link != link || frame.is_some_and(|frame| frame != place.frame));
+        self.waiters
+            .retain(|_, waiter| waiter.link != link || frame.is_some_and(|frame| frame != waiter.frame));
     }
 
     pub(super) fn still_held(&mut self, link: LinkId, frame: u64) {
-        let before = self.line.len();
-        self.line.retain(|_, place| place.link != link || place.frame != frame);
-        if self.line.len() < before {
+        let before = self.waiters.len();
+        self.waiters.retain(|_, waiter| waiter.link != link || waiter.frame != frame);
+        if self.waiters.len() < before {
             self.report(link, frame, Reply::Error(Problem::new(Code::StillHeld, "simulated error")));
         }
     }
 
     /// Grants each free lease to its waiter.
-    pub(super) fn serve_line(&mut self) {
-        for (name, place) in self.line.clone() {
-            if let Some(reply) = self.cluster.succeed(self.now, &place.acquire) {
-                self.line.remove(&name);
-                self.report(place.link, place.frame, reply);
+    pub(super) fn serve_waiters(&mut self) {
+        for (name, waiter) in self.waiters.clone() {
+            if let Some(reply) = self.cluster.succeed(self.now, &waiter.acquire) {
+                self.waiters.remove(&name);
+                self.report(waiter.link, waiter.frame, reply);
             }
         }
     }
@@ -62,7 +63,7 @@ impl World {
                 let Some(token) = self.cluster.confirmed(self.now, name, INSTANCE) else { return };
                 // An earlier unanswered call cleans up its own grant.
                 let older = token <= *before;
-                let known = older || self.gone.contains(&token) || self.told.contains(&token);
+                let known = older || self.gone.contains(&token) || self.delivered.contains(&token);
                 assert!(known, "acquire {} ended as {result:?} and has token {token}", op.0);
             }
             Ok(Done::Granted { safe_until, .. }) => {
