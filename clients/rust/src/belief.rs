@@ -15,8 +15,6 @@ use std::time::Duration;
 use api::rules::{Ttl, surely_within};
 
 use crate::Instant;
-#[cfg(planted)]
-use api::rules;
 
 /// One grant, as its holder's session sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,14 +36,10 @@ impl Belief {
     }
 
     /// Records a successful claim or extend of this grant.
-    pub(crate) fn extended(&mut self, sent_at: Instant, now: Instant, grant: &api::Grant) {
+    pub(crate) fn extended(&mut self, mut sent_at: Instant, now: Instant, grant: &api::Grant) {
         debug_assert_eq!(grant.token, self.token, "an extend keeps its token");
         self.ttl = Duration::from_millis(grant.ttl_ms);
-        #[cfg(planted)]
-        let sent_at = match rules::planted::is(rules::planted::Bug::DeadlineFromReceipt) {
-            true => now,
-            false => sent_at,
-        };
+        api::rules::planted!(DeadlineFromReceipt => sent_at = now);
         self.safe_until = self.safe_until.max(safe_until(sent_at, grant));
         self.extend_at = match grant.confirmed {
             // Count from the send time, as `safe_until` does. After a slow response, counting from

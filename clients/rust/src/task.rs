@@ -63,7 +63,9 @@ impl Task {
             // Always send a hello, because the reply identifies the cluster.
             agent: Some(options.agent.unwrap_or_default()),
         });
-        belonging.cluster.iter().for_each(|cluster| machine.belong_to(cluster));
+        if let Some(cluster) = &belonging.cluster {
+            machine.belong_to(cluster);
+        }
         Task {
             machine,
             clock,
@@ -200,7 +202,9 @@ impl Task {
         }
         while let Some(foreign) = self.machine.take_foreign() {
             tracing::warn!("{foreign}");
-            self.on_foreign.iter().for_each(|callback| callback(&foreign));
+            if let Some(callback) = &self.on_foreign {
+                callback(&foreign);
+            }
         }
     }
 

@@ -194,7 +194,9 @@ impl Machine {
             return;
         }
         let hello = self.greet(id);
-        self.connections.candidate.iter_mut().for_each(|link| link.hello = hello);
+        if let Some(link) = &mut self.connections.candidate {
+            link.hello = hello;
+        }
         if hello.is_none() || !self.clusters.is_known() {
             return self.accept(now, id);
         }

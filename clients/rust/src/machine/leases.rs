@@ -25,8 +25,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(planted)]
-use api::rules::planted;
 use api::{Call, Code, Problem};
 
 use super::dispatch::{Attempt, Purpose};
@@ -236,8 +234,7 @@ impl Machine {
                     lease.claim_op = Some(id);
                     lease.holder = Some(holder.clone());
                 }
-                #[cfg(planted)]
-                Part::Transfer(_) if planted::is(planted::Bug::BeliefAfterTransfer) => {}
+                Part::Transfer(_) if api::rules::planted!(BeliefAfterTransfer) => {}
                 Part::Release(api::Release { token, .. }) | Part::Transfer(api::Transfer { token, .. }) => {
                     self.begin_release(now, name, *token);
                 }

@@ -276,10 +276,7 @@ impl Machine {
             self.drop_confirmation(now, &op);
         }
         let settled = std::mem::replace(&mut self.out, before);
-        #[cfg(planted)]
-        if api::rules::planted::is(api::rules::planted::Bug::ToldTwice) && id.0 % 8 == 7 {
-            self.report(id, &op, result.clone());
-        }
+        api::rules::planted!(ToldTwice if id.0 % 8 == 7 => self.report(id, &op, result.clone()));
         self.report(id, &op, result);
         self.out.extend(settled);
         self.close_drained();
