@@ -55,6 +55,11 @@ impl fmt::Display for Instant {
     }
 }
 
+/// Converts a duration to whole milliseconds, saturating.
+pub(crate) fn millis(length: Duration) -> u64 {
+    u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// A source of holder time.
 pub trait Clock: Send + Sync {
     /// The current time. It must never decrease.

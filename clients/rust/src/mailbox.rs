@@ -12,9 +12,9 @@ use std::task::Waker;
 use futures_util::task::AtomicWaker;
 use tokio::sync::oneshot;
 
+use crate::feed::Feed;
 use crate::machine::{Ask, Done, OpId};
 use crate::validity::Validity;
-use crate::watcher::Feed;
 use crate::{Failure, Instant, LostWhy};
 
 /// A message from a caller to the session's task.
@@ -89,6 +89,17 @@ impl Mailbox {
         drop(queue);
         self.waker.wake();
         true
+    }
+
+    /// Asks the session to release the grants in a result that no caller will read.
+    pub(crate) fn disown(&self, result: Result<Done, Failure>) {
+        match result {
+            Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
+                self.post(Command::Disown { namespace, name, token });
+            }
+            Ok(Done::Bulk(parts)) => parts.into_iter().for_each(|part| self.disown(part)),
+            _ => {}
+        }
     }
 
     /// Rejects further messages, because the last handle is gone or the task has ended.

@@ -76,7 +76,7 @@ impl Session {
         timeout: Option<Duration>,
     ) -> Outcome<api::Free> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        let timeout_ms = timeout.map(crate::session::millis);
+        let timeout_ms = timeout.map(crate::clock::millis);
         let call = api::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
         self.reply(call, within).await.and_then(free).into()

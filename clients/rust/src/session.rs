@@ -11,8 +11,8 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Belonging, Claim, Clock, Endpoint, Failure, Grant, HolderClock, Instant, LostWhy, Options, Outcome, Step,
-    Stepped, Unavailable, Unknown,
+    Belonging, Claim, Clock, Failure, Grant, HolderClock, Instant, LostWhy, Options, Outcome, Step, Stepped,
+    Unavailable, Unknown,
 };
 
 /// A connection to a cluster that carries many leases and concurrent calls, and reconnects
@@ -263,22 +263,11 @@ impl Drop for PendingCall<'_> {
         }
         self.answered.close();
         match self.answered.try_recv() {
-            Ok(result) => disown(self.mailbox, result),
+            Ok(result) => self.mailbox.disown(result),
             Err(_) => {
                 self.mailbox.post(Command::Abandon { op: self.op });
             }
         }
-    }
-}
-
-/// Asks the session to release the grants in a result that no caller will read.
-pub(crate) fn disown(mailbox: &Mailbox, result: Result<Done, Failure>) {
-    match result {
-        Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
-            mailbox.post(Command::Disown { namespace, name, token });
-        }
-        Ok(Done::Bulk(parts)) => parts.into_iter().for_each(|part| disown(mailbox, part)),
-        _ => {}
     }
 }
 
@@ -290,10 +279,6 @@ fn instance() -> u64 {
             return instance;
         }
     }
-}
-
-pub(crate) fn millis(length: Duration) -> u64 {
-    u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn no_clock(error: &std::io::Error) -> Failure {
@@ -326,11 +311,6 @@ fn part_reply(part: Result<Done, Failure>) -> api::Reply {
         Err(Failure::Unavailable(cause)) => unknown(cause.to_string()),
         Err(Failure::Unknown(doubt)) => unknown(doubt.to_string()),
     }
-}
-
-/// Endpoints as a list for messages.
-pub(crate) fn listed(endpoints: &[Endpoint]) -> String {
-    endpoints.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]

@@ -10,11 +10,10 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
+use crate::feed::Feed;
 use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
 use crate::mailbox::{Command, Mailbox};
-use crate::session::disown;
 use crate::transport::{Event, Transport};
-use crate::watcher::Feed;
 use crate::{
     Bearer, Belonging, Clock, Endpoint, Failure, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
     Unavailable,
@@ -234,7 +233,7 @@ impl Task {
                 if let Some(answer) = self.answers.remove(&op)
                     && let Err(result) = answer.send(result)
                 {
-                    disown(&self.mailbox, result);
+                    self.mailbox.disown(result);
                 }
             }
             Effect::Events { op, events } => {

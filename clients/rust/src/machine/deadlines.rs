@@ -6,7 +6,7 @@ use api::Call;
 use api::rules::CLAMP;
 
 use crate::Instant;
-use crate::session::millis;
+use crate::clock::millis;
 
 /// How long after its deadline an attempt may still take effect: the `CLAMP` that the member adds,
 /// plus one second for the lag of the lease clock behind holder time.

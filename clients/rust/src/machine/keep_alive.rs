@@ -15,7 +15,7 @@ use super::leases::{Cleanup, LeaseName};
 use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
 use crate::belief::Belief;
-use crate::session::millis;
+use crate::clock::millis;
 use crate::{Failure, Instant};
 
 /// How long a check, or the release of an unwanted grant, may take.
