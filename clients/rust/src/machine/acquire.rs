@@ -20,7 +20,7 @@ use std::time::Duration;
 use api::{Call, Code, Problem};
 
 use super::deadlines::not_after_cancel;
-use super::dispatch::{Attempt, Op, Purpose, Stage, is_cancellable};
+use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
 use super::{Ask, Done, Effect, Machine, OpId};
 use crate::{Failure, Instant, Unavailable, belief};

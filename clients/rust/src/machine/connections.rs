@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use super::dispatch::Stage;
+use super::op::Stage;
 use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
 use crate::{Instant, Try, backoff};
 

@@ -15,154 +15,13 @@ use std::time::Duration;
 use api::Call;
 
 use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
-use super::leases::{LeaseName, Names};
+use super::lease_name::Names;
+use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
 use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
-use crate::{Failure, Instant, Unavailable, Unknown};
-
-/// The longest timeout of one attempt. The call is then sent to another endpoint.
-const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(2);
+use crate::{Failure, Instant, Unavailable};
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
 const NEVER: Instant = Instant::from_nanos(u64::MAX);
-
-#[derive(Debug)]
-pub(super) struct Op {
-    /// The request. In an `Arc`, so that a response handler can read it while changing the state
-    /// machine.
-    pub(super) ask: Arc<Ask>,
-    /// The lease that each part of the call names.
-    pub(super) names: Names,
-    pub(super) purpose: Purpose,
-    pub(super) began: Instant,
-    pub(super) ends: Option<Instant>,
-    /// The shortest ttl of the grants that the call concerns.
-    pub(super) ttl: Option<Duration>,
-    /// The attempts that were sent and have no definite response.
-    pub(super) attempts: Vec<Attempt>,
-    /// The number of further unanswered attempts that can no longer take effect. The next response
-    /// about the lease shows any grant that they won.
-    pub(super) settled: usize,
-    pub(super) stage: Stage,
-    /// A connection that the next attempt must not use.
-    pub(super) avoid: Option<LinkId>,
-    /// The number of responses that caused a retry.
-    pub(super) tries: u32,
-    pub(super) last: Option<api::Problem>,
-    pub(super) releasing_token: Option<u64>,
-    pub(super) abandoned: bool,
-    /// Whether this is a watch and its start has been reported to the caller.
-    pub(super) watching: bool,
-}
-
-/// Why the call is made.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
-    Caller,
-    /// Extends a grant automatically.
-    AutoExtend(LeaseName),
-    /// Checks a lease for an unwanted grant, which an unanswered claim may have won.
-    Check(LeaseName),
-    /// Releases an unwanted grant.
-    ReleaseUnwanted(LeaseName),
-    /// Reads why an operator revoked the grant with this token.
-    RevocationReason(LeaseName, u64),
-    /// Confirms an acquire's grant, which otherwise ends after `window`.
-    Confirm {
-        acquire: OpId,
-        window: Duration,
-    },
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Attempt {
-    pub(super) frame: u64,
-    pub(super) sent_at: Instant,
-    /// After this time, the attempt can no longer take effect.
-    pub(super) not_after: Instant,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    Unsent,
-    InFlight {
-        frame: u64,
-        link: LinkId,
-        give_up_at: Option<Instant>,
-    },
-    Backoff {
-        until: Instant,
-    },
-    /// The acquire has won `token`, and the call `by` is confirming it.
-    Confirming {
-        by: OpId,
-        token: u64,
-    },
-}
-
-impl Op {
-    pub(super) fn call(&self) -> Option<&Call> {
-        match &*self.ask {
-            Ask::Call(call) => Some(call),
-            Ask::Ready => None,
-        }
-    }
-
-    /// The lease that the call names, if it names exactly one.
-    pub(super) fn name(&self) -> Option<&LeaseName> {
-        match self.names.as_slice() {
-            [name] => name.as_ref(),
-            _ => None,
-        }
-    }
-
-    /// The send time of the oldest unanswered attempt other than `frame`.
-    pub(super) fn others_since(&self, frame: u64) -> Option<Instant> {
-        self.attempts.iter().filter(|attempt| attempt.frame != frame).map(|attempt| attempt.sent_at).min()
-    }
-
-    /// Whether a grant could expire while the call backs off.
-    pub(super) fn is_urgent(&self) -> bool {
-        matches!(self.call(), Some(Call::Extend(_))) || matches!(self.purpose, Purpose::Confirm { .. })
-    }
-
-    fn attempt_timeout(&self) -> Option<Duration> {
-        match (self.call(), &self.purpose) {
-            (Some(Call::Wait(_) | Call::Acquire(_)), _) => None,
-            // Leaves time for a second attempt, and is long enough for a round trip across a
-            // continent.
-            (_, Purpose::Confirm { window, .. }) => Some(*window / 3),
-            _ => Some(self.ttl.map_or(ATTEMPT_TIMEOUT_MAX, |ttl| ATTEMPT_TIMEOUT_MAX.min(ttl / 6))),
-        }
-    }
-
-    fn due(&self) -> Option<Instant> {
-        let stage = match self.stage {
-            Stage::Unsent | Stage::Confirming { .. } => None,
-            Stage::InFlight { give_up_at, .. } => give_up_at,
-            Stage::Backoff { until } => Some(until),
-        };
-        [stage, self.timeout_at()].into_iter().flatten().min()
-    }
-
-    /// When the call times out.
-    fn timeout_at(&self) -> Option<Instant> {
-        [self.ends, self.wait_timeout_at()].into_iter().flatten().min()
-    }
-
-    /// When the timeout of a wait or acquire ends the call. `None` while a response is expected,
-    /// because the member then enforces the timeout. A new attempt after this time could only win
-    /// an unwanted grant.
-    fn wait_timeout_at(&self) -> Option<Instant> {
-        let (Call::Wait(api::Wait { timeout_ms, .. }) | Call::Acquire(api::Acquire { timeout_ms, .. })) =
-            self.call()?
-        else {
-            return None;
-        };
-        let wait_timeout_at = self.began.after(Duration::from_millis((*timeout_ms)?));
-        let is_asked = matches!(self.stage, Stage::InFlight { .. } | Stage::Confirming { .. });
-        (!is_asked).then_some(wait_timeout_at)
-    }
-}
 
 impl Machine {
     pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Ask, ends: Option<Instant>) {
@@ -431,19 +290,4 @@ impl Machine {
             }
         }
     }
-}
-
-/// The unknown outcome of a call that must end now. `None` if no attempt can have had an effect.
-pub(super) fn in_doubt(op: &Op) -> Option<Unknown> {
-    // A grant that is being confirmed exists, and has not been released yet.
-    let confirming = matches!(op.stage, Stage::Confirming { .. });
-    let unanswered = op.attempts.len() + op.settled + usize::from(confirming);
-    let unanswered = u32::try_from(unanswered).unwrap_or(u32::MAX);
-    let doubtful = op.call().is_some_and(Call::has_effect) && unanswered > 0;
-    doubtful.then(|| Unknown { unanswered, last: op.last.clone() })
-}
-
-/// Whether the call must be cancelled at the member when it ends early.
-pub(super) fn is_cancellable(call: &Call) -> bool {
-    matches!(call, Call::Wait(_) | Call::Acquire(_) | Call::Watch(_))
 }

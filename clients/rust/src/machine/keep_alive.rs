@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use api::{Call, Code, Kind, Problem, Reply};
 
-use super::dispatch::{Op, Purpose};
-use super::leases::{Cleanup, LeaseName};
+use super::lease_name::LeaseName;
+use super::leases::Cleanup;
+use super::op::{Op, Purpose};
 use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
 use crate::belief::Belief;

@@ -21,49 +21,16 @@
 //! The timers of a lease, its automatic extends and its checks are in `keep_alive`.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use api::{Call, Code, Problem};
 
-use super::dispatch::{Attempt, Purpose};
+use super::lease_name::{LeaseName, Names};
+use super::op::{Attempt, Purpose};
 use super::part::{Part, parts};
 use super::{Effect, End, Machine, OpId, spelling};
 use crate::Instant;
 use crate::belief::Belief;
-
-/// The namespace and name of a lease. Cheap to clone.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LeaseName(Arc<(String, String)>);
-
-impl LeaseName {
-    pub(super) fn new(namespace: String, name: String) -> LeaseName {
-        LeaseName(Arc::new((namespace, name)))
-    }
-
-    pub(super) fn parts(&self) -> (&str, &str) {
-        (&self.0.0, &self.0.1)
-    }
-
-    pub(super) fn namespace(&self) -> String {
-        self.0.0.clone()
-    }
-
-    pub(super) fn name(&self) -> String {
-        self.0.1.clone()
-    }
-}
-
-impl fmt::Debug for LeaseName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.0.0, self.0.1)
-    }
-}
-
-/// For each part of a call, the lease that it names. `None` for a part that names no lease, or that
-/// acts for another instance.
-pub(super) type Names = Vec<Option<LeaseName>>;
 
 /// The parts of a call that name a lease, each with that name.
 pub(super) fn named_parts<'a>(

@@ -38,7 +38,9 @@ mod deadlines;
 mod dispatch;
 mod input;
 mod keep_alive;
+mod lease_name;
 mod leases;
+mod op;
 mod part;
 mod reply_classifier;
 mod responses;
@@ -51,9 +53,10 @@ use std::collections::BTreeMap;
 use cluster_binding::Clusters;
 pub use cluster_binding::Foreign;
 use connections::Connections;
-use dispatch::Op;
 pub use input::*;
-use leases::{LeaseName, LeaseState};
+use lease_name::LeaseName;
+use leases::LeaseState;
+use op::Op;
 use timers::{Timer, Timers};
 
 use crate::Instant;
@@ -74,9 +77,13 @@ pub struct Machine {
     connections: Connections,
     clusters: Clusters,
     timers: Timers,
+    /// The latest frame id. Ids are unique across connections.
     frame_last: u64,
+    /// The latest id of the session's own calls, from `OWN_OPS_START`.
     own_op_last: u64,
+    /// The latest sequence number of a claim or acquire.
     seq_last: u64,
+    /// The effects of the current step. Empty between steps.
     out: Vec<Effect>,
 }
 

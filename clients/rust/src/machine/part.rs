@@ -5,7 +5,7 @@
 
 use api::{Call, Step};
 
-use super::leases::LeaseName;
+use super::lease_name::LeaseName;
 
 /// A part of a call.
 #[derive(Clone, Copy, Debug)]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::{Call, Code, Kind, Problem, Reply, ServerFrame};
 
-use super::dispatch::{Attempt, Stage};
-use super::leases::LeaseName;
+use super::lease_name::LeaseName;
+use super::op::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
 use super::{Ask, Done, LinkId, Machine, OpId, Timer};

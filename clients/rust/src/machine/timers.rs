@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::leases::LeaseName;
+use super::lease_name::LeaseName;
 use super::{LinkId, OpId};
 use crate::Instant;
 

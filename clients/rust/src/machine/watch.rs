@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use api::{Call, Reply};
 
-use super::dispatch::Stage;
+use super::op::Stage;
 use super::{Ask, Done, Effect, LinkId, Machine, OpId};
 
 impl Machine {
