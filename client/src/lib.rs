@@ -1,3 +1,23 @@
-//! The Rust API of the first release.
+//! The Rust API of Tenure's first release. New programs should use [`tenure_client`].
+//!
+//! [`Session`] and [`Guard`] wrap the types of that crate, and return an [`Outcome`] instead of a
+//! `Result`. All other types are shared, some under an older name.
 
-pub use tenure_client::*;
+#![allow(clippy::result_large_err, reason = "the signatures are fixed")]
+
+mod outcome;
+mod session;
+
+pub use outcome::Outcome;
+pub use session::{Guard, Session};
+pub use tenure_client::{
+    Acquire, BEARER_START, Bearer, Belonging, BrokenOff, Claim, Clock, Endpoint, Failure, Fetched, Foreign,
+    Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken, LinkNews, Lost, LostWhy, OnForeign, OnLink,
+    Options, OwnFiles, PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles, Transfer, Try,
+    Unavailable, Unknown, Watcher, fetch,
+};
+
+/// See [`tenure_client::machine`].
+pub mod machine {
+    pub use tenure_client::machine::{Ask, Config, Done, Effect, End, Foreign, Input, LinkId, Machine, OpId};
+}

@@ -17,7 +17,7 @@
 use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tenure_client::{Endpoint, Options, Outcome, Session};
+use tenure_client::{Endpoint, Failure, Options, Session};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -51,13 +51,13 @@ async fn admit(session: &Session, highest: &AtomicU64, token: u64) -> (&'static 
         return ("409 Conflict", format!("token {token} is outdated: {seen} was seen\n"));
     }
     match session.check("default", LEASE, token).await {
-        Outcome::Done(checked) => {
+        Ok(checked) => {
             highest.fetch_max(token, Ordering::AcqRel);
             ("200 OK", format!("done for {} under token {token}\n", checked.holder))
         }
-        Outcome::Refused(problem) => ("409 Conflict", format!("{problem}\n")),
+        Err(Failure::Refused(problem)) => ("409 Conflict", format!("{problem}\n")),
         // Without an answer from the cluster, no request is accepted.
-        other => ("503 Service Unavailable", format!("{other:?}\n")),
+        Err(error) => ("503 Service Unavailable", format!("{error}\n")),
     }
 }
 

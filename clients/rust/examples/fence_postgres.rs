@@ -34,7 +34,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut database = open(&database.parse()?).await?;
 
     let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new(LEASE, &holder) };
-    let guard = session.hold(acquire).await.into_result()?;
+    let guard = session.hold(acquire).await?;
     for _ in 1..=10 {
         // The check saves a round trip. It does not protect the table: the token does.
         if !guard.is_held() {
@@ -44,7 +44,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         println!("{holder}: wrote {count} under token {}", guard.token());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    guard.release().await.into_result()?;
+    guard.release().await?;
     Ok(())
 }
 

@@ -28,7 +28,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             value: Some(format!("{name}.example:80")),
             ..Acquire::new("example/leader", &name)
         };
-        let leadership = session.hold(acquire).await.into_result()?;
+        let leadership = session.hold(acquire).await?;
         println!("{name}: leading under token {}", leadership.token());
         tokio::select! {
             biased;

@@ -16,8 +16,7 @@ use std::error::Error;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use api::Code;
-use tenure_client::{Claim, Endpoint, Failure, Options, Session};
+use tenure_client::{Claim, Code, Endpoint, Failure, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<ExitCode, Box<dyn Error>> {
@@ -28,7 +27,7 @@ async fn main() -> Result<ExitCode, Box<dyn Error>> {
     let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
     let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
 
-    let guard = match session.claim(Claim::new(&job, &machine)).await.into_result() {
+    let guard = match session.claim(Claim::new(&job, &machine)).await {
         Ok(grant) => session.guard(grant),
         Err(Failure::Refused(problem)) if problem.code == Code::Held => {
             println!("{machine}: {} has it", problem.holder.unwrap_or_default());
@@ -48,7 +47,7 @@ async fn main() -> Result<ExitCode, Box<dyn Error>> {
         let _ = guard.release().await;
         return Ok(ExitCode::FAILURE);
     }
-    session.extend(&guard.into_grant(), Duration::from_secs(12 * 60 * 60)).await.into_result()?;
+    session.extend(&guard.into_grant(), Duration::from_secs(12 * 60 * 60)).await?;
     println!("{machine}: done");
     session.close().await;
     Ok(ExitCode::SUCCESS)

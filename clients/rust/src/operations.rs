@@ -4,66 +4,64 @@ use std::time::Duration;
 
 use crate::machine::Ask;
 use crate::session::unexpected;
-use crate::{Failure, Grant, LostWhy, Outcome, Revoked, Session, Transfer};
+use crate::{Failure, Grant, LostWhy, Revoked, Session, Transfer};
 
 impl Session {
     /// Transfers the lease to another holder in one step. The program stops being the holder
     /// immediately, whatever the result. If the transfer is refused, for example because the target
     /// is not waiting, the session releases the lease.
-    pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Outcome<()> {
+    pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Failure> {
         grant.validity.end(LostWhy::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
-        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
+        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Revokes a grant, as an operator.
-    pub async fn revoke(&self, revoke: api::Revoke) -> Outcome<Revoked> {
-        let reply = self.answer(api::Call::Revoke(revoke)).await;
-        let revoked = reply.and_then(|reply| match reply {
+    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revoked, Failure> {
+        match self.answer(api::Call::Revoke(revoke)).await? {
             api::Reply::Released(released) => Ok(Revoked::Ended(released)),
             api::Reply::Ending(ending) => Ok(Revoked::Ending(ending)),
             _ => Err(unexpected()),
-        });
-        revoked.into()
+        }
     }
 
     /// Pins a lease, so that its grant does not expire.
-    pub async fn pin(&self, pin: api::Pin) -> Outcome<()> {
-        self.answer(api::Call::Pin(pin)).await.map(|_| ()).into()
+    pub async fn pin(&self, pin: api::Pin) -> Result<(), Failure> {
+        self.answer(api::Call::Pin(pin)).await.map(|_| ())
     }
 
     /// Removes a pin.
-    pub async fn unpin(&self, unpin: api::Unpin) -> Outcome<()> {
-        self.answer(api::Call::Unpin(unpin)).await.map(|_| ()).into()
+    pub async fn unpin(&self, unpin: api::Unpin) -> Result<(), Failure> {
+        self.answer(api::Call::Unpin(unpin)).await.map(|_| ())
     }
 
     /// Reads one lease.
-    pub async fn get(&self, namespace: &str, name: &str) -> Outcome<api::Lease> {
+    pub async fn get(&self, namespace: &str, name: &str) -> Result<api::Lease, Failure> {
         let call =
             api::Call::Get(api::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false });
-        self.answer(call).await.and_then(lease).into()
+        self.answer(call).await.and_then(lease)
     }
 
     /// Reads a page of leases.
-    pub async fn list(&self, list: api::List) -> Outcome<api::Page> {
-        self.answer(api::Call::List(list)).await.and_then(page).into()
+    pub async fn list(&self, list: api::List) -> Result<api::Page, Failure> {
+        self.answer(api::Call::List(list)).await.and_then(page)
     }
 
     /// Counts the leases that are held.
-    pub async fn count(&self, count: api::Count) -> Outcome<api::Counted> {
-        self.answer(api::Call::Count(count)).await.and_then(counted).into()
+    pub async fn count(&self, count: api::Count) -> Result<api::Counted, Failure> {
+        self.answer(api::Call::Count(count)).await.and_then(counted)
     }
 
     /// Lists ended grants, newest first.
-    pub async fn history(&self, history: api::History) -> Outcome<api::Ends> {
-        self.answer(api::Call::History(history)).await.and_then(ends).into()
+    pub async fn history(&self, history: api::History) -> Result<api::Ends, Failure> {
+        self.answer(api::Call::History(history)).await.and_then(ends)
     }
 
     /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
     /// refused with `stale_token` or `lost`.
-    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Outcome<api::Checked> {
+    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<api::Checked, Failure> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        self.answer(api::Call::Check(api::Check { namespace, name, token })).await.and_then(checked).into()
+        self.answer(api::Call::Check(api::Check { namespace, name, token })).await.and_then(checked)
     }
 
     /// Waits until the lease is free, or until `timeout`. Pass the revision of a refused claim as
@@ -74,12 +72,12 @@ impl Session {
         name: &str,
         after: Option<u64>,
         timeout: Option<Duration>,
-    ) -> Outcome<api::Free> {
+    ) -> Result<api::Free, Failure> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         let timeout_ms = timeout.map(crate::clock::millis);
         let call = api::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
         let within = timeout.map(|timeout| timeout.saturating_add(crate::session::WAIT_SLACK));
-        self.reply(call, within).await.and_then(free).into()
+        self.reply(call, within).await.and_then(free)
     }
 
     async fn answer(&self, call: api::Call) -> Result<api::Reply, Failure> {

@@ -11,7 +11,7 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Belonging, Claim, Clock, Failure, Grant, HolderClock, Instant, LostWhy, Options, Outcome, Step, Stepped,
+    Belonging, Claim, Clock, Failure, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
     Unavailable, Unknown,
 };
 
@@ -112,21 +112,21 @@ impl Session {
 
     /// Claims a free lease. An unanswered attempt is retried on another endpoint until the
     /// deadline. If the caller stops waiting, the session releases any grant that arrives later.
-    pub async fn claim(&self, claim: Claim) -> Outcome<Grant> {
-        self.grant(api::Call::Claim(claim.into_call()), Some(self.deadline), None).await.into()
+    pub async fn claim(&self, claim: Claim) -> Result<Grant, Failure> {
+        self.grant(api::Call::Claim(claim.into_call()), Some(self.deadline), None).await
     }
 
     /// Moves the grant's deadline to at least `ttl` from now.
-    pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Outcome<Grant> {
+    pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Result<Grant, Failure> {
         let call = api::Call::Extend(grant.extend_call(self.shared.instance, ttl));
-        self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await.into()
+        self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await
     }
 
     /// Releases the lease. The program stops being the holder immediately, whatever the result.
-    pub async fn release(&self, grant: &Grant) -> Outcome<()> {
+    pub async fn release(&self, grant: &Grant) -> Result<(), Failure> {
         grant.validity.end(LostWhy::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
-        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ()).into()
+        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Extends the grant automatically with its current ttl, until the session closes or the grant
@@ -142,7 +142,7 @@ impl Session {
     /// # Errors
     /// The whole frame failed. If any step may have taken effect, the error is
     /// [`Failure::Unknown`].
-    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Outcome<Stepped>>, Failure> {
+    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<Stepped, Failure>>, Failure> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
         let done = self.ask(Ask::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
@@ -150,7 +150,7 @@ impl Session {
         Ok(parts
             .into_iter()
             .zip(validities)
-            .map(|(part, validity)| part.and_then(|done| self.stepped(done, validity)).into())
+            .map(|(part, validity)| part.and_then(|done| self.stepped(done, validity)))
             .collect())
     }
 

@@ -8,7 +8,7 @@ use crate::feed::Feed;
 use crate::machine::{Done, OpId};
 use crate::mailbox::Command;
 use crate::session::unexpected;
-use crate::{Failure, Outcome, Session, Unavailable};
+use crate::{Failure, Session, Unavailable};
 
 /// A stream of lease events, each delivered once and in order. It keeps the session open, and
 /// dropping it ends the watch.
@@ -29,7 +29,7 @@ pub struct Watcher {
 
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
-    pub async fn watch(&self, watch: api::Watch) -> Outcome<Watcher> {
+    pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Failure> {
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();
@@ -38,16 +38,11 @@ impl Session {
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Failure::Unavailable(Unavailable::Closed));
-        let begun = answered.await.unwrap_or(closed).and_then(|done| match done {
-            Done::Reply(api::Reply::Watching(watching)) => Ok(after.unwrap_or(watching.revision)),
-            _ => Err(unexpected()),
-        });
-        begun
-            .map(|revision| {
-                watcher.revision = revision;
-                watcher
-            })
-            .into()
+        let Done::Reply(api::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
+            return Err(unexpected());
+        };
+        watcher.revision = after.unwrap_or(watching.revision);
+        Ok(watcher)
     }
 }
 

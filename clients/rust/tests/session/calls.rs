@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Failure, Outcome, Session, Step, Stepped, Unavailable};
+use tenure_client::{Failure, Session, Step, Stepped, Unavailable};
 
 use crate::member::*;
 
@@ -19,22 +19,22 @@ async fn reordered_responses_match_their_calls() {
         }
     };
     let (first, second, ()) = tokio::join!(first, second, server);
-    assert_eq!(first.into_result().unwrap().name, "one");
-    assert_eq!(second.into_result().unwrap().name, "two");
+    assert_eq!(first.unwrap().name, "one");
+    assert_eq!(second.unwrap().name, "two");
 }
 
 #[tokio::test]
 async fn grant_is_claimed_extended_and_released() {
     let (_member, mut peer, session) = connected().await;
     let (grant, _) = tokio::join!(session.claim(claim("a")), peer.grant(7));
-    let grant = grant.into_result().unwrap();
+    let grant = grant.unwrap();
     let clone = grant.clone();
     assert!(grant.is_held() && clone.is_held());
     assert_eq!((grant.token(), grant.ttl()), (7, Duration::from_secs(30)));
 
     let before = grant.safe_until();
     let (extended, _) = tokio::join!(session.extend(&grant, Duration::from_secs(60)), peer.grant(7));
-    assert_eq!(extended.into_result().unwrap().ttl(), Duration::from_secs(60));
+    assert_eq!(extended.unwrap().ttl(), Duration::from_secs(60));
     assert!(clone.safe_until() > before, "clones must share their validity");
 
     let server = async {
@@ -46,7 +46,7 @@ async fn grant_is_claimed_extended_and_released() {
         peer.reply(id, api::Reply::Released(api::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(session.release(&grant), server);
-    assert!(matches!(released, Outcome::Done(())));
+    assert!(released.is_ok());
     assert!(clone.is_over());
 }
 
@@ -55,7 +55,7 @@ async fn keep_extends_automatically() {
     let (_member, mut peer, session) = connected().await;
     let short = tenure_client::Claim { ttl: Duration::from_secs(1), ..claim("a") };
     let (grant, _) = tokio::join!(session.claim(short), peer.grant(7));
-    let grant = grant.into_result().unwrap();
+    let grant = grant.unwrap();
     session.keep(&grant);
     for _ in 0..3 {
         let call = peer.grant(7).await;
@@ -71,7 +71,7 @@ async fn refusals_carry_the_members_problem() {
         peer.reply(id, no(Code::Held)).await;
     };
     let (outcome, ()) = tokio::join!(session.claim(claim("a")), server);
-    assert!(matches!(outcome, Outcome::Refused(problem) if problem.code == Code::Held));
+    assert!(matches!(outcome, Err(Failure::Refused(problem)) if problem.code == Code::Held));
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn sent_claim_is_unknown_if_the_member_dies() {
         drop((peer, member));
     };
     let (outcome, ()) = tokio::join!(session.claim(claim("a")), server);
-    assert!(matches!(outcome, Outcome::Unknown(doubt) if doubt.unanswered == 1));
+    assert!(matches!(outcome, Err(Failure::Unknown(doubt)) if doubt.unanswered == 1));
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn interrupted_claim_is_retried_with_the_same_seq() {
         peer
     };
     let (outcome, _peer) = tokio::join!(session.claim(claim("a")), server);
-    assert!(outcome.into_result().unwrap().is_held());
+    assert!(outcome.unwrap().is_held());
 }
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn interrupted_read_is_retried() {
         peer
     };
     let (outcome, _peer) = tokio::join!(session.wait("default", "a", Some(4), None), server);
-    assert_eq!(outcome.into_result().unwrap().revision, 5);
+    assert_eq!(outcome.unwrap().revision, 5);
 }
 
 #[tokio::test]
@@ -160,8 +160,8 @@ async fn bulk_returns_one_result_per_step() {
     };
     let (outcomes, ()) = tokio::join!(session.bulk(steps), server);
     let outcomes = outcomes.unwrap();
-    assert!(matches!(&outcomes[0], Outcome::Done(Stepped::Granted(grant)) if grant.is_held()));
-    assert!(matches!(&outcomes[1], Outcome::Refused(problem) if problem.code == Code::Held));
+    assert!(matches!(&outcomes[0], Ok(Stepped::Granted(grant)) if grant.is_held()));
+    assert!(matches!(&outcomes[1], Err(Failure::Refused(problem)) if problem.code == Code::Held));
 }
 
 #[tokio::test]
@@ -217,9 +217,12 @@ async fn runtime_shutdown_makes_sent_writes_unknown() {
         drop(stop);
     };
     let (claimed, read, ()) = tokio::join!(session.claim(claim("a")), session.get("default", "b"), server);
-    assert!(matches!(claimed, Outcome::Unknown(_)), "the claim was sent: {claimed:?}");
-    assert!(matches!(read, Outcome::Unavailable(Unavailable::Closed)), "{read:?}");
+    assert!(matches!(claimed, Err(Failure::Unknown(_))), "the claim was sent: {claimed:?}");
+    assert!(matches!(read, Err(Failure::Unavailable(Unavailable::Closed))), "{read:?}");
     thread.join().unwrap();
     let late = session.claim(claim("c")).await;
-    assert!(matches!(late, Outcome::Unavailable(Unavailable::Closed)), "the claim was never sent: {late:?}");
+    assert!(
+        matches!(late, Err(Failure::Unavailable(Unavailable::Closed))),
+        "the claim was never sent: {late:?}"
+    );
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, ErrorBody, Going, Problem, Push};
-use tenure_client::{Failure, Options, Outcome, Session, Unavailable};
+use tenure_client::{Failure, Options, Session, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::member::*;
@@ -33,7 +33,7 @@ async fn unreachable_error_names_each_endpoint_and_cause() {
 async fn unsent_call_is_unavailable() {
     let session = Session::open(options(vec![nowhere().await])).unwrap();
     let outcome = session.with_deadline(Duration::from_millis(100)).claim(claim("a")).await;
-    let Outcome::Unavailable(Unavailable::Unreachable(tries)) = outcome else { panic!("{outcome:?}") };
+    let Err(Failure::Unavailable(Unavailable::Unreachable(tries))) = outcome else { panic!("{outcome:?}") };
     assert_eq!(tries[0].cause, "connection refused");
 }
 
@@ -89,7 +89,7 @@ async fn malformed_frame_causes_a_reconnect() {
             peer
         };
         let (outcome, _peer) = tokio::join!(session.claim(claim("a")), server);
-        assert!(matches!(outcome, Outcome::Done(_)), "{bad}: {outcome:?}");
+        assert!(outcome.is_ok(), "{bad}: {outcome:?}");
     }
 }
 
@@ -101,7 +101,7 @@ async fn responses_with_unknown_ids_are_ignored() {
         peer.grant(7).await;
     };
     let (outcome, ()) = tokio::join!(session.claim(claim("a")), server);
-    assert_eq!(outcome.into_result().unwrap().token(), 7);
+    assert_eq!(outcome.unwrap().token(), 7);
 }
 
 #[tokio::test]
@@ -115,7 +115,7 @@ async fn going_takes_the_session_to_the_next_member() {
     // The first connection closes when no response is outstanding. Later calls use the second.
     while peer.frame().await.is_some() {}
     let (outcome, _) = tokio::join!(session.claim(claim("a")), next.grant(7));
-    assert!(matches!(outcome, Outcome::Done(_)));
+    assert!(outcome.is_ok());
 }
 
 #[tokio::test]
@@ -141,7 +141,7 @@ async fn the_last_handle_dropped_closes_the_connection() {
         let (id, _) = peer.call().await;
         peer.reply(id, lease("a")).await;
     });
-    assert!(matches!(lease, Outcome::Done(_)));
+    assert!(lease.is_ok());
     drop(other);
     assert!(peer.frame().await.is_none());
 }
@@ -156,6 +156,6 @@ async fn close_ends_pending_and_later_calls() {
         other.clone().close().await;
     };
     let (outcome, ()) = tokio::join!(claiming, closing);
-    assert!(matches!(outcome, Outcome::Unknown(_)));
-    assert!(matches!(other.get("default", "a").await, Outcome::Unavailable(Unavailable::Closed)));
+    assert!(matches!(outcome, Err(Failure::Unknown(_))));
+    assert!(matches!(other.get("default", "a").await, Err(Failure::Unavailable(Unavailable::Closed))));
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Acquire, Guard, LostWhy, Outcome, Session, Transfer};
+use tenure_client::{Acquire, Failure, Guard, LostWhy, Session, Transfer};
 
 use crate::member::*;
 
@@ -14,7 +14,7 @@ fn acquire(ttl_ms: u64) -> Acquire {
 // A guard with token 7, granted without waiting.
 async fn guarded(session: &Session, peer: &mut Peer, ttl_ms: u64) -> Guard {
     let (guard, _) = tokio::join!(session.hold(acquire(ttl_ms)), peer.grant(7));
-    guard.into_result().unwrap()
+    guard.unwrap()
 }
 
 // Answers the next extend with `reply`.
@@ -37,7 +37,7 @@ async fn acquire_returns_after_confirmation() {
         assert!(matches!(call, Call::Extend(extend) if extend.token == 7));
     };
     let (grant, ()) = tokio::join!(session.acquire(acquire(30_000)), server);
-    let grant = grant.into_result().unwrap();
+    let grant = grant.unwrap();
     assert!(grant.is_held() && grant.token() == 7);
 }
 
@@ -53,7 +53,7 @@ async fn acquire_survives_a_reconnect() {
         peer
     };
     let (grant, _peer) = tokio::join!(session.acquire(acquire(30_000)), server);
-    assert!(grant.into_result().unwrap().is_held());
+    assert!(grant.unwrap().is_held());
 }
 
 #[tokio::test]
@@ -71,7 +71,7 @@ async fn dropped_acquire_is_cancelled_and_can_be_repeated() {
         cancel
     });
     assert!(matches!(cancel, Call::Cancel(cancel) if cancel.id == id));
-    assert!(matches!(grant, Outcome::Done(_)));
+    assert!(grant.is_ok());
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn acquire_timeout_is_a_refusal() {
         peer.reply(id, no(Code::StillHeld)).await;
     };
     let (outcome, ()) = tokio::join!(session.acquire(acquire), server);
-    assert!(matches!(outcome, Outcome::Refused(problem) if problem.code == Code::StillHeld));
+    assert!(matches!(outcome, Err(Failure::Refused(problem)) if problem.code == Code::StillHeld));
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn a_guard_keeps_its_lease_until_it_is_released() {
         peer.reply(id, api::Reply::Released(api::Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(guard.release(), server);
-    assert!(matches!(released, Outcome::Done(())));
+    assert!(released.is_ok());
     assert_eq!(lost.await.why, LostWhy::Released);
 }
 
@@ -182,6 +182,6 @@ async fn transfer_ends_belief_before_it_is_sent() {
         peer.reply(id, api::Reply::Released(api::Released { token: 7 })).await;
     };
     let (handed_on, ()) = tokio::join!(session.transfer(guard.grant(), Transfer::to("other")), server);
-    assert!(matches!(handed_on, Outcome::Done(())));
+    assert!(handed_on.is_ok());
     assert_eq!(guard.lost().await.why, LostWhy::Released);
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, Released, Reply};
-use tenure_client::{Grant, Outcome, Session, Step};
+use tenure_client::{Failure, Grant, Session, Step};
 
 use crate::member::*;
 
@@ -14,7 +14,7 @@ const TTL: Duration = Duration::from_secs(30);
 
 async fn won(session: &Session, peer: &mut Peer) -> Grant {
     let (grant, _) = tokio::join!(session.claim(claim("a")), peer.grant(7));
-    grant.into_result().unwrap()
+    grant.unwrap()
 }
 
 /// Makes a read, so that the session's task wakes up and sees the new time.
@@ -24,7 +24,7 @@ async fn wake_session(session: &Session, peer: &mut Peer) {
         peer.reply(id, lease("b")).await;
     };
     let (seen, ()) = tokio::join!(session.get("default", "b"), server);
-    assert!(matches!(seen, Outcome::Done(_)));
+    assert!(seen.is_ok());
 }
 
 #[tokio::test]
@@ -35,11 +35,11 @@ async fn extend_restores_a_lapsed_grant() {
     wake_session(&session, &mut peer).await;
     assert!(!grant.is_held() && !grant.is_over(), "a lapsed grant can be restored");
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
-    let extended = extended.into_result().unwrap();
+    let extended = extended.unwrap();
     assert!(extended.is_held() && grant.is_held(), "extended, and yet not held");
     assert_eq!(grant.safe_until(), extended.safe_until(), "both handles must share their validity");
     assert!(
-        matches!(session.claim(claim("a")).await, Outcome::Refused(problem) if problem.code == Code::Held)
+        matches!(session.claim(claim("a")).await, Err(Failure::Refused(problem)) if problem.code == Code::Held)
     );
 
     let server = async {
@@ -47,7 +47,7 @@ async fn extend_restores_a_lapsed_grant() {
         peer.reply(id, Reply::Released(Released { token: 7 })).await;
     };
     let (released, ()) = tokio::join!(session.release(&extended), server);
-    assert!(matches!(released, Outcome::Done(())));
+    assert!(released.is_ok());
     assert!(grant.is_over() && extended.is_over());
 }
 
@@ -70,7 +70,7 @@ async fn restored_grant_is_not_extended_automatically() {
     wake_session(&session, &mut peer).await;
     assert!(!grant.is_held() && !grant.is_over());
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
-    assert!(extended.into_result().unwrap().is_held() && grant.is_held());
+    assert!(extended.unwrap().is_held() && grant.is_held());
     // No automatic extend is sent after a third of the ttl: the member's next call is the read.
     clock.pass(TTL / 2);
     wake_session(&session, &mut peer).await;
@@ -93,7 +93,7 @@ async fn released_or_lost_grant_is_not_restored() {
     let (released, ()) = tokio::join!(session.bulk(vec![Step::Release(grant.clone())]), server);
     assert!(released.is_ok() && grant.is_over(), "its release was asked for");
     let (extended, _) = tokio::join!(session.extend(&grant, TTL), peer.grant(7));
-    assert!(!extended.into_result().unwrap().is_held() && !grant.is_held());
+    assert!(!extended.unwrap().is_held() && !grant.is_held());
 
     let (clock, _member, mut peer, session) = connected_with_manual_clock().await;
     let grant = won(&session, &mut peer).await;
@@ -104,6 +104,6 @@ async fn released_or_lost_grant_is_not_restored() {
         peer.reply(id, no(Code::Lost)).await;
     };
     let (refused, ()) = tokio::join!(session.extend(&grant, TTL), server);
-    assert!(matches!(refused, Outcome::Refused(problem) if problem.code == Code::Lost));
+    assert!(matches!(refused, Err(Failure::Refused(problem)) if problem.code == Code::Lost));
     assert!(grant.is_over());
 }

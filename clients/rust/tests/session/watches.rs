@@ -1,7 +1,7 @@
 //! Watches, administrative calls and reads.
 
 use api::{Call, Code, Push, Reply};
-use tenure_client::{Failure, Outcome, Revoked, Session, Unavailable, Watcher};
+use tenure_client::{Failure, Revoked, Session, Unavailable, Watcher};
 
 use crate::member::*;
 
@@ -24,7 +24,7 @@ async fn begin(peer: &mut Peer, revision: u64) -> (u64, Option<u64>) {
 
 async fn watching(session: &Session, peer: &mut Peer) -> (Watcher, u64) {
     let (watcher, (id, _)) = tokio::join!(session.watch(api::Watch::default()), begin(peer, 10));
-    (watcher.into_result().unwrap(), id)
+    (watcher.unwrap(), id)
 }
 
 async fn revision(watcher: &mut Watcher) -> u64 {
@@ -102,23 +102,23 @@ async fn admin_calls_and_reads_return_their_replies() {
     let revoke = api::Revoke { token: 7, ..api::Revoke::default() };
     let ending = api::Ending { token: 7, remaining_ms: 9 };
     let (revoked, _) = tokio::join!(session.revoke(revoke), answer(&mut peer, Reply::Ending(ending.clone())));
-    assert_eq!(revoked, Outcome::Done(Revoked::Ending(ending)));
+    assert_eq!(revoked, Ok(Revoked::Ending(ending)));
 
     let (pinned, call) = tokio::join!(session.pin(api::Pin::default()), answer(&mut peer, Reply::Done));
-    assert!(pinned == Outcome::Done(()) && matches!(call, Call::Pin(_)));
+    assert!(pinned == Ok(()) && matches!(call, Call::Pin(_)));
     let (unpinned, call) = tokio::join!(session.unpin(api::Unpin::default()), answer(&mut peer, Reply::Done));
-    assert!(unpinned == Outcome::Done(()) && matches!(call, Call::Unpin(_)));
+    assert!(unpinned == Ok(()) && matches!(call, Call::Unpin(_)));
 
     let ends = api::Ends { ends: Vec::new(), revision: 3 };
     let history = session.history(api::History::default());
     let (history, _) = tokio::join!(history, answer(&mut peer, Reply::Ends(ends.clone())));
-    assert_eq!(history, Outcome::Done(ends));
+    assert_eq!(history, Ok(ends));
 
     let checked = api::Checked { token: 7, holder: "h".to_owned(), remaining_ms: 9, revision: 3 };
     let check = session.check("default", "a", 7);
     let (check, call) = tokio::join!(check, answer(&mut peer, Reply::Checked(checked.clone())));
-    assert_eq!(check, Outcome::Done(checked));
+    assert_eq!(check, Ok(checked));
     assert!(matches!(call, Call::Check(check) if check.token == 7));
     let (stale, _) = tokio::join!(session.check("default", "a", 6), answer(&mut peer, no(Code::StaleToken)));
-    assert!(matches!(stale, Outcome::Refused(problem) if problem.code == Code::StaleToken));
+    assert!(matches!(stale, Err(Failure::Refused(problem)) if problem.code == Code::StaleToken));
 }
