@@ -11,9 +11,9 @@ mod session;
 pub use outcome::Outcome;
 pub use session::{Guard, Session};
 pub use tenure_client::{
-    Acquire, BEARER_START, Bearer, Belonging, BrokenOff, Claim, Clock, Endpoint, Failure, Fetched, Foreign,
-    Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken, LinkNews, Lost, LostWhy, OnForeign, OnLink,
-    Options, OwnFiles, PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles, Transfer, Try,
+    Acquire, BEARER_START, Bearer, Belonging, BrokenOff, Claim, Clock, Endpoint, Error as Failure, Fetched,
+    Foreign, Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken, LinkNews, Lost, LostWhy, OnForeign,
+    OnLink, Options, OwnFiles, PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles, Transfer, Try,
     Unavailable, Unknown, Watcher, fetch,
 };
 

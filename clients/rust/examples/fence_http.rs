@@ -14,17 +14,16 @@
 //! end. If that matters, compare tokens in the same atomic step as the act, as the example
 //! `fence_postgres` does.
 
-use std::error::Error;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tenure_client::{Endpoint, Failure, Options, Session};
+use tenure_client::{Endpoint, Error, Options, Session};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 const LEASE: &str = "example/writer";
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
     let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
     let listener = TcpListener::bind("127.0.0.1:8080").await?;
@@ -55,7 +54,7 @@ async fn admit(session: &Session, highest: &AtomicU64, token: u64) -> (&'static 
             highest.fetch_max(token, Ordering::AcqRel);
             ("200 OK", format!("done for {} under token {token}\n", checked.holder))
         }
-        Err(Failure::Refused(problem)) => ("409 Conflict", format!("{problem}\n")),
+        Err(Error::Refused(problem)) => ("409 Conflict", format!("{problem}\n")),
         // Without an answer from the cluster, no request is accepted.
         Err(error) => ("503 Service Unavailable", format!("{error}\n")),
     }

@@ -14,7 +14,6 @@
 //! Start it twice, stop the first with SIGSTOP, let the second take over, and wake the first: its
 //! transaction is rejected, and no increment is lost. docs/fencing.md explains the rule.
 
-use std::error::Error;
 use std::time::Duration;
 
 use tenure_client::{Acquire, Endpoint, Options, Session};
@@ -24,7 +23,7 @@ use tokio_postgres::{Client, Config, NoTls};
 const LEASE: &str = "example/writer";
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
     let (Some(database), Some(holder)) = (arguments.next(), arguments.next()) else {
         return Err("give a PostgreSQL connection string, and a name that no other process has".into());
@@ -63,7 +62,7 @@ pub(crate) async fn open(config: &Config) -> Result<Client, tokio_postgres::Erro
 
 /// Adds one to the counter as the holder of `token`, and returns the new count. Rejected with
 /// SQLSTATE TN001 if a higher token was shown.
-pub(crate) async fn increment(database: &mut Client, token: u64) -> Result<i64, Box<dyn Error>> {
+pub(crate) async fn increment(database: &mut Client, token: u64) -> Result<i64, Box<dyn std::error::Error>> {
     // PostgreSQL's bigint has 63 bits. Tokens need the 64th in the last third of this century.
     let token = i64::try_from(token)?;
     loop {

@@ -10,13 +10,12 @@
 //! leader that loses its lease steps down before another can lead, because `lost()` returns at the
 //! instant at which belief ends.
 
-use std::error::Error;
 use std::time::Duration;
 
 use tenure_client::{Acquire, Endpoint, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let name = std::env::args().nth(1).ok_or("give a name that no other process has")?;
     let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
     let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;

@@ -12,14 +12,13 @@
 //! To run a command on one machine at a time, use `tenure run`: it ends the command if the lease is
 //! lost.
 
-use std::error::Error;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use tenure_client::{Claim, Code, Endpoint, Failure, Options, Session};
+use tenure_client::{Claim, Code, Endpoint, Error, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<ExitCode, Box<dyn Error>> {
+async fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
     let (Some(job), Some(machine)) = (arguments.next(), arguments.next()) else {
         return Err("give the job's name with its day, and this machine's name".into());
@@ -29,7 +28,7 @@ async fn main() -> Result<ExitCode, Box<dyn Error>> {
 
     let guard = match session.claim(Claim::new(&job, &machine)).await {
         Ok(grant) => session.guard(grant),
-        Err(Failure::Refused(problem)) if problem.code == Code::Held => {
+        Err(Error::Refused(problem)) if problem.code == Code::Held => {
             println!("{machine}: {} has it", problem.holder.unwrap_or_default());
             return Ok(ExitCode::SUCCESS);
         }

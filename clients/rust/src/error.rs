@@ -7,7 +7,7 @@ use api::Problem;
 
 /// Why a call failed, and whether it may have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum Error {
     /// The call was refused or is invalid. Nothing was done. The problem's code gives the reason.
     Refused(Problem),
     /// The call could not be served. Nothing was done, so a retry is safe.
@@ -17,17 +17,17 @@ pub enum Failure {
     Unknown(Unknown),
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Failure::Refused(problem) => problem.fmt(f),
-            Failure::Unavailable(cause) => cause.fmt(f),
-            Failure::Unknown(doubt) => doubt.fmt(f),
+            Error::Refused(problem) => problem.fmt(f),
+            Error::Unavailable(cause) => cause.fmt(f),
+            Error::Unknown(doubt) => doubt.fmt(f),
         }
     }
 }
 
-impl std::error::Error for Failure {}
+impl std::error::Error for Error {}
 
 /// Why a call could not be served.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use crate::{Failure, Unavailable};
+use crate::{Error, Unavailable};
 
 /// The maximum number of unread events.
 const UNREAD_MAX: usize = 10_000;
@@ -21,7 +21,7 @@ pub(crate) struct Feed {
 struct Buffer {
     events: VecDeque<api::Event>,
     /// Why the watch ended. `None` once the watcher has read it.
-    end: Option<Failure>,
+    end: Option<Error>,
     over: bool,
 }
 
@@ -34,14 +34,14 @@ impl Feed {
         unread.events.extend(events.into_iter().take(room));
         drop(unread);
         if !fits {
-            self.end(Failure::Unavailable(Unavailable::Unread { limit: UNREAD_MAX }));
+            self.end(Error::Unavailable(Unavailable::Unread { limit: UNREAD_MAX }));
         }
         self.changed.notify_one();
         fits
     }
 
     /// Ends the watch. Only the first reason is kept.
-    pub(crate) fn end(&self, failure: Failure) {
+    pub(crate) fn end(&self, failure: Error) {
         let mut unread = self.unread();
         if !unread.over {
             (unread.over, unread.end) = (true, Some(failure));
@@ -50,7 +50,7 @@ impl Feed {
         self.changed.notify_one();
     }
 
-    pub(crate) async fn next(&self) -> Option<Result<api::Event, Failure>> {
+    pub(crate) async fn next(&self) -> Option<Result<api::Event, Error>> {
         loop {
             {
                 let mut unread = self.unread();
@@ -86,11 +86,11 @@ mod tests {
         let feed = Feed::default();
         assert!(feed.push(events(1..10_000)));
         assert!(!feed.push(events(10_000..10_003)), "only one of the three events fits");
-        feed.end(Failure::Unavailable(Unavailable::Closed));
+        feed.end(Error::Unavailable(Unavailable::Closed));
         for revision in 1..=10_000 {
             assert!(matches!(feed.next().await, Some(Ok(event)) if event.revision == revision));
         }
-        let unread = Failure::Unavailable(Unavailable::Unread { limit: 10_000 });
+        let unread = Error::Unavailable(Unavailable::Unread { limit: 10_000 });
         assert_eq!(feed.next().await, Some(Err(unread)));
         assert_eq!(feed.next().await, None);
         assert_eq!(feed.next().await, None);

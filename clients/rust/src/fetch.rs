@@ -15,7 +15,7 @@ use hyper::body::{Body as _, Bytes, Incoming};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::error::{Failure, Try, Unavailable};
+use crate::error::{Error, Try, Unavailable};
 use crate::tls::{self, Tls};
 use crate::{Bearer, Endpoint};
 
@@ -58,7 +58,7 @@ pub async fn fetch(
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     patience: Duration,
-) -> Result<Fetched, Failure> {
+) -> Result<Fetched, Error> {
     let until = Instant::now() + patience;
     loop {
         let mut tries = Vec::new();
@@ -67,13 +67,13 @@ pub async fn fetch(
             let within = until.saturating_duration_since(Instant::now());
             match ask(endpoint, (tls, token), path, within).await {
                 Ok(fetched) => return Ok(fetched),
-                Err(Failure::Unavailable(Unavailable::Answered(problem))) => answered = Some(problem),
-                Err(Failure::Unavailable(Unavailable::Unreachable(failed))) => tries.extend(failed),
+                Err(Error::Unavailable(Unavailable::Answered(problem))) => answered = Some(problem),
+                Err(Error::Unavailable(Unavailable::Unreachable(failed))) => tries.extend(failed),
                 Err(failure) => return Err(failure),
             }
         }
         if until.saturating_duration_since(Instant::now()) <= PAUSE {
-            return Err(Failure::Unavailable(match answered {
+            return Err(Error::Unavailable(match answered {
                 Some(problem) => Unavailable::Answered(problem),
                 None => Unavailable::Unreachable(tries),
             }));
@@ -87,9 +87,9 @@ async fn ask(
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     within: Duration,
-) -> Result<Fetched, Failure> {
+) -> Result<Fetched, Error> {
     let unreachable = |cause: String| {
-        Failure::Unavailable(Unavailable::Unreachable(vec![Try { endpoint: endpoint.to_string(), cause }]))
+        Error::Unavailable(Unavailable::Unreachable(vec![Try { endpoint: endpoint.to_string(), cause }]))
     };
     let asked = async {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await;
@@ -169,7 +169,7 @@ impl Fetched {
     }
 
     /// Parses the body of an error response. `None` if it is not a Tenure error.
-    async fn refusal(mut self, within: Duration) -> Option<Failure> {
+    async fn refusal(mut self, within: Duration) -> Option<Error> {
         let mut body = Vec::new();
         while let Some(piece) = self.piece(within).await.ok()? {
             body.extend_from_slice(&piece);
@@ -179,8 +179,8 @@ impl Fetched {
         }
         let ErrorBody { error } = serde_json::from_slice(&body).ok()?;
         Some(match error.code.kind() {
-            Kind::Unavailable => Failure::Unavailable(Unavailable::Answered(error)),
-            _ => Failure::Refused(error),
+            Kind::Unavailable => Error::Unavailable(Unavailable::Answered(error)),
+            _ => Error::Refused(error),
         })
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
-use crate::{Acquire, Failure, Grant, Instant, Lost, LostWhy, Session};
+use crate::{Acquire, Error, Grant, Instant, Lost, LostWhy, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -36,13 +36,13 @@ impl Session {
     ///
     /// The returned grant is already confirmed. If the caller drops the future, the session
     /// releases any grant that arrives later.
-    pub async fn acquire(&self, acquire: Acquire) -> Result<Grant, Failure> {
+    pub async fn acquire(&self, acquire: Acquire) -> Result<Grant, Error> {
         let within = acquire.timeout.map(|timeout| timeout.saturating_add(WAIT_SLACK));
         self.grant(api::Call::Acquire(acquire.into_call()), within, None).await
     }
 
     /// Acquires a lease, and extends it automatically until the guard is dropped.
-    pub async fn hold(&self, acquire: Acquire) -> Result<Guard, Failure> {
+    pub async fn hold(&self, acquire: Acquire) -> Result<Guard, Error> {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
     }
 
@@ -103,7 +103,7 @@ impl Guard {
 
     /// Releases the lease and waits for the response. The program stops being the holder
     /// immediately, whatever the result.
-    pub async fn release(self) -> Result<(), Failure> {
+    pub async fn release(self) -> Result<(), Error> {
         self.session.release(&self.grant).await
     }
 }

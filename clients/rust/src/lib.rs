@@ -16,7 +16,7 @@
 //!   on this machine's faster clock from before the answered attempt left; and never again once a
 //!   release was asked for.
 //! * A session stays with the cluster that it first reached: no two clusters grant it one lease.
-//! * A call that may have had an effect ends as [`Failure::Unknown`] at worst, never as a false no.
+//! * A call that may have had an effect ends as [`Error::Unknown`] at worst, never as a false no.
 //! * What a lost answer may have won is looked for and released.
 //! * A [`Guard`] keeps its lease, says when it is lost at the very instant at which belief ends,
 //!   and why.

@@ -15,18 +15,18 @@ use tokio::sync::oneshot;
 use crate::feed::Feed;
 use crate::machine::{Ask, Done, OpId};
 use crate::validity::Validity;
-use crate::{Failure, Instant, LostWhy};
+use crate::{Error, Instant, LostWhy};
 
 /// A message from a caller to the session's task.
 pub(crate) enum Command {
     /// Perform a request and return its result.
-    Ask { op: OpId, ask: Ask, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Failure>> },
+    Ask { op: OpId, ask: Ask, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Error>> },
     /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,
         watch: api::Watch,
         ends: Option<Instant>,
-        answer: oneshot::Sender<Result<Done, Failure>>,
+        answer: oneshot::Sender<Result<Done, Error>>,
         feed: Arc<Feed>,
     },
     /// The caller has stopped waiting for this call.
@@ -92,7 +92,7 @@ impl Mailbox {
     }
 
     /// Asks the session to release the grants in a result that no caller will read.
-    pub(crate) fn disown(&self, result: Result<Done, Failure>) {
+    pub(crate) fn disown(&self, result: Result<Done, Error>) {
         match result {
             Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
                 self.post(Command::Disown { namespace, name, token });

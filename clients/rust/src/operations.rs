@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use crate::machine::Ask;
 use crate::session::unexpected;
-use crate::{Failure, Grant, LostWhy, Revoked, Session, Transfer};
+use crate::{Error, Grant, LostWhy, Revoked, Session, Transfer};
 
 impl Session {
     /// Transfers the lease to another holder in one step. The program stops being the holder
     /// immediately, whatever the result. If the transfer is refused, for example because the target
     /// is not waiting, the session releases the lease.
-    pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Failure> {
+    pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
         grant.validity.end(LostWhy::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Revokes a grant, as an operator.
-    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revoked, Failure> {
+    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revoked, Error> {
         match self.answer(api::Call::Revoke(revoke)).await? {
             api::Reply::Released(released) => Ok(Revoked::Ended(released)),
             api::Reply::Ending(ending) => Ok(Revoked::Ending(ending)),
@@ -26,40 +26,40 @@ impl Session {
     }
 
     /// Pins a lease, so that its grant does not expire.
-    pub async fn pin(&self, pin: api::Pin) -> Result<(), Failure> {
+    pub async fn pin(&self, pin: api::Pin) -> Result<(), Error> {
         self.answer(api::Call::Pin(pin)).await.map(|_| ())
     }
 
     /// Removes a pin.
-    pub async fn unpin(&self, unpin: api::Unpin) -> Result<(), Failure> {
+    pub async fn unpin(&self, unpin: api::Unpin) -> Result<(), Error> {
         self.answer(api::Call::Unpin(unpin)).await.map(|_| ())
     }
 
     /// Reads one lease.
-    pub async fn get(&self, namespace: &str, name: &str) -> Result<api::Lease, Failure> {
+    pub async fn get(&self, namespace: &str, name: &str) -> Result<api::Lease, Error> {
         let call =
             api::Call::Get(api::Get { namespace: namespace.to_owned(), name: name.to_owned(), stale: false });
         self.answer(call).await.and_then(lease)
     }
 
     /// Reads a page of leases.
-    pub async fn list(&self, list: api::List) -> Result<api::Page, Failure> {
+    pub async fn list(&self, list: api::List) -> Result<api::Page, Error> {
         self.answer(api::Call::List(list)).await.and_then(page)
     }
 
     /// Counts the leases that are held.
-    pub async fn count(&self, count: api::Count) -> Result<api::Counted, Failure> {
+    pub async fn count(&self, count: api::Count) -> Result<api::Counted, Error> {
         self.answer(api::Call::Count(count)).await.and_then(counted)
     }
 
     /// Lists ended grants, newest first.
-    pub async fn history(&self, history: api::History) -> Result<api::Ends, Failure> {
+    pub async fn history(&self, history: api::History) -> Result<api::Ends, Error> {
         self.answer(api::Call::History(history)).await.and_then(ends)
     }
 
     /// Checks that a token belongs to the lease's current grant, for fencing. Otherwise the call is
     /// refused with `stale_token` or `lost`.
-    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<api::Checked, Failure> {
+    pub async fn check(&self, namespace: &str, name: &str, token: u64) -> Result<api::Checked, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         self.answer(api::Call::Check(api::Check { namespace, name, token })).await.and_then(checked)
     }
@@ -72,7 +72,7 @@ impl Session {
         name: &str,
         after: Option<u64>,
         timeout: Option<Duration>,
-    ) -> Result<api::Free, Failure> {
+    ) -> Result<api::Free, Error> {
         let (namespace, name) = (namespace.to_owned(), name.to_owned());
         let timeout_ms = timeout.map(crate::clock::millis);
         let call = api::Call::Wait(api::Wait { namespace, name, after, timeout_ms });
@@ -80,31 +80,31 @@ impl Session {
         self.reply(call, within).await.and_then(free)
     }
 
-    async fn answer(&self, call: api::Call) -> Result<api::Reply, Failure> {
+    async fn answer(&self, call: api::Call) -> Result<api::Reply, Error> {
         self.reply(call, Some(self.deadline)).await
     }
 }
 
-fn free(reply: api::Reply) -> Result<api::Free, Failure> {
+fn free(reply: api::Reply) -> Result<api::Free, Error> {
     if let api::Reply::Free(free) = reply { Ok(free) } else { Err(unexpected()) }
 }
 
-fn lease(reply: api::Reply) -> Result<api::Lease, Failure> {
+fn lease(reply: api::Reply) -> Result<api::Lease, Error> {
     if let api::Reply::Lease(lease) = reply { Ok(*lease) } else { Err(unexpected()) }
 }
 
-fn page(reply: api::Reply) -> Result<api::Page, Failure> {
+fn page(reply: api::Reply) -> Result<api::Page, Error> {
     if let api::Reply::Page(page) = reply { Ok(page) } else { Err(unexpected()) }
 }
 
-fn counted(reply: api::Reply) -> Result<api::Counted, Failure> {
+fn counted(reply: api::Reply) -> Result<api::Counted, Error> {
     if let api::Reply::Counted(counted) = reply { Ok(counted) } else { Err(unexpected()) }
 }
 
-fn ends(reply: api::Reply) -> Result<api::Ends, Failure> {
+fn ends(reply: api::Reply) -> Result<api::Ends, Error> {
     if let api::Reply::Ends(ends) = reply { Ok(ends) } else { Err(unexpected()) }
 }
 
-fn checked(reply: api::Reply) -> Result<api::Checked, Failure> {
+fn checked(reply: api::Reply) -> Result<api::Checked, Error> {
     if let api::Reply::Checked(checked) = reply { Ok(checked) } else { Err(unexpected()) }
 }

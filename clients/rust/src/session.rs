@@ -11,7 +11,7 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Belonging, Claim, Clock, Failure, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
+    Belonging, Claim, Clock, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
     Unavailable, Unknown,
 };
 
@@ -19,7 +19,7 @@ use crate::{
 /// automatically.
 ///
 /// Clones share the session. When the last clone is dropped, the connection closes and the grants
-/// expire. Every call can fail with any of the three kinds of [`Failure`], except that a read is
+/// expire. Every call can fail with any of the three kinds of [`Error`], except that a read is
 /// never unknown.
 #[derive(Clone)]
 pub struct Session {
@@ -45,7 +45,7 @@ impl Session {
     /// # Errors
     /// [`Unavailable::Unreachable`] if all endpoints have failed or the deadline has passed. If
     /// they all rejected the credentials, the error is a refusal with the code `unauthenticated`.
-    pub async fn connect(options: Options) -> Result<Session, Failure> {
+    pub async fn connect(options: Options) -> Result<Session, Error> {
         Session::connect_in(options, Belonging::default()).await
     }
 
@@ -53,7 +53,7 @@ impl Session {
     ///
     /// # Errors
     /// See [`Session::connect`].
-    pub async fn connect_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
+    pub async fn connect_in(options: Options, belonging: Belonging) -> Result<Session, Error> {
         let session = Session::open_in(options, belonging)?;
         session.ask(Ask::Ready, Some(session.deadline)).await?;
         Ok(session)
@@ -64,7 +64,7 @@ impl Session {
     ///
     /// # Errors
     /// The list of endpoints is empty, or the system clocks cannot be read.
-    pub fn open(options: Options) -> Result<Session, Failure> {
+    pub fn open(options: Options) -> Result<Session, Error> {
         Session::open_in(options, Belonging::default())
     }
 
@@ -72,13 +72,13 @@ impl Session {
     ///
     /// # Errors
     /// See [`Session::open`].
-    pub fn open_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
+    pub fn open_in(options: Options, belonging: Belonging) -> Result<Session, Error> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
             None => Arc::new(HolderClock::start().map_err(|error| no_clock(&error))?),
         };
         if options.endpoints.is_empty() {
-            return Err(Failure::Unavailable(Unavailable::Unreachable(Vec::new())));
+            return Err(Error::Unavailable(Unavailable::Unreachable(Vec::new())));
         }
         let mailbox = Arc::new(Mailbox::default());
         let instance = instance();
@@ -112,18 +112,18 @@ impl Session {
 
     /// Claims a free lease. An unanswered attempt is retried on another endpoint until the
     /// deadline. If the caller stops waiting, the session releases any grant that arrives later.
-    pub async fn claim(&self, claim: Claim) -> Result<Grant, Failure> {
+    pub async fn claim(&self, claim: Claim) -> Result<Grant, Error> {
         self.grant(api::Call::Claim(claim.into_call()), Some(self.deadline), None).await
     }
 
     /// Moves the grant's deadline to at least `ttl` from now.
-    pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Result<Grant, Failure> {
+    pub async fn extend(&self, grant: &Grant, ttl: Duration) -> Result<Grant, Error> {
         let call = api::Call::Extend(grant.extend_call(self.shared.instance, ttl));
         self.grant(call, Some(self.deadline), Some(grant.validity.clone())).await
     }
 
     /// Releases the lease. The program stops being the holder immediately, whatever the result.
-    pub async fn release(&self, grant: &Grant) -> Result<(), Failure> {
+    pub async fn release(&self, grant: &Grant) -> Result<(), Error> {
         grant.validity.end(LostWhy::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
@@ -141,8 +141,8 @@ impl Session {
     ///
     /// # Errors
     /// The whole frame failed. If any step may have taken effect, the error is
-    /// [`Failure::Unknown`].
-    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<Stepped, Failure>>, Failure> {
+    /// [`Error::Unknown`].
+    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<Stepped, Error>>, Error> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
         let done = self.ask(Ask::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
@@ -159,10 +159,10 @@ impl Session {
     /// A claim or acquire without an instance gets this session's instance, and the session tracks
     /// its grant. An extend or release without an instance requires an operator or app-admin.
     /// `deadline` also limits how long an acquire waits.
-    pub async fn call(&self, call: api::Call, deadline: Duration) -> Result<api::Reply, Failure> {
+    pub async fn call(&self, call: api::Call, deadline: Duration) -> Result<api::Reply, Error> {
         if matches!(call, api::Call::Watch(_)) {
             let message = "a watch has more than one answer: use Session::watch";
-            return Err(Failure::Refused(api::Problem::new(api::Code::BadRequest, message)));
+            return Err(Error::Refused(api::Problem::new(api::Code::BadRequest, message)));
         }
         Ok(match self.ask(Ask::Call(call), Some(deadline)).await? {
             Done::Reply(reply) => reply,
@@ -185,7 +185,7 @@ impl Session {
         call: api::Call,
         within: Option<Duration>,
         validity: Option<Arc<Validity>>,
-    ) -> Result<Grant, Failure> {
+    ) -> Result<Grant, Error> {
         let done = self.ask(Ask::Call(call), within).await?;
         match self.stepped(done, validity)? {
             Stepped::Granted(grant) => Ok(grant),
@@ -193,7 +193,7 @@ impl Session {
         }
     }
 
-    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<Stepped, Failure> {
+    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<Stepped, Error> {
         match done {
             Done::Granted { grant, safe_until } => {
                 let validity = validity
@@ -207,18 +207,14 @@ impl Session {
         }
     }
 
-    pub(crate) async fn reply(
-        &self,
-        call: api::Call,
-        within: Option<Duration>,
-    ) -> Result<api::Reply, Failure> {
+    pub(crate) async fn reply(&self, call: api::Call, within: Option<Duration>) -> Result<api::Reply, Error> {
         match self.ask(Ask::Call(call), within).await? {
             Done::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),
         }
     }
 
-    pub(crate) async fn ask(&self, ask: Ask, within: Option<Duration>) -> Result<Done, Failure> {
+    pub(crate) async fn ask(&self, ask: Ask, within: Option<Duration>) -> Result<Done, Error> {
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
@@ -231,8 +227,8 @@ impl Session {
             Ok(result) => result,
             // The task ended without responding, for example because its runtime shut down. The
             // call may have been sent.
-            Err(_) if posted && has_effect => Err(Failure::Unknown(Unknown { unanswered: 1, last: None })),
-            Err(_) => Err(Failure::Unavailable(Unavailable::Closed)),
+            Err(_) if posted && has_effect => Err(Error::Unknown(Unknown { unanswered: 1, last: None })),
+            Err(_) => Err(Error::Unavailable(Unavailable::Closed)),
         }
     }
 }
@@ -252,7 +248,7 @@ pub(crate) const WAIT_SLACK: Duration = Duration::from_secs(2);
 struct PendingCall<'a> {
     mailbox: &'a Mailbox,
     op: OpId,
-    answered: oneshot::Receiver<Result<Done, Failure>>,
+    answered: oneshot::Receiver<Result<Done, Error>>,
     is_read: bool,
 }
 
@@ -281,35 +277,35 @@ fn instance() -> u64 {
     }
 }
 
-fn no_clock(error: &std::io::Error) -> Failure {
-    Failure::Unavailable(Unavailable::NoClock { cause: error.to_string() })
+fn no_clock(error: &std::io::Error) -> Error {
+    Error::Unavailable(Unavailable::NoClock { cause: error.to_string() })
 }
 
 // The state machine checks that each reply matches its call, so this should not occur. It is an
 // error instead of a panic in the caller's task.
-pub(crate) fn unexpected() -> Failure {
-    Failure::Unknown(Unknown { unanswered: 1, last: None })
+pub(crate) fn unexpected() -> Error {
+    Error::Unknown(Unknown { unanswered: 1, last: None })
 }
 
 // Converts the result of a bulk step back to its wire format, for `Session::call`.
-fn part_reply(part: Result<Done, Failure>) -> api::Reply {
+fn part_reply(part: Result<Done, Error>) -> api::Reply {
     let unknown = |text: String| api::Reply::Error(api::Problem::new(api::Code::Unknown, text));
     match part {
         Ok(Done::Granted { grant, .. }) => api::Reply::Granted(grant),
         Ok(Done::Reply(reply)) => reply,
         Ok(Done::Ready | Done::Bulk(_)) => unknown("the response does not match the step".to_owned()),
-        Err(Failure::Refused(problem) | Failure::Unavailable(Unavailable::Answered(problem))) => {
+        Err(Error::Refused(problem) | Error::Unavailable(Unavailable::Answered(problem))) => {
             api::Reply::Error(problem)
         }
         // In the cluster, this session holds the lease until its release completes.
-        Err(Failure::Unavailable(cause @ Unavailable::LetGo { token })) => api::Reply::Error(api::Problem {
+        Err(Error::Unavailable(cause @ Unavailable::LetGo { token })) => api::Reply::Error(api::Problem {
             token: Some(token),
             by_you: Some(true),
             ..api::Problem::new(api::Code::Held, cause.to_string())
         }),
         // The other causes end the whole call, and never one of its steps.
-        Err(Failure::Unavailable(cause)) => unknown(cause.to_string()),
-        Err(Failure::Unknown(doubt)) => unknown(doubt.to_string()),
+        Err(Error::Unavailable(cause)) => unknown(cause.to_string()),
+        Err(Error::Unknown(doubt)) => unknown(doubt.to_string()),
     }
 }
 
@@ -319,7 +315,7 @@ mod tests {
 
     #[test]
     fn pending_release_is_reported_as_held() {
-        let reply = part_reply(Err(Failure::Unavailable(Unavailable::LetGo { token: 7 })));
+        let reply = part_reply(Err(Error::Unavailable(Unavailable::LetGo { token: 7 })));
         let api::Reply::Error(problem) = reply else { panic!("{reply:?}") };
         assert_eq!((problem.code, problem.token, problem.by_you), (api::Code::Held, Some(7), Some(true)));
         assert!(problem.message.contains("token 7"), "{problem}");
@@ -328,7 +324,7 @@ mod tests {
     #[test]
     fn missing_clock_has_its_own_error() {
         let failure = no_clock(&std::io::Error::from_raw_os_error(22));
-        assert!(matches!(&failure, Failure::Unavailable(Unavailable::NoClock { .. })), "{failure:?}");
+        assert!(matches!(&failure, Error::Unavailable(Unavailable::NoClock { .. })), "{failure:?}");
         assert!(failure.to_string().contains("CLOCK_BOOTTIME"), "{failure}");
     }
 }

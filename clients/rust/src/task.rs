@@ -15,7 +15,7 @@ use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpI
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
-    Bearer, Belonging, Clock, Endpoint, Failure, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
+    Bearer, Belonging, Clock, Endpoint, Error, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
     Unavailable,
 };
 
@@ -33,7 +33,7 @@ pub(crate) struct Task {
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
     transports: Vec<Transport>,
-    answers: BTreeMap<OpId, oneshot::Sender<Result<Done, Failure>>>,
+    answers: BTreeMap<OpId, oneshot::Sender<Result<Done, Error>>>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     inputs: VecDeque<Input>,
     timer: Option<(Instant, Pin<Box<Sleep>>)>,
@@ -354,7 +354,7 @@ impl Drop for Task {
         self.mailbox.close();
         self.mailbox.clear();
         for feed in self.feeds.values() {
-            feed.end(Failure::Unavailable(Unavailable::Closed));
+            feed.end(Error::Unavailable(Unavailable::Closed));
         }
     }
 }

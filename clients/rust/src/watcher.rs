@@ -8,7 +8,7 @@ use crate::feed::Feed;
 use crate::machine::{Done, OpId};
 use crate::mailbox::Command;
 use crate::session::unexpected;
-use crate::{Failure, Session, Unavailable};
+use crate::{Error, Session, Unavailable};
 
 /// A stream of lease events, each delivered once and in order. It keeps the session open, and
 /// dropping it ends the watch.
@@ -29,7 +29,7 @@ pub struct Watcher {
 
 impl Session {
     /// Watches one lease, a name prefix or a namespace. Returns when the watch has started.
-    pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Failure> {
+    pub async fn watch(&self, watch: api::Watch) -> Result<Watcher, Error> {
         let after = watch.after;
         let ends = Some(self.now().after(self.deadline));
         let (answer, answered) = oneshot::channel();
@@ -37,7 +37,7 @@ impl Session {
         // Create the watcher first, so that dropping this future cancels the watch.
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
-        let closed = Err(Failure::Unavailable(Unavailable::Closed));
+        let closed = Err(Error::Unavailable(Unavailable::Closed));
         let Done::Reply(api::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
             return Err(unexpected());
         };
@@ -49,7 +49,7 @@ impl Session {
 impl Watcher {
     /// Returns the next event. When the watch ends, returns the error once and `None` afterwards.
     /// Cancel safe.
-    pub async fn next(&mut self) -> Option<Result<api::Event, Failure>> {
+    pub async fn next(&mut self) -> Option<Result<api::Event, Error>> {
         let next = self.feed.next().await;
         if let Some(Ok(event)) = &next {
             self.revision = event.revision;

@@ -23,7 +23,7 @@ use super::deadlines::not_after_cancel;
 use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
 use super::{Ask, Done, Effect, Machine, OpId};
-use crate::{Failure, Instant, Unavailable, belief};
+use crate::{Error, Instant, Unavailable, belief};
 
 /// The bounds of the cluster's confirmation timeout.
 const WINDOW_MIN: Duration = Duration::from_nanos(api::rules::CONFIRM_MIN.as_nanos());
@@ -71,7 +71,7 @@ impl Machine {
 
     /// Completes an acquire with the outcome of its confirmation. If the confirmation was too late,
     /// the acquire rejoins the queue.
-    pub(super) fn confirmed(&mut self, now: Instant, by: OpId, id: OpId, result: &Result<Done, Failure>) {
+    pub(super) fn confirmed(&mut self, now: Instant, by: OpId, id: OpId, result: &Result<Done, Error>) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         if !matches!(op.stage, Stage::Confirming { by: present, .. } if present == by) {
             return;
@@ -85,7 +85,7 @@ impl Machine {
                 let grant = grant.clone();
                 self.confirm(now, id, &grant);
             }
-            Err(Failure::Refused(problem)) if !is_too_late(problem) => {
+            Err(Error::Refused(problem)) if !is_too_late(problem) => {
                 op.last = Some(problem.clone());
                 self.finish(now, id, result.clone());
             }
@@ -97,7 +97,7 @@ impl Machine {
     pub(super) fn drop_confirmation(&mut self, now: Instant, op: &Op) {
         let Stage::Confirming { by, token } = op.stage else { return };
         let Some(name) = op.name().cloned() else { return };
-        self.finish(now, by, Err(Failure::Unavailable(Unavailable::Closed)));
+        self.finish(now, by, Err(Error::Unavailable(Unavailable::Closed)));
         self.release_unwanted(now, &name, token);
     }
 

@@ -18,7 +18,7 @@ use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
 use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
 use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
-use crate::{Failure, Instant, Unavailable};
+use crate::{Error, Instant, Unavailable};
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
 const NEVER: Instant = Instant::from_nanos(u64::MAX);
@@ -52,7 +52,7 @@ impl Machine {
                     (Ask::Call(call), names, ttl)
                 }
                 Err(problem) => {
-                    self.out.push(Effect::Done { op: id, result: Err(Failure::Refused(problem)) });
+                    self.out.push(Effect::Done { op: id, result: Err(Error::Refused(problem)) });
                     return;
                 }
             },
@@ -224,13 +224,13 @@ impl Machine {
         if goes_on && !op.attempts.is_empty() {
             return;
         }
-        self.finish(now, id, Err(Failure::Unavailable(Unavailable::Closed)));
+        self.finish(now, id, Err(Error::Unavailable(Unavailable::Closed)));
     }
 
     pub(super) fn finish_ready(&mut self, id: OpId) {
         let result = match self.connections.current() {
             Some(_) => Ok(Done::Ready),
-            None => Err(Failure::Unavailable(Unavailable::Unreachable(self.tries()))),
+            None => Err(Error::Unavailable(Unavailable::Unreachable(self.tries()))),
         };
         self.ops.remove(&id);
         self.timers.set(Timer::Op(id), None);
@@ -241,8 +241,8 @@ impl Machine {
     pub(super) fn close(&mut self) {
         for (id, op) in std::mem::take(&mut self.ops) {
             let failure = match in_doubt(&op) {
-                Some(unknown) => Failure::Unknown(unknown),
-                None => Failure::Unavailable(Unavailable::Closed),
+                Some(unknown) => Error::Unknown(unknown),
+                None => Error::Unavailable(Unavailable::Closed),
             };
             self.report(id, &op, Err(failure));
         }
@@ -251,7 +251,7 @@ impl Machine {
     }
 
     /// Reports the outcome if a caller is waiting for it.
-    pub(super) fn report(&mut self, id: OpId, op: &Op, result: Result<Done, Failure>) {
+    pub(super) fn report(&mut self, id: OpId, op: &Op, result: Result<Done, Error>) {
         if op.purpose != Purpose::Caller || op.abandoned {
             return;
         }
@@ -268,8 +268,8 @@ impl Machine {
             return;
         }
         let failure = match in_doubt(op) {
-            Some(unknown) => Failure::Unknown(unknown),
-            None => Failure::Unavailable(self.why_unavailable(now, op)),
+            Some(unknown) => Error::Unknown(unknown),
+            None => Error::Unavailable(self.why_unavailable(now, op)),
         };
         self.finish(now, id, Err(failure));
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::{Failure, Instant};
+use crate::{Error, Instant};
 
 /// The state machine's fixed configuration.
 #[derive(Clone)]
@@ -64,7 +64,7 @@ pub enum Done {
     /// The result of any other call.
     Reply(api::Reply),
     /// The results of a bulk call, one per step, in order.
-    Bulk(Vec<Result<Done, Failure>>),
+    Bulk(Vec<Result<Done, Error>>),
 }
 
 /// An event that the state machine handles.
@@ -164,7 +164,7 @@ pub enum Effect {
         /// The call's id.
         op: OpId,
         /// Its outcome.
-        result: Result<Done, Failure>,
+        result: Result<Done, Error>,
     },
     /// Deliver events to a watch. Its outcome `Watching` has already been reported.
     Events {
@@ -178,7 +178,7 @@ pub enum Effect {
         /// The watch's id.
         op: OpId,
         /// The reason.
-        failure: Failure,
+        failure: Error,
     },
     /// The belief in a grant has started or was extended.
     Held {

@@ -17,7 +17,7 @@ use super::part::{Part, parts};
 use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
 use crate::belief::Belief;
 use crate::clock::millis;
-use crate::{Failure, Instant};
+use crate::{Error, Instant};
 
 /// How long a check, or the release of an unwanted grant, may take.
 const CLEANUP_DEADLINE: Duration = Duration::from_secs(5);
@@ -92,7 +92,7 @@ impl Machine {
     }
 
     /// Updates the leases that a call names once the call has its outcome.
-    pub(super) fn settle_op(&mut self, now: Instant, id: OpId, op: &Op, result: &Result<Done, Failure>) {
+    pub(super) fn settle_op(&mut self, now: Instant, id: OpId, op: &Op, result: &Result<Done, Error>) {
         let parts = op.call().into_iter().flat_map(parts).zip(&op.names);
         for (at, (part, name)) in parts.enumerate() {
             let Some(name) = name else { continue };
@@ -138,7 +138,7 @@ impl Machine {
         self.begin(now, id, Ask::Call(call), ends, Purpose::AutoExtend(name.clone()));
     }
 
-    fn finish_auto_extend(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Failure>) {
+    fn finish_auto_extend(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         lease.extend_op = None;
         let expired = lease.belief_ends_at().is_some_and(|end| end <= now);
@@ -181,7 +181,7 @@ impl Machine {
         self.begin(now, id, Ask::Call(call), ends, Purpose::RevocationReason(name.clone(), token));
     }
 
-    fn record_revocation_reason(&mut self, name: &LeaseName, token: u64, result: &Result<Done, Failure>) {
+    fn record_revocation_reason(&mut self, name: &LeaseName, token: u64, result: &Result<Done, Error>) {
         let Ok(Done::Reply(Reply::Lease(reported))) = result else { return };
         let Some(reason) = reason_of(reported, token) else { return };
         let Some(lease) = self.leases.get_mut(name) else { return };
@@ -202,7 +202,7 @@ impl Machine {
         self.begin(now, id, Ask::Call(call), ends, Purpose::Check(name.clone()));
     }
 
-    fn finish_check(&mut self, now: Instant, id: OpId, name: &LeaseName, result: &Result<Done, Failure>) {
+    fn finish_check(&mut self, now: Instant, id: OpId, name: &LeaseName, result: &Result<Done, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         if lease.cleanup != Cleanup::Checking(id) {
             return;
@@ -225,18 +225,18 @@ impl Machine {
                     self.release_unwanted(now, name, held.token);
                 }
             }
-            Err(Failure::Refused(_)) => (lease.check_at, lease.release_unresolved) = (None, false),
+            Err(Error::Refused(_)) => (lease.check_at, lease.release_unresolved) = (None, false),
             _ => lease.check_at = Some(now.after(CHECK_RETRY)),
         }
         self.settle(name);
     }
 
-    fn finish_release(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Failure>) {
+    fn finish_release(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         debug_assert_eq!(lease.cleanup, Cleanup::Releasing, "one release of an unwanted grant at a time");
         lease.cleanup = Cleanup::Idle;
         match result {
-            Ok(_) | Err(Failure::Refused(_)) => {
+            Ok(_) | Err(Error::Refused(_)) => {
                 // A claim that was answered with the unwanted grant is paused until that grant is
                 // gone.
                 if let Some(claim_op) = lease.claim_op {
@@ -262,11 +262,11 @@ impl Machine {
 
 /// The refusal in a failure, if there is one. An extend with unanswered attempts counts as refused
 /// if a later attempt was: that proves as much about the grant.
-fn refusal(failure: &Failure) -> Option<&Problem> {
+fn refusal(failure: &Error) -> Option<&Problem> {
     match failure {
-        Failure::Refused(problem) => Some(problem),
-        Failure::Unknown(doubt) => doubt.last.as_ref().filter(|problem| problem.code.kind() == Kind::Refused),
-        Failure::Unavailable(_) => None,
+        Error::Refused(problem) => Some(problem),
+        Error::Unknown(doubt) => doubt.last.as_ref().filter(|problem| problem.code.kind() == Kind::Refused),
+        Error::Unavailable(_) => None,
     }
 }
 
@@ -277,7 +277,7 @@ fn reason_of(lease: &api::Lease, token: u64) -> Option<String> {
     ending.or_else(|| ended.and_then(|end| end.reason.clone()))
 }
 
-fn granted(result: &Result<Done, Failure>, at: usize) -> Option<u64> {
+fn granted(result: &Result<Done, Error>, at: usize) -> Option<u64> {
     match result {
         Ok(Done::Granted { grant, .. }) => Some(grant.token),
         Ok(Done::Bulk(parts)) => parts.get(at).and_then(|part| granted(part, 0)),

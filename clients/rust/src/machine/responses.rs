@@ -9,7 +9,7 @@ use super::op::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
 use super::{Ask, Done, LinkId, Machine, OpId, Timer};
-use crate::{Failure, Instant, Unavailable, Unknown, backoff, belief};
+use crate::{Error, Instant, Unavailable, Unknown, backoff, belief};
 
 impl Machine {
     pub(super) fn answer(&mut self, now: Instant, link: LinkId, frame: ServerFrame) {
@@ -39,7 +39,7 @@ impl Machine {
                 // The grant that is being confirmed has ended, and this attempt won a new one.
                 Reply::Granted(grant) if grant.token > token => {
                     op.stage = Stage::Unsent;
-                    self.finish(now, by, Err(Failure::Unavailable(Unavailable::Closed)));
+                    self.finish(now, by, Err(Error::Unavailable(Unavailable::Closed)));
                 }
                 Reply::Error(problem) if problem.code.kind() == Kind::Unknown => {
                     op.cancelled(now, frame);
@@ -67,7 +67,7 @@ impl Machine {
             }
             ReplyClass::Refused(problem) => {
                 let attempt = op.attempts.remove(at);
-                self.refused(now, id, &attempt, problem.clone(), Failure::Refused(problem));
+                self.refused(now, id, &attempt, problem.clone(), Error::Refused(problem));
             }
             ReplyClass::RefusedRetry(problem) if op.may_ask_again(now, &problem) => {
                 op.attempts.remove(at);
@@ -77,7 +77,7 @@ impl Machine {
                 let attempt = op.attempts.remove(at);
                 let unanswered = u32::try_from(op.attempts.len()).unwrap_or(u32::MAX);
                 let unknown = Unknown { unanswered, last: Some(problem.clone()) };
-                self.refused(now, id, &attempt, problem, Failure::Unknown(unknown));
+                self.refused(now, id, &attempt, problem, Error::Unknown(unknown));
             }
             ReplyClass::Retry(problem) => {
                 op.attempts.remove(at);
@@ -148,32 +148,32 @@ impl Machine {
         (part, name): (Part<'_>, Option<&LeaseName>),
         reply: Reply,
         others_since: Option<Instant>,
-    ) -> Result<Done, Failure> {
+    ) -> Result<Done, Error> {
         let record_unanswered = |machine: &mut Machine| {
             if let Some(name) = name {
                 machine.record_unanswered(part, name, attempt.not_after);
             }
         };
-        let unknown = |last| Failure::Unknown(Unknown { unanswered: 1, last });
+        let unknown = |last| Error::Unknown(Unknown { unanswered: 1, last });
         match classify(part, reply, others_since, now) {
             ReplyClass::Done(Reply::Granted(grant)) if self.is_ended_grant(part, name, &grant) => {
                 // An unanswered attempt may still win a later grant.
                 match others_since {
-                    None => Err(Failure::Unavailable(Unavailable::LetGo { token: grant.token })),
+                    None => Err(Error::Unavailable(Unavailable::LetGo { token: grant.token })),
                     Some(_) => Err(unknown(None)),
                 }
             }
             ReplyClass::Done(reply) => Ok(self.believe(now, attempt, name, reply)),
             ReplyClass::Refused(problem) => {
                 self.record_refusal(now, attempt, part, name, &problem);
-                Err(Failure::Refused(problem))
+                Err(Error::Refused(problem))
             }
             ReplyClass::RefusedRetry(problem) => {
                 self.record_refusal(now, attempt, part, name, &problem);
                 Err(unknown(Some(problem)))
             }
             ReplyClass::Retry(problem) if others_since.is_none() => {
-                Err(Failure::Unavailable(Unavailable::Answered(problem)))
+                Err(Error::Unavailable(Unavailable::Answered(problem)))
             }
             ReplyClass::Retry(problem) | ReplyClass::Unknown(problem) => {
                 record_unanswered(self);
@@ -198,7 +198,7 @@ impl Machine {
         Done::Granted { grant, safe_until }
     }
 
-    fn refused(&mut self, now: Instant, id: OpId, attempt: &Attempt, problem: Problem, failure: Failure) {
+    fn refused(&mut self, now: Instant, id: OpId, attempt: &Attempt, problem: Problem, failure: Error) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         op.last = Some(problem.clone());
         let (ask, name) = (Arc::clone(&op.ask), op.name().cloned());
@@ -264,7 +264,7 @@ impl Machine {
     }
 
     /// Reports the outcome of a call, and updates the leases that it names.
-    pub(super) fn finish(&mut self, now: Instant, id: OpId, result: Result<Done, Failure>) {
+    pub(super) fn finish(&mut self, now: Instant, id: OpId, result: Result<Done, Error>) {
         let Some(mut op) = self.ops.remove(&id) else { return };
         self.timers.set(Timer::Op(id), None);
         self.cancel_attempts(now, &mut op);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Failure, Session, Step, Stepped, Unavailable};
+use tenure_client::{Error, Session, Step, Stepped, Unavailable};
 
 use crate::member::*;
 
@@ -71,7 +71,7 @@ async fn refusals_carry_the_members_problem() {
         peer.reply(id, no(Code::Held)).await;
     };
     let (outcome, ()) = tokio::join!(session.claim(claim("a")), server);
-    assert!(matches!(outcome, Err(Failure::Refused(problem)) if problem.code == Code::Held));
+    assert!(matches!(outcome, Err(Error::Refused(problem)) if problem.code == Code::Held));
 }
 
 #[tokio::test]
@@ -84,7 +84,7 @@ async fn sent_claim_is_unknown_if_the_member_dies() {
         drop((peer, member));
     };
     let (outcome, ()) = tokio::join!(session.claim(claim("a")), server);
-    assert!(matches!(outcome, Err(Failure::Unknown(doubt)) if doubt.unanswered == 1));
+    assert!(matches!(outcome, Err(Error::Unknown(doubt)) if doubt.unanswered == 1));
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn bulk_returns_one_result_per_step() {
     let (outcomes, ()) = tokio::join!(session.bulk(steps), server);
     let outcomes = outcomes.unwrap();
     assert!(matches!(&outcomes[0], Ok(Stepped::Granted(grant)) if grant.is_held()));
-    assert!(matches!(&outcomes[1], Err(Failure::Refused(problem)) if problem.code == Code::Held));
+    assert!(matches!(&outcomes[1], Err(Error::Refused(problem)) if problem.code == Code::Held));
 }
 
 #[tokio::test]
@@ -170,7 +170,7 @@ async fn oversized_frame_is_refused_locally() {
     let many = (0..10_001).map(|n| Step::Claim(claim(&format!("n{n}")))).collect();
     let long = (0..10_000).map(|n| Step::Claim(claim(&format!("{n}{}", "x".repeat(200))))).collect();
     for (steps, limit) in [(many, "10000"), (long, "1048576")] {
-        let Err(Failure::Refused(problem)) = session.bulk(steps).await else { panic!("it was not refused") };
+        let Err(Error::Refused(problem)) = session.bulk(steps).await else { panic!("it was not refused") };
         assert_eq!(problem.code, Code::TooLarge);
         assert!(problem.message.contains(limit), "{problem}");
     }
@@ -217,12 +217,12 @@ async fn runtime_shutdown_makes_sent_writes_unknown() {
         drop(stop);
     };
     let (claimed, read, ()) = tokio::join!(session.claim(claim("a")), session.get("default", "b"), server);
-    assert!(matches!(claimed, Err(Failure::Unknown(_))), "the claim was sent: {claimed:?}");
-    assert!(matches!(read, Err(Failure::Unavailable(Unavailable::Closed))), "{read:?}");
+    assert!(matches!(claimed, Err(Error::Unknown(_))), "the claim was sent: {claimed:?}");
+    assert!(matches!(read, Err(Error::Unavailable(Unavailable::Closed))), "{read:?}");
     thread.join().unwrap();
     let late = session.claim(claim("c")).await;
     assert!(
-        matches!(late, Err(Failure::Unavailable(Unavailable::Closed))),
+        matches!(late, Err(Error::Unavailable(Unavailable::Closed))),
         "the claim was never sent: {late:?}"
     );
 }

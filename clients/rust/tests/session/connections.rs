@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, ErrorBody, Going, Problem, Push};
-use tenure_client::{Failure, Options, Session, Unavailable};
+use tenure_client::{Error, Options, Session, Unavailable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::member::*;
@@ -22,7 +22,7 @@ async fn unreachable_error_names_each_endpoint_and_cause() {
     let endpoints = vec![nowhere().await, unresolved];
     let first = endpoints[0].to_string();
     let Err(failure) = Session::connect(options(endpoints)).await else { panic!("connected to nowhere") };
-    let Failure::Unavailable(Unavailable::Unreachable(tries)) = &failure else { panic!("{failure}") };
+    let Error::Unavailable(Unavailable::Unreachable(tries)) = &failure else { panic!("{failure}") };
     assert_eq!(tries.len(), 2);
     assert_eq!((tries[0].endpoint.as_str(), tries[0].cause.as_str()), (first.as_str(), "connection refused"));
     assert!(!tries[1].cause.is_empty() && tries[1].cause != "connection refused");
@@ -33,7 +33,7 @@ async fn unreachable_error_names_each_endpoint_and_cause() {
 async fn unsent_call_is_unavailable() {
     let session = Session::open(options(vec![nowhere().await])).unwrap();
     let outcome = session.with_deadline(Duration::from_millis(100)).claim(claim("a")).await;
-    let Err(Failure::Unavailable(Unavailable::Unreachable(tries))) = outcome else { panic!("{outcome:?}") };
+    let Err(Error::Unavailable(Unavailable::Unreachable(tries))) = outcome else { panic!("{outcome:?}") };
     assert_eq!(tries[0].cause, "connection refused");
 }
 
@@ -156,6 +156,6 @@ async fn close_ends_pending_and_later_calls() {
         other.clone().close().await;
     };
     let (outcome, ()) = tokio::join!(claiming, closing);
-    assert!(matches!(outcome, Err(Failure::Unknown(_))));
-    assert!(matches!(other.get("default", "a").await, Err(Failure::Unavailable(Unavailable::Closed))));
+    assert!(matches!(outcome, Err(Error::Unknown(_))));
+    assert!(matches!(other.get("default", "a").await, Err(Error::Unavailable(Unavailable::Closed))));
 }

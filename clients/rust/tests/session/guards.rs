@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Acquire, Failure, Guard, LostWhy, Session, Transfer};
+use tenure_client::{Acquire, Error, Guard, LostWhy, Session, Transfer};
 
 use crate::member::*;
 
@@ -84,7 +84,7 @@ async fn acquire_timeout_is_a_refusal() {
         peer.reply(id, no(Code::StillHeld)).await;
     };
     let (outcome, ()) = tokio::join!(session.acquire(acquire), server);
-    assert!(matches!(outcome, Err(Failure::Refused(problem)) if problem.code == Code::StillHeld));
+    assert!(matches!(outcome, Err(Error::Refused(problem)) if problem.code == Code::StillHeld));
 }
 
 #[tokio::test]

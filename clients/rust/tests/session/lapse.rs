@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::{Call, Code, Released, Reply};
-use tenure_client::{Failure, Grant, Session, Step};
+use tenure_client::{Error, Grant, Session, Step};
 
 use crate::member::*;
 
@@ -39,7 +39,7 @@ async fn extend_restores_a_lapsed_grant() {
     assert!(extended.is_held() && grant.is_held(), "extended, and yet not held");
     assert_eq!(grant.safe_until(), extended.safe_until(), "both handles must share their validity");
     assert!(
-        matches!(session.claim(claim("a")).await, Err(Failure::Refused(problem)) if problem.code == Code::Held)
+        matches!(session.claim(claim("a")).await, Err(Error::Refused(problem)) if problem.code == Code::Held)
     );
 
     let server = async {
@@ -104,6 +104,6 @@ async fn released_or_lost_grant_is_not_restored() {
         peer.reply(id, no(Code::Lost)).await;
     };
     let (refused, ()) = tokio::join!(session.extend(&grant, TTL), server);
-    assert!(matches!(refused, Err(Failure::Refused(problem)) if problem.code == Code::Lost));
+    assert!(matches!(refused, Err(Error::Refused(problem)) if problem.code == Code::Lost));
     assert!(grant.is_over());
 }

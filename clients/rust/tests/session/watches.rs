@@ -1,7 +1,7 @@
 //! Watches, administrative calls and reads.
 
 use api::{Call, Code, Push, Reply};
-use tenure_client::{Failure, Revoked, Session, Unavailable, Watcher};
+use tenure_client::{Error, Revoked, Session, Unavailable, Watcher};
 
 use crate::member::*;
 
@@ -55,7 +55,7 @@ async fn compacted_is_reported_once_after_the_events() {
     peer.reply(id, no(Code::Compacted)).await;
     assert_eq!(revision(&mut watcher).await, 11);
     let end = watcher.next().await;
-    assert!(matches!(end, Some(Err(Failure::Refused(problem))) if problem.code == Code::Compacted));
+    assert!(matches!(end, Some(Err(Error::Refused(problem))) if problem.code == Code::Compacted));
     assert!(watcher.next().await.is_none());
 }
 
@@ -70,7 +70,7 @@ async fn unread_watch_overflows_and_is_cancelled() {
         assert_eq!(revision(&mut watcher).await, expected);
     }
     let end = watcher.next().await;
-    assert!(matches!(end, Some(Err(Failure::Unavailable(Unavailable::Unread { limit: 10_000 })))));
+    assert!(matches!(end, Some(Err(Error::Unavailable(Unavailable::Unread { limit: 10_000 })))));
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn a_closed_session_ends_its_watches() {
     let (_member, mut peer, session) = connected().await;
     let (mut watcher, _) = watching(&session, &mut peer).await;
     let (end, ()) = tokio::join!(watcher.next(), session.close());
-    assert!(matches!(end, Some(Err(Failure::Unavailable(Unavailable::Closed)))));
+    assert!(matches!(end, Some(Err(Error::Unavailable(Unavailable::Closed)))));
 }
 
 #[tokio::test]
@@ -120,5 +120,5 @@ async fn admin_calls_and_reads_return_their_replies() {
     assert_eq!(check, Ok(checked));
     assert!(matches!(call, Call::Check(check) if check.token == 7));
     let (stale, _) = tokio::join!(session.check("default", "a", 6), answer(&mut peer, no(Code::StaleToken)));
-    assert!(matches!(stale, Err(Failure::Refused(problem)) if problem.code == Code::StaleToken));
+    assert!(matches!(stale, Err(Error::Refused(problem)) if problem.code == Code::StaleToken));
 }

@@ -4,7 +4,7 @@ use api::{Call, Code};
 
 use super::rig::*;
 use crate::machine::{End, Input, OpId};
-use crate::{Failure, Unavailable};
+use crate::{Error, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
     match call {
@@ -78,7 +78,7 @@ fn late_confirmation_requeues_with_a_new_seq() {
 fn refused_confirmation_fails_and_releases() {
     let (mut rig, op, (link, frame, _)) = confirming(None);
     rig.answer(link, frame, no(Code::Full));
-    assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::Full));
+    assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::Full));
     assert!(matches!(rig.sent_one().2, Call::Release(release) if release.token == 5));
 }
 
@@ -155,7 +155,7 @@ fn refusal_ends_acquire_and_unavailable_retries() {
         let op = rig.ask(acquire(None), 62_000);
         let (link, frame, _) = rig.sent_one();
         rig.answer(link, frame, no(code));
-        assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == code));
+        assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == code));
         assert!(rig.at(60_000).sent().is_empty(), "nothing is in doubt");
     }
     for code in [Code::Overloaded, Code::NoLeader, Code::Stopping, Code::Behind] {
@@ -221,7 +221,7 @@ fn still_held_is_definite_after_old_attempts_expire() {
     assert!(rig.result(op).is_none());
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::StillHeld));
-    assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::StillHeld));
+    assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::StillHeld));
 }
 
 #[test]
@@ -315,7 +315,7 @@ fn second_acquire_of_a_lease_is_refused_locally() {
     seconds.push(rig.ask(acquire(None), 62_000));
     assert!(rig.sent().is_empty());
     for op in seconds {
-        assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.by_you == Some(true)));
+        assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.by_you == Some(true)));
     }
 }
 
@@ -356,7 +356,7 @@ fn refused_transfer_releases_the_lease() {
     let op = rig.ask(transfer(5), 5_000);
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::NotWaiting));
-    assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::NotWaiting));
+    assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::NotWaiting));
     let (link, frame, call) = rig.sent_one();
     assert!(matches!(call, Call::Get(_)));
     rig.answer(link, frame, lease(Some((5, "h"))));

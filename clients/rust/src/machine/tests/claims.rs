@@ -4,7 +4,7 @@ use api::{Call, Code};
 
 use super::rig::*;
 use crate::machine::{Done, Input, OpId};
-use crate::{Failure, Unavailable};
+use crate::{Error, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
     let Call::Claim(claim) = call else { panic!("{call:?} is not a claim") };
@@ -33,7 +33,7 @@ fn refusal_of_the_only_attempt_is_definite() {
     let op = rig.ask(claim(12_000), 5_000);
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::Held));
-    assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::Held));
+    assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::Held));
 }
 
 // The claim that was sent on two connections: the first attempt unanswered, the second answered
@@ -53,7 +53,7 @@ fn repeated(reply: api::Reply) -> (Rig, OpId, u64, u64) {
 fn refused_retry_is_unknown() {
     for code in [Code::Held, Code::Cooldown, Code::Queued, Code::Full, Code::BadTtl, Code::NotYours] {
         let (rig, op, _, _) = repeated(no(code));
-        let Failure::Unknown(doubt) = rig.failure(op) else { panic!("{code}: {}", rig.failure(op)) };
+        let Error::Unknown(doubt) = rig.failure(op) else { panic!("{code}: {}", rig.failure(op)) };
         assert_eq!(doubt.unanswered, 1);
         assert_eq!(doubt.last.map(|problem| problem.code), Some(code));
     }
@@ -62,7 +62,7 @@ fn refused_retry_is_unknown() {
 #[test]
 fn malformed_retry_is_refused() {
     let (rig, op, _, _) = repeated(no(Code::BadName));
-    assert!(matches!(rig.failure(op), Failure::Refused(_)));
+    assert!(matches!(rig.failure(op), Error::Refused(_)));
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn second_claim_of_a_lease_is_refused_locally() {
     let while_held = rig.ask(claim(12_000), 5_000);
     assert!(rig.sent().is_empty());
     for op in [while_claiming, while_held] {
-        let Failure::Refused(problem) = rig.failure(op) else { panic!("{}", rig.failure(op)) };
+        let Error::Refused(problem) = rig.failure(op) else { panic!("{}", rig.failure(op)) };
         assert_eq!((problem.code, problem.by_you), (Code::Held, Some(true)));
     }
     // Once belief has ended, the lease may be claimed again.
@@ -280,5 +280,5 @@ fn two_spellings_of_a_name_are_one_lease() {
     rig.ask(spelt("bu\u{308}ro"), 5_000);
     assert!(matches!(rig.sent_one().2, Call::Claim(claim) if claim.name == "b\u{fc}ro"));
     let second = rig.ask(spelt("b\u{fc}ro"), 5_000);
-    assert!(matches!(rig.failure(second), Failure::Refused(problem) if problem.by_you == Some(true)));
+    assert!(matches!(rig.failure(second), Error::Refused(problem) if problem.by_you == Some(true)));
 }

@@ -4,7 +4,7 @@ use api::{Code, Going, Push, ServerFrame};
 
 use super::rig::*;
 use crate::machine::{Effect, Input, LinkId};
-use crate::{Failure, Unavailable};
+use crate::{Error, Unavailable};
 
 #[test]
 fn endpoints_are_tried_in_order_and_all_failures_reported() {
@@ -133,7 +133,7 @@ fn unreadable_push_fails_the_only_call_in_flight() {
     let op = rig.ask(claim(12_000), 5_000);
     let problem = api::Problem::new(Code::BadRequest, "no JSON");
     rig.input(Input::Answer { link: LinkId(1), frame: ServerFrame::push(Push::Unreadable(problem.clone())) });
-    assert_eq!(rig.failure(op), Failure::Refused(problem));
+    assert_eq!(rig.failure(op), Error::Refused(problem));
 }
 
 #[test]

@@ -20,7 +20,7 @@ use super::rig::INSTANCE;
 use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
 use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId};
-use crate::{Failure, Instant};
+use crate::{Error, Instant};
 use waiters::Waiter;
 
 mod caller;
@@ -86,7 +86,7 @@ struct World {
     attempts: BTreeMap<u64, OpId>,
     /// The calls and steps that took effect, with the token that a claim won.
     applied: BTreeMap<(OpId, usize), Option<u64>>,
-    results: BTreeMap<OpId, Result<Done, Failure>>,
+    results: BTreeMap<OpId, Result<Done, Error>>,
     pending: BTreeSet<OpId>,
     /// The session's newest waiting acquire for each lease.
     waiters: BTreeMap<String, Waiter>,
@@ -264,7 +264,7 @@ impl World {
         }
     }
 
-    fn note_tokens(&mut self, result: &Result<Done, Failure>) {
+    fn note_tokens(&mut self, result: &Result<Done, Error>) {
         match result {
             Ok(Done::Granted { grant, safe_until }) => {
                 let deadline = self.cluster.deadline(&grant.name, grant.token);
@@ -356,9 +356,9 @@ impl World {
         }
     }
 
-    fn check_no(&self, op: OpId, step: usize, result: &Result<Done, Failure>) {
+    fn check_no(&self, op: OpId, step: usize, result: &Result<Done, Error>) {
         let acquire = self.acquires.contains_key(&op);
-        if matches!(result, Err(Failure::Refused(_) | Failure::Unavailable(_))) && !acquire {
+        if matches!(result, Err(Error::Refused(_) | Error::Unavailable(_))) && !acquire {
             assert!(
                 !self.applied.contains_key(&(op, step)),
                 "call {} was applied, and ended as {result:?}",

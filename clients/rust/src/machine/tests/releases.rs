@@ -3,7 +3,7 @@
 use api::Code;
 
 use super::rig::*;
-use crate::Failure;
+use crate::Error;
 use crate::machine::{Done, Input, OpId};
 
 // Holds token 5 and sends `call` at 1 s. The retry at 3 s on another endpoint gets `reply` at 3.01
@@ -29,7 +29,7 @@ fn history_proves_a_retried_release() {
 #[test]
 fn different_end_proves_the_release_had_no_effect() {
     let (rig, op) = repeated(release(5), lost_since(5, "expired", 1_000));
-    assert!(matches!(rig.failure(op), Failure::Refused(_)));
+    assert!(matches!(rig.failure(op), Error::Refused(_)));
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn refusal_of_a_single_extend_is_definite() {
     let op = rig.ask(extend(5), 5_000);
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::Lost));
-    assert!(matches!(rig.failure(op), Failure::Refused(_)));
+    assert!(matches!(rig.failure(op), Error::Refused(_)));
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn bulk_returns_one_outcome_per_step() {
     let (link, frame, _) = rig.sent_one();
     rig.at(1_000).answer(link, frame, api::Reply::Bulk(vec![granted(5, 12_000), no(Code::Lost)]));
     let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
-    assert!(matches!(parts[0], Ok(Done::Granted { .. })) && matches!(parts[1], Err(Failure::Refused(_))));
+    assert!(matches!(parts[0], Ok(Done::Granted { .. })) && matches!(parts[1], Err(Error::Refused(_))));
     assert!(rig.is_held());
 }
 
@@ -134,7 +134,7 @@ fn refused_step_of_a_retried_bulk_is_unknown() {
     let call = api::Call::Bulk(vec![api::Step::Release(step)]);
     let (rig, op) = repeated(call, api::Reply::Bulk(vec![no(Code::Lost)]));
     let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
-    assert!(matches!(parts[0], Err(Failure::Unknown(_))));
+    assert!(matches!(parts[0], Err(Error::Unknown(_))));
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn retried_bulk_claim_of_a_released_token_is_unknown() {
         }
         rig.answer(link, frame, api::Reply::Bulk(vec![granted(5, 12_000)]));
         let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
-        assert_eq!(matches!(parts[0], Err(Failure::Unknown(_))), others);
+        assert_eq!(matches!(parts[0], Err(Error::Unknown(_))), others);
         assert!(!rig.is_held());
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api::{Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
 
 use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
-use crate::{Failure, Instant, Unavailable};
+use crate::{Error, Instant, Unavailable};
 
 pub(super) const INSTANCE: u64 = 77;
 pub(super) const HOME_AFTER: Duration = Duration::from_secs(30);
@@ -120,7 +120,7 @@ impl Rig {
         events.flatten().collect()
     }
 
-    pub(super) fn watch_over(&self, op: OpId) -> Option<Failure> {
+    pub(super) fn watch_over(&self, op: OpId) -> Option<Error> {
         self.seen.iter().find_map(|effect| match effect {
             Effect::WatchOver { op: over, failure } if *over == op => Some(failure.clone()),
             _ => None,
@@ -190,7 +190,7 @@ impl Rig {
     }
 
     /// The outcome of a call, if it has one.
-    pub(super) fn result(&self, op: OpId) -> Option<Result<Done, Failure>> {
+    pub(super) fn result(&self, op: OpId) -> Option<Result<Done, Error>> {
         let mut results = self.seen.iter().filter_map(|effect| match effect {
             Effect::Done { op: done, result } if *done == op => Some(result.clone()),
             _ => None,
@@ -200,7 +200,7 @@ impl Rig {
         result
     }
 
-    pub(super) fn failure(&self, op: OpId) -> Failure {
+    pub(super) fn failure(&self, op: OpId) -> Error {
         match self.result(op) {
             Some(Err(failure)) => failure,
             other => panic!("call {} has no failure: {other:?}", op.0),
@@ -208,12 +208,12 @@ impl Rig {
     }
 
     pub(super) fn is_unknown(&self, op: OpId) -> bool {
-        matches!(self.result(op), Some(Err(Failure::Unknown(_))))
+        matches!(self.result(op), Some(Err(Error::Unknown(_))))
     }
 
     pub(super) fn unavailable(&self, op: OpId) -> Unavailable {
         match self.failure(op) {
-            Failure::Unavailable(cause) => cause,
+            Error::Unavailable(cause) => cause,
             other => panic!("call {} is not unavailable: {other}", op.0),
         }
     }

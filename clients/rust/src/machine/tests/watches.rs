@@ -4,7 +4,7 @@ use api::{Call, Code, Reply};
 
 use super::rig::*;
 use crate::machine::{Done, Input, OpId};
-use crate::{Failure, Unavailable};
+use crate::{Error, Unavailable};
 
 fn watching(revision: u64) -> Reply {
     Reply::Watching(api::Watching { revision })
@@ -83,7 +83,7 @@ fn compacted_ends_the_watch() {
     rig.at(1_000).reopen();
     let (link, frame, _) = rig.sent_one();
     rig.answer(link, frame, no(Code::Compacted));
-    assert!(matches!(rig.watch_over(op), Some(Failure::Refused(problem)) if problem.code == Code::Compacted));
+    assert!(matches!(rig.watch_over(op), Some(Error::Refused(problem)) if problem.code == Code::Compacted));
     assert!(rig.at(60_000).sent().is_empty());
 }
 
@@ -106,7 +106,7 @@ fn failure_to_start_is_the_calls_outcome() {
     let op = rig.ask(watch(Some(3)), 1_000);
     let refused = rig.sent().into_iter().find(|(_, _, call)| matches!(call, Call::Watch(_))).unwrap();
     rig.answer(refused.0, refused.1, no(Code::IndexAhead));
-    assert!(matches!(rig.failure(op), Failure::Refused(problem) if problem.code == Code::IndexAhead));
+    assert!(matches!(rig.failure(op), Error::Refused(problem) if problem.code == Code::IndexAhead));
     assert_eq!(rig.watch_over(op), None);
 }
 
@@ -123,5 +123,5 @@ fn abandoned_watch_is_cancelled() {
 fn close_ends_the_watch() {
     let (mut rig, op, _) = begun(1);
     rig.input(Input::Close);
-    assert_eq!(rig.watch_over(op), Some(Failure::Unavailable(Unavailable::Closed)));
+    assert_eq!(rig.watch_over(op), Some(Error::Unavailable(Unavailable::Closed)));
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::{Code, Problem, Reply, ServerFrame};
 
-use super::{Event, Failure, INSTANCE, World};
+use super::{Error, Event, INSTANCE, World};
 use crate::machine::{Done, LinkId, OpId};
 
 /// A waiting acquire.
@@ -54,12 +54,12 @@ impl World {
 
     /// Checks that an acquire that definitely failed holds no grant. Ignores grants that are
     /// unconfirmed, are being released, or belong to another call.
-    pub(super) fn check_acquire(&self, op: OpId, result: &Result<Done, Failure>) {
+    pub(super) fn check_acquire(&self, op: OpId, result: &Result<Done, Error>) {
         let Some((name, before)) = self.acquires.get(&op) else { return };
         match result {
             // Another call of this session is claiming or holding the lease.
-            Err(Failure::Refused(problem)) if problem.by_you == Some(true) => {}
-            Err(Failure::Refused(_) | Failure::Unavailable(_)) => {
+            Err(Error::Refused(problem)) if problem.by_you == Some(true) => {}
+            Err(Error::Refused(_) | Error::Unavailable(_)) => {
                 let Some(token) = self.cluster.confirmed(self.now, name, INSTANCE) else { return };
                 // An earlier unanswered call cleans up its own grant.
                 let older = token <= *before;
