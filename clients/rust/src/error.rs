@@ -35,7 +35,7 @@ pub enum Unavailable {
     /// A member responded with a temporary error, such as `no_leader`.
     Answered(Problem),
     /// No member could be reached. Lists each endpoint that was tried.
-    Unreachable(Vec<Try>),
+    Unreachable(Vec<EndpointError>),
     /// A read timed out.
     Unanswered {
         /// The last endpoint that was tried.
@@ -99,18 +99,18 @@ impl fmt::Display for Unavailable {
 
 /// One endpoint that could not be reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Try {
+pub struct EndpointError {
     /// The endpoint.
     pub endpoint: String,
     /// The reason, for people.
     pub cause: String,
 }
 
-struct Tries<'a>(&'a [Try]);
+struct Tries<'a>(&'a [EndpointError]);
 
 impl fmt::Display for Tries<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, Try { endpoint, cause }) in self.0.iter().enumerate() {
+        for (i, EndpointError { endpoint, cause }) in self.0.iter().enumerate() {
             let comma = if i > 0 { ", " } else { "" };
             write!(f, "{comma}{endpoint} ({cause})")?;
         }

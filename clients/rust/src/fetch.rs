@@ -15,7 +15,7 @@ use hyper::body::{Body as _, Bytes, Incoming};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::error::{Error, Try, Unavailable};
+use crate::error::{EndpointError, Error, Unavailable};
 use crate::tls::{self, Tls};
 use crate::{Bearer, Endpoint};
 
@@ -89,7 +89,10 @@ async fn ask(
     within: Duration,
 ) -> Result<Fetched, Error> {
     let unreachable = |cause: String| {
-        Error::Unavailable(Unavailable::Unreachable(vec![Try { endpoint: endpoint.to_string(), cause }]))
+        Error::Unavailable(Unavailable::Unreachable(vec![EndpointError {
+            endpoint: endpoint.to_string(),
+            cause,
+        }]))
     };
     let asked = async {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await;

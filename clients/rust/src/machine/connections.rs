@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use super::op::Stage;
 use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
-use crate::{Instant, Try, backoff};
+use crate::{EndpointError, Instant, backoff};
 
 /// A connection is pinged after this much silence.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -367,10 +367,12 @@ impl Machine {
     }
 
     /// The endpoints that have failed since the last successful connection.
-    pub(super) fn tries(&self) -> Vec<Try> {
+    pub(super) fn tries(&self) -> Vec<EndpointError> {
         let named = self.config.endpoints.iter().zip(&self.connections.causes);
         named
-            .filter_map(|(endpoint, cause)| Some(Try { endpoint: endpoint.clone(), cause: cause.clone()? }))
+            .filter_map(|(endpoint, cause)| {
+                Some(EndpointError { endpoint: endpoint.clone(), cause: cause.clone()? })
+            })
             .collect()
     }
 
