@@ -63,7 +63,7 @@ pub type OnLink = Arc<dyn Fn(LinkNews<'_>) + Send + Sync>;
 
 /// Binds a session to one cluster.
 #[derive(Clone, Default)]
-pub struct Belonging {
+pub struct ClusterBinding {
     /// The cluster's id, as [`Session::cluster`](crate::Session::cluster) returns it. With `None`,
     /// the session binds to the first cluster that responds.
     pub cluster: Option<String>,
@@ -72,9 +72,9 @@ pub struct Belonging {
     pub on_foreign: Option<OnForeign>,
 }
 
-impl std::fmt::Debug for Belonging {
+impl std::fmt::Debug for ClusterBinding {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Belonging({:?})", self.cluster)
+        write!(f, "ClusterBinding({:?})", self.cluster)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Belonging, Claim, Clock, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
+    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
     Unavailable, Unknown,
 };
 
@@ -46,15 +46,15 @@ impl Session {
     /// [`Unavailable::Unreachable`] if all endpoints have failed or the deadline has passed. If
     /// they all rejected the credentials, the error is a refusal with the code `unauthenticated`.
     pub async fn connect(options: Options) -> Result<Session, Error> {
-        Session::connect_in(options, Belonging::default()).await
+        Session::connect_in(options, ClusterBinding::default()).await
     }
 
     /// Like [`Session::connect`], with an explicit cluster binding.
     ///
     /// # Errors
     /// See [`Session::connect`].
-    pub async fn connect_in(options: Options, belonging: Belonging) -> Result<Session, Error> {
-        let session = Session::open_in(options, belonging)?;
+    pub async fn connect_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
+        let session = Session::open_in(options, binding)?;
         session.ask(Ask::Ready, Some(session.deadline)).await?;
         Ok(session)
     }
@@ -65,14 +65,14 @@ impl Session {
     /// # Errors
     /// The list of endpoints is empty, or the system clocks cannot be read.
     pub fn open(options: Options) -> Result<Session, Error> {
-        Session::open_in(options, Belonging::default())
+        Session::open_in(options, ClusterBinding::default())
     }
 
     /// Like [`Session::open`], with an explicit cluster binding.
     ///
     /// # Errors
     /// See [`Session::open`].
-    pub fn open_in(options: Options, belonging: Belonging) -> Result<Session, Error> {
+    pub fn open_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
             None => Arc::new(HolderClock::start().map_err(|error| no_clock(&error))?),
@@ -84,7 +84,7 @@ impl Session {
         let instance = instance();
         let deadline = options.deadline;
         let (seed, task_clock) = (rand::random(), clock.clone());
-        tokio::spawn(Task::new((options, belonging), instance, seed, task_clock, mailbox.clone()));
+        tokio::spawn(Task::new((options, binding), instance, seed, task_clock, mailbox.clone()));
         Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 

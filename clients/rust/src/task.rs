@@ -15,7 +15,7 @@ use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpI
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
-    Bearer, Belonging, Clock, Endpoint, Error, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
+    Bearer, Clock, ClusterBinding, Endpoint, Error, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
     Unavailable,
 };
 
@@ -47,7 +47,7 @@ struct Shutdown {
 
 impl Task {
     pub(crate) fn new(
-        (options, belonging): (Options, Belonging),
+        (options, binding): (Options, ClusterBinding),
         instance: u64,
         seed: u64,
         clock: Arc<dyn Clock>,
@@ -62,7 +62,7 @@ impl Task {
             // Always send a hello, because the reply identifies the cluster.
             agent: Some(options.agent.unwrap_or_default()),
         });
-        if let Some(cluster) = &belonging.cluster {
+        if let Some(cluster) = &binding.cluster {
             machine.belong_to(cluster);
         }
         Task {
@@ -74,7 +74,7 @@ impl Task {
             token: options.token,
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
-            on_foreign: belonging.on_foreign,
+            on_foreign: binding.on_foreign,
             transports: Vec::new(),
             answers: BTreeMap::new(),
             feeds: BTreeMap::new(),
