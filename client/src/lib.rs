@@ -12,12 +12,15 @@ pub use outcome::Outcome;
 pub use session::{Guard, Session};
 pub use tenure_client::{
     Acquire, BEARER_START, Bearer, BrokenOff, Claim, Clock, ClusterBinding as Belonging, Endpoint,
-    EndpointError as Try, Error as Failure, Fetched, Foreign, Grant, HolderClock, Instant, InvalidEndpoint,
-    InvalidToken, LinkNews, Lost, LostWhy, OnForeign, OnLink, Options, OwnFiles, PORT_DEFAULT, Revoked, Step,
-    Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher, fetch,
+    EndpointError as Try, Error as Failure, Fetched, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
+    InvalidEndpoint, InvalidToken, LinkNews, Lost, LostWhy, OnForeign, OnLink, Options, OwnFiles,
+    PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher,
+    fetch,
 };
 
 /// See [`tenure_client::machine`].
 pub mod machine {
-    pub use tenure_client::machine::{Ask, Config, Done, Effect, End, Foreign, Input, LinkId, Machine, OpId};
+    pub use tenure_client::machine::{
+        Ask, Config, Done, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId,
+    };
 }

@@ -65,7 +65,7 @@ pub use fetch::{BrokenOff, Fetched, fetch};
 pub use grant::Grant;
 pub use guard::Guard;
 pub use loss::{Lost, LostWhy};
-pub use machine::Foreign;
+pub use machine::ForeignEndpoint;
 pub use options::*;
 pub use session::Session;
 pub use tls::{OwnFiles, Tls, TlsError, TlsFiles};

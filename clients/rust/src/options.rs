@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::machine::Foreign;
+use crate::machine::ForeignEndpoint;
 use crate::{Bearer, Clock, Endpoint, Tls};
 
 /// The settings of a session.
@@ -79,7 +79,7 @@ impl std::fmt::Debug for ClusterBinding {
 }
 
 /// A callback for endpoints of other clusters.
-pub type OnForeign = Arc<dyn Fn(&Foreign) + Send + Sync>;
+pub type OnForeign = Arc<dyn Fn(&ForeignEndpoint) + Send + Sync>;
 
 /// A change in a session's connectivity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -23,14 +23,14 @@ pub(super) struct Clusters {
     /// `None` until the session is bound.
     cluster: Option<Box<str>>,
     /// Foreign endpoints that `take_foreign` has not returned yet.
-    unreported: Vec<Foreign>,
+    unreported: Vec<ForeignEndpoint>,
     /// All foreign endpoints found so far.
-    foreign: Vec<Foreign>,
+    foreign: Vec<ForeignEndpoint>,
 }
 
 /// An endpoint that belongs to a different cluster than the session.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Foreign {
+pub struct ForeignEndpoint {
     /// The endpoint, as it was given.
     pub endpoint: String,
     /// The id of the cluster that it belongs to.
@@ -39,9 +39,9 @@ pub struct Foreign {
     pub own: String,
 }
 
-impl fmt::Display for Foreign {
+impl fmt::Display for ForeignEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Foreign { endpoint, cluster, own } = self;
+        let ForeignEndpoint { endpoint, cluster, own } = self;
         write!(
             f,
             "{endpoint} belongs to cluster {cluster}, and this session to cluster {own}: it is not \
@@ -57,14 +57,14 @@ impl Clusters {
 
     /// Checks a member's cluster, and updates the binding. Returns `None` if the session may use
     /// the member.
-    fn classify(&mut self, endpoint: &str, welcome: Welcome) -> Option<Foreign> {
+    fn classify(&mut self, endpoint: &str, welcome: Welcome) -> Option<ForeignEndpoint> {
         let Welcome { cluster, predecessors, .. } = welcome;
         let is_foreign = |own: &&str| *own != cluster && !predecessors.iter().any(|it| it == own);
         let Some(own) = self.cluster.as_deref().filter(is_foreign) else {
             self.cluster = Some(cluster.into());
             return None;
         };
-        let foreign = Foreign { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
+        let foreign = ForeignEndpoint { endpoint: endpoint.to_owned(), cluster, own: own.to_owned() };
         // The session keeps trying the endpoint, because its server may be replaced. Report it only
         // once.
         if !self.foreign.contains(&foreign) {
@@ -87,7 +87,7 @@ impl Machine {
     }
 
     /// Returns each endpoint of another cluster once.
-    pub fn take_foreign(&mut self) -> Option<Foreign> {
+    pub fn take_foreign(&mut self) -> Option<ForeignEndpoint> {
         self.clusters.unreported.pop()
     }
 

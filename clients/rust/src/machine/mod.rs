@@ -51,7 +51,7 @@ mod watch;
 use std::collections::BTreeMap;
 
 use cluster_binding::Clusters;
-pub use cluster_binding::Foreign;
+pub use cluster_binding::ForeignEndpoint;
 use connections::Connections;
 pub use input::*;
 use lease_name::LeaseName;

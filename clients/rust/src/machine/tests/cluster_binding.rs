@@ -4,7 +4,7 @@ use api::Call;
 
 use super::rig::*;
 use crate::Unavailable;
-use crate::machine::{Effect, Foreign, LinkId};
+use crate::machine::{Effect, ForeignEndpoint, LinkId};
 
 /// A session of cluster A with a waiting acquire. It has lost its connection, and the next one has
 /// just opened.
@@ -44,7 +44,7 @@ fn foreign_member_is_reported_once_and_not_used() {
     rig.welcome("B", &[]);
     assert!(rig.saw(&Effect::Close { link: LinkId(2) }) && rig.sent().is_empty());
     let (endpoint, cluster, own) = ("m1:7400".to_owned(), "B".to_owned(), "A".to_owned());
-    assert_eq!(rig.machine.take_foreign(), Some(Foreign { endpoint, cluster, own }));
+    assert_eq!(rig.machine.take_foreign(), Some(ForeignEndpoint { endpoint, cluster, own }));
     // The third endpoint works. Later, the session tries the foreign one again.
     rig.at(300).reopen();
     rig.welcome("A", &[]);
