@@ -11,11 +11,11 @@ mod session;
 pub use outcome::Outcome;
 pub use session::{Guard, Session};
 pub use tenure_client::{
-    Acquire, BEARER_START, Bearer, BrokenOff, Claim, Clock, ClusterBinding as Belonging, Endpoint,
-    EndpointError as Try, Error as Failure, Fetched, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
-    InvalidEndpoint, InvalidToken, LinkNews, Lost, LostWhy, OnForeign, OnLink, Options, OwnFiles,
-    PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher,
-    fetch,
+    Acquire, BEARER_START, Bearer, BrokenOff, Claim, Clock, ClusterBinding as Belonging,
+    ConnectionEvent as LinkNews, Endpoint, EndpointError as Try, Error as Failure, Fetched,
+    ForeignEndpoint as Foreign, Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken, Lost, LostWhy,
+    OnForeign, OnLink, Options, OwnFiles, PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles,
+    Transfer, Unavailable, Unknown, Watcher, fetch,
 };
 
 /// See [`tenure_client::machine`].

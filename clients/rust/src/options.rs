@@ -59,7 +59,7 @@ impl std::fmt::Debug for Options {
 }
 
 /// A callback for connection events.
-pub type OnLink = Arc<dyn Fn(LinkNews<'_>) + Send + Sync>;
+pub type OnLink = Arc<dyn Fn(ConnectionEvent<'_>) + Send + Sync>;
 
 /// Binds a session to one cluster.
 #[derive(Clone, Default)]
@@ -83,7 +83,7 @@ pub type OnForeign = Arc<dyn Fn(&ForeignEndpoint) + Send + Sync>;
 
 /// A change in a session's connectivity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinkNews<'a> {
+pub enum ConnectionEvent<'a> {
     /// The session has connected to a member.
     Reached {
         /// The member's endpoint.

@@ -15,8 +15,8 @@ use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpI
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
-    Bearer, Clock, ClusterBinding, Endpoint, Error, Instant, LinkNews, OnForeign, OnLink, Options, Tls,
-    Unavailable,
+    Bearer, Clock, ClusterBinding, ConnectionEvent, Endpoint, Error, Instant, OnForeign, OnLink, Options,
+    Tls, Unavailable,
 };
 
 /// The timeout for closing the WebSockets when the session ends.
@@ -190,7 +190,7 @@ impl Task {
     fn report_connected(&self, link: LinkId) {
         let transport = self.transports.iter().find(|transport| transport.id == link);
         if let (Some(callback), Some(transport)) = (&self.on_link, transport) {
-            callback(LinkNews::Reached { endpoint: &transport.endpoint.to_string() });
+            callback(ConnectionEvent::Reached { endpoint: &transport.endpoint.to_string() });
         }
     }
 
@@ -261,7 +261,7 @@ impl Task {
         let transport = self.transports.remove(at);
         let is_cut_off = self.machine.link().is_none_or(|linked| linked == link);
         if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off) {
-            callback(LinkNews::Lost { endpoint: &transport.endpoint.to_string(), cause });
+            callback(ConnectionEvent::Lost { endpoint: &transport.endpoint.to_string(), cause });
         }
     }
 
