@@ -26,7 +26,7 @@ const PROBLEM_BYTES_MAX: usize = 64 * 1024;
 
 /// A response body that is being downloaded.
 #[derive(Debug)]
-pub struct Fetched {
+pub struct Download {
     body: Incoming,
     endpoint: Endpoint,
 }
@@ -48,7 +48,7 @@ impl fmt::Display for BrokenOff {
 
 impl std::error::Error for BrokenOff {}
 
-/// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `patience` has
+/// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `timeout` has
 /// passed. Requires a tokio runtime.
 ///
 /// # Errors
@@ -57,16 +57,16 @@ pub async fn fetch(
     endpoints: &[Endpoint],
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
-    patience: Duration,
-) -> Result<Fetched, Error> {
-    let until = Instant::now() + patience;
+    timeout: Duration,
+) -> Result<Download, Error> {
+    let until = Instant::now() + timeout;
     loop {
         let mut tries = Vec::new();
         let mut answered = None;
         for endpoint in endpoints {
             let within = until.saturating_duration_since(Instant::now());
             match ask(endpoint, (tls, token), path, within).await {
-                Ok(fetched) => return Ok(fetched),
+                Ok(download) => return Ok(download),
                 Err(Error::Unavailable(Unavailable::Answered(problem))) => answered = Some(problem),
                 Err(Error::Unavailable(Unavailable::Unreachable(failed))) => tries.extend(failed),
                 Err(failure) => return Err(failure),
@@ -87,7 +87,7 @@ async fn ask(
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     within: Duration,
-) -> Result<Fetched, Error> {
+) -> Result<Download, Error> {
     let unreachable = |cause: String| {
         Error::Unavailable(Unavailable::Unreachable(vec![EndpointError {
             endpoint: endpoint.to_string(),
@@ -117,10 +117,10 @@ async fn ask(
         }
     };
     let (parts, body) = response.into_parts();
-    let fetched = Fetched { body, endpoint: endpoint.clone() };
+    let download = Download { body, endpoint: endpoint.clone() };
     match parts.status.is_success() {
-        true => Ok(fetched),
-        false => Err(fetched.refusal(within).await.unwrap_or_else(|| {
+        true => Ok(download),
+        false => Err(download.refusal(within).await.unwrap_or_else(|| {
             unreachable(format!(
                 "HTTP {} without a Tenure error body: is it a Tenure member's client port?",
                 parts.status
@@ -138,7 +138,7 @@ fn cause(error: &hyper::Error, tls: Option<&Tls>) -> String {
     }
 }
 
-impl Fetched {
+impl Download {
     /// The endpoint that serves the download.
     pub fn endpoint(&self) -> &Endpoint {
         &self.endpoint
@@ -147,17 +147,17 @@ impl Fetched {
     /// The next chunk, or `None` at the end.
     ///
     /// # Errors
-    /// The connection failed, or no data arrived within `patience`. The download is incomplete.
-    pub async fn piece(&mut self, patience: Duration) -> Result<Option<Bytes>, BrokenOff> {
+    /// The connection failed, or no data arrived within `timeout`. The download is incomplete.
+    pub async fn piece(&mut self, timeout: Duration) -> Result<Option<Bytes>, BrokenOff> {
         loop {
             let mut body = Pin::new(&mut self.body);
             let frame = poll_fn(|cx| body.as_mut().poll_frame(cx));
-            let frame = match tokio::time::timeout(patience, frame).await {
+            let frame = match tokio::time::timeout(timeout, frame).await {
                 Ok(None) => return Ok(None),
                 Ok(Some(Ok(frame))) => frame,
                 Ok(Some(Err(error))) => return Err(self.broken(cause(&error, None))),
                 Err(_) => {
-                    let silent = api::Span(patience.as_millis() as u64);
+                    let silent = api::Span(timeout.as_millis() as u64);
                     return Err(self.broken(format!("no data for {silent}")));
                 }
             };
