@@ -11,8 +11,8 @@ mod session;
 pub use outcome::Outcome;
 pub use session::{Guard, Session};
 pub use tenure_client::{
-    Acquire, BEARER_START, Bearer, BrokenOff, Claim, Clock, ClusterBinding as Belonging,
-    ConnectionEvent as LinkNews, Download as Fetched, Endpoint, EndpointError as Try, Error as Failure,
+    Acquire, BEARER_START, Bearer, Claim, Clock, ClusterBinding as Belonging, ConnectionEvent as LinkNews,
+    Download as Fetched, DownloadError as BrokenOff, Endpoint, EndpointError as Try, Error as Failure,
     ForeignEndpoint as Foreign, Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken, Lost, LostWhy,
     OnForeign, OnLink, Options, OwnFiles, PORT_DEFAULT, Revoked, Step, Stepped, Tls, TlsError, TlsFiles,
     Transfer, Unavailable, Unknown, Watcher, fetch,

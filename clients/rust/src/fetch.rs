@@ -33,20 +33,20 @@ pub struct Download {
 
 /// A download was interrupted, so the received data is incomplete.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BrokenOff {
+pub struct DownloadError {
     /// The member's endpoint.
     pub endpoint: String,
     /// The reason, for people.
     pub cause: String,
 }
 
-impl fmt::Display for BrokenOff {
+impl fmt::Display for DownloadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the download from {} was interrupted ({}); try again", self.endpoint, self.cause)
     }
 }
 
-impl std::error::Error for BrokenOff {}
+impl std::error::Error for DownloadError {}
 
 /// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `timeout` has
 /// passed. Requires a tokio runtime.
@@ -148,7 +148,7 @@ impl Download {
     ///
     /// # Errors
     /// The connection failed, or no data arrived within `timeout`. The download is incomplete.
-    pub async fn piece(&mut self, timeout: Duration) -> Result<Option<Bytes>, BrokenOff> {
+    pub async fn piece(&mut self, timeout: Duration) -> Result<Option<Bytes>, DownloadError> {
         loop {
             let mut body = Pin::new(&mut self.body);
             let frame = poll_fn(|cx| body.as_mut().poll_frame(cx));
@@ -167,8 +167,8 @@ impl Download {
         }
     }
 
-    fn broken(&self, cause: String) -> BrokenOff {
-        BrokenOff { endpoint: self.endpoint.to_string(), cause }
+    fn broken(&self, cause: String) -> DownloadError {
+        DownloadError { endpoint: self.endpoint.to_string(), cause }
     }
 
     /// Parses the body of an error response. `None` if it is not a Tenure error.

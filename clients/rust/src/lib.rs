@@ -61,7 +61,7 @@ pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
 pub use error::*;
-pub use fetch::{BrokenOff, Download, fetch};
+pub use fetch::{Download, DownloadError, fetch};
 pub use grant::Grant;
 pub use guard::Guard;
 pub use loss::{Lost, LostWhy};
