@@ -180,7 +180,7 @@ pub enum Revoked {
 
 /// The result of a successful step of a bulk call.
 #[derive(Clone, Debug)]
-pub enum Stepped {
+pub enum StepOutput {
     /// The step was a claim or an extend.
     Granted(Grant),
     /// The step was a release.

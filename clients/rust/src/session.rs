@@ -11,7 +11,7 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, Stepped,
+    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, StepOutput,
     Unavailable, Unknown,
 };
 
@@ -142,7 +142,7 @@ impl Session {
     /// # Errors
     /// The whole frame failed. If any step may have taken effect, the error is
     /// [`Error::Unknown`].
-    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<Stepped, Error>>, Error> {
+    pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<StepOutput, Error>>, Error> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
         let done = self.ask(Ask::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
@@ -188,21 +188,21 @@ impl Session {
     ) -> Result<Grant, Error> {
         let done = self.ask(Ask::Call(call), within).await?;
         match self.stepped(done, validity)? {
-            Stepped::Granted(grant) => Ok(grant),
-            Stepped::Released => Err(unexpected()),
+            StepOutput::Granted(grant) => Ok(grant),
+            StepOutput::Released => Err(unexpected()),
         }
     }
 
-    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<Stepped, Error> {
+    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<StepOutput, Error> {
         match done {
             Done::Granted { grant, safe_until } => {
                 let validity = validity
                     .or_else(|| self.shared.mailbox.validity(grant.token))
                     .unwrap_or_else(Validity::ended);
                 validity.hold(safe_until);
-                Ok(Stepped::Granted(Grant::new(grant, validity, self.shared.clock.clone())))
+                Ok(StepOutput::Granted(Grant::new(grant, validity, self.shared.clock.clone())))
             }
-            Done::Reply(api::Reply::Released(_)) => Ok(Stepped::Released),
+            Done::Reply(api::Reply::Released(_)) => Ok(StepOutput::Released),
             _ => Err(unexpected()),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Error, Session, Step, Stepped, Unavailable};
+use tenure_client::{Error, Session, Step, StepOutput, Unavailable};
 
 use crate::member::*;
 
@@ -160,7 +160,7 @@ async fn bulk_returns_one_result_per_step() {
     };
     let (outcomes, ()) = tokio::join!(session.bulk(steps), server);
     let outcomes = outcomes.unwrap();
-    assert!(matches!(&outcomes[0], Ok(Stepped::Granted(grant)) if grant.is_held()));
+    assert!(matches!(&outcomes[0], Ok(StepOutput::Granted(grant)) if grant.is_held()));
     assert!(matches!(&outcomes[1], Err(Error::Refused(problem)) if problem.code == Code::Held));
 }
 
