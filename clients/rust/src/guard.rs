@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
-use crate::{Acquire, Error, Grant, Instant, Lost, LostWhy, Session};
+use crate::{Acquire, Error, Grant, Instant, LossReason, Lost, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -84,7 +84,7 @@ impl Guard {
 
     /// Why the cluster refuses to extend the grant, for example after a revoke. The grant is still
     /// held until `safe_until`. `None` if no extend was refused.
-    pub fn ending(&self) -> Option<LostWhy> {
+    pub fn ending(&self) -> Option<LossReason> {
         self.grant.validity.extend_refusal()
     }
 
@@ -113,8 +113,8 @@ impl Drop for Guard {
         if self.detached {
             return;
         }
-        let gone = matches!(self.grant.validity.over(), Some(LostWhy::Released | LostWhy::Ended(_)));
-        self.grant.validity.end(LostWhy::Released);
+        let gone = matches!(self.grant.validity.over(), Some(LossReason::Released | LossReason::Ended(_)));
+        self.grant.validity.end(LossReason::Released);
         if !gone {
             release_in_background(&self.session.shared, &self.grant);
         }
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(commands(&mailbox), (vec![TOKEN], vec![]));
         assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
         let lost = guard.lost().await;
-        assert_eq!(lost, Lost { token: TOKEN, why: LostWhy::Expired });
+        assert_eq!(lost, Lost { token: TOKEN, why: LossReason::Expired });
         assert!(guard.session.now() >= Instant::from_millis(9_000));
         assert!(guard.session.now() < Instant::from_millis(9_010));
         assert!(!guard.is_held() && guard.safe_until().is_none());
@@ -245,7 +245,7 @@ mod tests {
             validity.hold(Some(Instant::from_millis(second * 3_000 + 9_000)));
             assert!(!lost.is_finished() && guard.is_held());
         }
-        assert!(lost.await.is_ok_and(|lost| lost.why == LostWhy::Expired));
+        assert!(lost.await.is_ok_and(|lost| lost.why == LossReason::Expired));
         assert!(guard.session.now() >= Instant::from_millis(39_000));
     }
 
@@ -254,7 +254,7 @@ mod tests {
         let (mailbox, validity, guard) = held(9_000);
         let waiting: Vec<_> = (0..3).map(|_| tokio::spawn(guard.lost())).collect();
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let why = LostWhy::Ended(api::Problem::new(api::Code::Lost, "gone"));
+        let why = LossReason::Ended(api::Problem::new(api::Code::Lost, "gone"));
         validity.end(why.clone());
         for lost in waiting {
             assert!(lost.await.is_ok_and(|lost| lost.why == why));
@@ -276,16 +276,16 @@ mod tests {
         let waiting = tokio::spawn(guard.lost());
         tokio::task::yield_now().await;
         drop(guard.lost());
-        validity.end(LostWhy::Released);
-        assert!(waiting.await.is_ok_and(|lost| lost.why == LostWhy::Released));
+        validity.end(LossReason::Released);
+        assert!(waiting.await.is_ok_and(|lost| lost.why == LossReason::Released));
     }
 
     #[tokio::test(start_paused = true)]
     async fn revoked_guard_is_held_until_safe_until() {
         let (_mailbox, validity, guard) = held(9_000);
         assert_eq!(guard.ending(), None);
-        validity.set_extend_refusal(LostWhy::Revoked { reason: None });
-        let why = LostWhy::Revoked { reason: Some("drill".to_owned()) };
+        validity.set_extend_refusal(LossReason::Revoked { reason: None });
+        let why = LossReason::Revoked { reason: Some("drill".to_owned()) };
         validity.set_extend_refusal(why.clone());
         assert!(guard.is_held());
         assert_eq!(guard.ending(), Some(why.clone()));
@@ -302,7 +302,7 @@ mod tests {
         tokio::time::sleep(Duration::from_secs(100)).await;
         assert!(!lost.is_finished());
         validity.hold(Some(Instant::from_millis(101_000)));
-        assert!(lost.await.is_ok_and(|lost| lost.why == LostWhy::Expired));
+        assert!(lost.await.is_ok_and(|lost| lost.why == LossReason::Expired));
         assert!(guard.session.now() >= Instant::from_millis(101_000));
     }
 
@@ -323,7 +323,7 @@ mod tests {
         commands(&mailbox);
         drop(guard);
         assert!(!grant.is_held() && grant.is_over());
-        assert_eq!(lost.await.why, LostWhy::Released);
+        assert_eq!(lost.await.why, LossReason::Released);
         assert_eq!(commands(&mailbox), (vec![], vec![TOKEN]));
     }
 }

@@ -10,7 +10,7 @@ pub struct Lost {
     /// The grant's token.
     pub token: u64,
     /// The reason.
-    pub why: LostWhy,
+    pub why: LossReason,
 }
 
 impl fmt::Display for Lost {
@@ -21,10 +21,10 @@ impl fmt::Display for Lost {
 
 /// Why a lease is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LostWhy {
+pub enum LossReason {
     /// This session released or transferred the lease.
     Released,
-    /// The cluster reported that the grant has ended or cannot be extended. [`LostWhy::end`] has
+    /// The cluster reported that the grant has ended or cannot be extended. [`LossReason::end`] has
     /// the details if the history still contains them.
     Ended(api::Problem),
     /// An operator revoked the grant, and its remaining time has passed.
@@ -42,11 +42,11 @@ pub enum LostWhy {
     Expired,
 }
 
-impl LostWhy {
+impl LossReason {
     /// How the grant ended, if the cluster reported it.
     pub fn end(&self) -> Option<&api::End> {
         match self {
-            LostWhy::Ended(problem) => problem.end.as_deref(),
+            LossReason::Ended(problem) => problem.end.as_deref(),
             _ => None,
         }
     }
@@ -54,42 +54,44 @@ impl LostWhy {
     /// The operator's reason for a revoke.
     pub fn reason(&self) -> Option<&str> {
         match self {
-            LostWhy::Revoked { reason } => reason.as_deref(),
+            LossReason::Revoked { reason } => reason.as_deref(),
             _ => self.end().and_then(|end| end.reason.as_deref()),
         }
     }
 }
 
-impl fmt::Display for LostWhy {
+impl fmt::Display for LossReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self, self.end()) {
-            (LostWhy::Released, _) => f.write_str("released"),
-            (LostWhy::Ended(_), Some(api::End { why, reason: Some(reason), .. })) => {
+            (LossReason::Released, _) => f.write_str("released"),
+            (LossReason::Ended(_), Some(api::End { why, reason: Some(reason), .. })) => {
                 write!(f, "{why}: {reason}")
             }
-            // A release by this session is `LostWhy::Released`. This one came from an operator, an
-            // app-admin, or another program with the same instance.
-            (LostWhy::Ended(_), Some(api::End { why, .. })) if why == "released" || why == "transferred" => {
+            // A release by this session is `LossReason::Released`. This one came from an operator,
+            // an app-admin, or another program with the same instance.
+            (LossReason::Ended(_), Some(api::End { why, .. }))
+                if why == "released" || why == "transferred" =>
+            {
                 write!(f, "{why}, not by this session")
             }
-            (LostWhy::Ended(_), Some(api::End { why, .. })) => f.write_str(why),
-            (LostWhy::Ended(problem), None) => problem.fmt(f),
-            (LostWhy::Revoked { reason: Some(reason) }, _) => write!(f, "revoked: {reason}"),
-            (LostWhy::Revoked { reason: None }, _) => f.write_str("revoked"),
-            (LostWhy::Replaced { by }, _) => write!(f, "a later grant, token {by}, took its place"),
-            (LostWhy::Expired, _) => f.write_str("nothing was heard from the cluster in time"),
+            (LossReason::Ended(_), Some(api::End { why, .. })) => f.write_str(why),
+            (LossReason::Ended(problem), None) => problem.fmt(f),
+            (LossReason::Revoked { reason: Some(reason) }, _) => write!(f, "revoked: {reason}"),
+            (LossReason::Revoked { reason: None }, _) => f.write_str("revoked"),
+            (LossReason::Replaced { by }, _) => write!(f, "a later grant, token {by}, took its place"),
+            (LossReason::Expired, _) => f.write_str("nothing was heard from the cluster in time"),
         }
     }
 }
 
-impl From<End> for LostWhy {
-    fn from(end: End) -> LostWhy {
+impl From<End> for LossReason {
+    fn from(end: End) -> LossReason {
         match end {
-            End::LetGo => LostWhy::Released,
-            End::Lost(problem) => LostWhy::Ended(problem),
-            End::Replaced(by) => LostWhy::Replaced { by },
-            End::Revoked(reason) => LostWhy::Revoked { reason },
-            End::Expired => LostWhy::Expired,
+            End::LetGo => LossReason::Released,
+            End::Lost(problem) => LossReason::Ended(problem),
+            End::Replaced(by) => LossReason::Replaced { by },
+            End::Revoked(reason) => LossReason::Revoked { reason },
+            End::Expired => LossReason::Expired,
         }
     }
 }
@@ -110,12 +112,12 @@ mod tests {
                 remained_ms: 1,
             };
             let problem = api::Problem::new(api::Code::Lost, "gone");
-            let why = LostWhy::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
+            let why = LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
             Lost { token: 7, why }.to_string()
         };
         assert_eq!(ended("released", None), "token 7 is lost: released, not by this session");
         assert_eq!(ended("expired", None), "token 7 is lost: expired");
         assert_eq!(ended("revoked", Some("drill")), "token 7 is lost: revoked: drill");
-        assert_eq!(Lost { token: 7, why: LostWhy::Released }.to_string(), "token 7 is lost: released");
+        assert_eq!(Lost { token: 7, why: LossReason::Released }.to_string(), "token 7 is lost: released");
     }
 }

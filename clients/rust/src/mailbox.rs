@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use crate::feed::Feed;
 use crate::machine::{Ask, Done, OpId};
 use crate::validity::Validity;
-use crate::{Error, Instant, LostWhy};
+use crate::{Error, Instant, LossReason};
 
 /// A message from a caller to the session's task.
 pub(crate) enum Command {
@@ -115,7 +115,7 @@ impl Mailbox {
         drop(commands);
         let current = std::mem::take(&mut self.validities().current);
         for validity in current.values().filter(|validity| validity.safe_until().is_none()) {
-            validity.end(LostWhy::Expired);
+            validity.end(LossReason::Expired);
         }
     }
 
@@ -156,7 +156,7 @@ impl Mailbox {
         validities.current.entry(token).or_insert_with(|| lapsed.unwrap_or_else(Validity::new)).hold(until);
     }
 
-    pub(crate) fn set_extend_refusal(&self, token: u64, why: LostWhy) {
+    pub(crate) fn set_extend_refusal(&self, token: u64, why: LossReason) {
         if let Some(validity) = self.validities().current.get(&token) {
             validity.set_extend_refusal(why);
         }
@@ -175,7 +175,7 @@ impl Mailbox {
     }
 
     /// Ends a current or lapsed grant permanently.
-    pub(crate) fn end(&self, token: u64, why: LostWhy) {
+    pub(crate) fn end(&self, token: u64, why: LossReason) {
         let validities = &mut *self.validities();
         let lapsed = validities.lapsed.remove(&token).and_then(|validity| validity.upgrade());
         let Some(validity) = validities.current.remove(&token).or(lapsed) else { return };
@@ -214,7 +214,7 @@ mod tests {
         mailbox.hold(7, Some(T(30)));
         assert_eq!(validity.safe_until(), Some(T(30)), "the existing handle must be restored");
         mailbox.lapse(7);
-        mailbox.end(7, LostWhy::Released);
+        mailbox.end(7, LossReason::Released);
         assert!(validity.is_over(), "lost or released after it had lapsed");
         mailbox.hold(7, Some(T(50)));
         assert_eq!(validity.safe_until(), None);

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::machine::Ask;
 use crate::session::unexpected;
-use crate::{Error, Grant, LostWhy, Revoked, Session, Transfer};
+use crate::{Error, Grant, LossReason, Revoked, Session, Transfer};
 
 impl Session {
     /// Transfers the lease to another holder in one step. The program stops being the holder
     /// immediately, whatever the result. If the transfer is refused, for example because the target
     /// is not waiting, the session releases the lease.
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
-        grant.validity.end(LostWhy::Released);
+        grant.validity.end(LossReason::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
     }

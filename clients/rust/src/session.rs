@@ -11,7 +11,7 @@ use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
 use crate::{
-    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LostWhy, Options, Step, StepOutput,
+    Claim, Clock, ClusterBinding, Error, Grant, HolderClock, Instant, LossReason, Options, Step, StepOutput,
     Unavailable, Unknown,
 };
 
@@ -124,7 +124,7 @@ impl Session {
 
     /// Releases the lease. The program stops being the holder immediately, whatever the result.
     pub async fn release(&self, grant: &Grant) -> Result<(), Error> {
-        grant.validity.end(LostWhy::Released);
+        grant.validity.end(LossReason::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
         self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
     }

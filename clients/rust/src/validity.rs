@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use crate::{Instant, LostWhy};
+use crate::{Instant, LossReason};
 
 #[derive(Debug)]
 pub(crate) struct Validity {
@@ -21,9 +21,9 @@ pub(crate) struct Validity {
 #[derive(Debug, Default)]
 struct Reasons {
     /// Why the grant can no longer be extended. This becomes the reason when the belief expires.
-    extend_refusal: Option<LostWhy>,
+    extend_refusal: Option<LossReason>,
     /// Why the belief has ended permanently.
-    over: Option<LostWhy>,
+    over: Option<LossReason>,
 }
 
 const OVER: u64 = 0;
@@ -41,7 +41,7 @@ impl Validity {
     /// The validity of a grant that has already ended.
     pub(crate) fn ended() -> Arc<Validity> {
         let validity = Validity::new();
-        validity.end(LostWhy::Expired);
+        validity.end(LossReason::Expired);
         validity
     }
 
@@ -58,13 +58,13 @@ impl Validity {
     }
 
     /// Records why the grant can no longer be extended.
-    pub(crate) fn set_extend_refusal(&self, why: LostWhy) {
+    pub(crate) fn set_extend_refusal(&self, why: LossReason) {
         self.reasons().extend_refusal = Some(why);
         self.changed.notify_waiters();
     }
 
     /// Ends the belief permanently. Only the first reason is kept.
-    pub(crate) fn end(&self, why: LostWhy) {
+    pub(crate) fn end(&self, why: LossReason) {
         self.reasons().over.get_or_insert(why);
         self.until.store(OVER, Ordering::Release);
         self.changed.notify_waiters();
@@ -78,19 +78,19 @@ impl Validity {
             (until != UNCONFIRMED && until <= now.as_nanos()).then_some(OVER)
         });
         if ended.is_ok_and(|until| until != OVER) {
-            let why = reasons.extend_refusal.clone().unwrap_or(LostWhy::Expired);
+            let why = reasons.extend_refusal.clone().unwrap_or(LossReason::Expired);
             reasons.over.get_or_insert(why);
             self.changed.notify_waiters();
         }
     }
 
     /// Why the belief has ended permanently, if it has.
-    pub(crate) fn over(&self) -> Option<LostWhy> {
+    pub(crate) fn over(&self) -> Option<LossReason> {
         self.reasons().over.clone()
     }
 
     /// Why the grant can no longer be extended, if that is so.
-    pub(crate) fn extend_refusal(&self) -> Option<LostWhy> {
+    pub(crate) fn extend_refusal(&self) -> Option<LossReason> {
         self.reasons().extend_refusal.clone()
     }
 
@@ -129,11 +129,11 @@ mod tests {
         validity.hold(T(10));
         validity.hold(T(5));
         assert_eq!(validity.safe_until(), T(10));
-        validity.end(LostWhy::Released);
+        validity.end(LossReason::Released);
         validity.hold(T(100));
-        validity.end(LostWhy::Expired);
+        validity.end(LossReason::Expired);
         assert!(validity.is_over() && validity.safe_until().is_none());
-        assert_eq!(validity.over(), Some(LostWhy::Released), "the first reason stands");
+        assert_eq!(validity.over(), Some(LossReason::Released), "the first reason stands");
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
         validity.hold(T(10));
         validity.expire(Instant::from_nanos(9_999_999));
         assert!(!validity.is_over());
-        let revoked = LostWhy::Revoked { reason: Some("drill".to_owned()) };
+        let revoked = LossReason::Revoked { reason: Some("drill".to_owned()) };
         validity.set_extend_refusal(revoked.clone());
         assert!(!validity.is_over());
         validity.expire(Instant::from_millis(10));

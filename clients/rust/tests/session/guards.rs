@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{Call, Code};
-use tenure_client::{Acquire, Error, Guard, LostWhy, Session, Transfer};
+use tenure_client::{Acquire, Error, Guard, LossReason, Session, Transfer};
 
 use crate::member::*;
 
@@ -106,7 +106,7 @@ async fn a_guard_keeps_its_lease_until_it_is_released() {
     };
     let (released, ()) = tokio::join!(guard.release(), server);
     assert!(released.is_ok());
-    assert_eq!(lost.await.why, LostWhy::Released);
+    assert_eq!(lost.await.why, LossReason::Released);
 }
 
 #[tokio::test]
@@ -155,7 +155,7 @@ async fn revoked_lease_is_lost_at_safe_until_with_the_reason() {
     };
     let until = guard.safe_until().unwrap();
     let (lost, ()) = tokio::join!(guard.lost(), server);
-    assert_eq!(lost.why, LostWhy::Revoked { reason: Some("drill".to_owned()) });
+    assert_eq!(lost.why, LossReason::Revoked { reason: Some("drill".to_owned()) });
     assert_eq!(guard.ending(), Some(lost.why));
     assert!(session.now() >= until);
 }
@@ -166,7 +166,7 @@ async fn guard_expires_without_a_server() {
     let guard = guarded(&session, &mut peer, 300).await;
     let until = guard.safe_until().unwrap();
     drop((peer, member));
-    assert_eq!(guard.lost().await.why, LostWhy::Expired);
+    assert_eq!(guard.lost().await.why, LossReason::Expired);
     assert!(session.now() >= until);
 }
 
@@ -183,5 +183,5 @@ async fn transfer_ends_belief_before_it_is_sent() {
     };
     let (handed_on, ()) = tokio::join!(session.transfer(guard.grant(), Transfer::to("other")), server);
     assert!(handed_on.is_ok());
-    assert_eq!(guard.lost().await.why, LostWhy::Released);
+    assert_eq!(guard.lost().await.why, LossReason::Released);
 }
