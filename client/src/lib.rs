@@ -11,11 +11,12 @@ mod session;
 pub use outcome::Outcome;
 pub use session::{Guard, Session};
 pub use tenure_client::{
-    Acquire, BEARER_START, Bearer, Claim, Clock, ClusterBinding as Belonging, ConnectionEvent as LinkNews,
-    Download as Fetched, DownloadError as BrokenOff, Endpoint, EndpointError as Try, Error as Failure,
-    ForeignEndpoint as Foreign, Grant, HolderClock, Instant, InvalidEndpoint, InvalidToken,
-    LossReason as LostWhy, Lost, OnForeign, OnLink, Options, OwnFiles, PORT_DEFAULT, Revoked, Step,
-    StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher, fetch,
+    Acquire, BEARER_START, Bearer, Claim, ClientCertFiles as OwnFiles, Clock, ClusterBinding as Belonging,
+    ConnectionEvent as LinkNews, Download as Fetched, DownloadError as BrokenOff, Endpoint,
+    EndpointError as Try, Error as Failure, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
+    InvalidEndpoint, InvalidToken, LossReason as LostWhy, Lost, OnForeign, OnLink, Options, PORT_DEFAULT,
+    Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher,
+    fetch,
 };
 
 /// See [`tenure_client::machine`].

@@ -68,6 +68,6 @@ pub use loss::{LossReason, Lost};
 pub use machine::ForeignEndpoint;
 pub use options::*;
 pub use session::Session;
-pub use tls::{OwnFiles, Tls, TlsError, TlsFiles};
+pub use tls::{ClientCertFiles, Tls, TlsError, TlsFiles};
 pub use token::{BEARER_START, Bearer, InvalidToken};
 pub use watcher::Watcher;

@@ -10,7 +10,7 @@ use api::Span;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{AlertDescription, CertificateError, Error as TlsFailure};
 
-use super::{OwnFiles, Tls};
+use super::{ClientCertFiles, Tls};
 
 /// The most names of a certificate that a message shows.
 const NAMES_MAX: usize = 8;
@@ -80,8 +80,8 @@ fn describe_server_certificate(cause: &CertificateError, ca: &Path) -> String {
 }
 
 /// Describes an alert from the member. An alert is only a code; the member's log has the details.
-fn describe_alert(alert: AlertDescription, own: Option<&OwnFiles>) -> String {
-    let Some(OwnFiles { cert, .. }) = own else {
+fn describe_alert(alert: AlertDescription, own: Option<&ClientCertFiles>) -> String {
+    let Some(ClientCertFiles { cert, .. }) = own else {
         return match alert {
             AlertDescription::CertificateRequired => {
                 "it requires a client certificate: use --cert and --key, or TENURE_CERT and TENURE_KEY"

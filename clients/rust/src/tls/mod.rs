@@ -39,12 +39,12 @@ pub struct TlsFiles {
     /// The CA that issued the members' certificates.
     pub ca: PathBuf,
     /// The client certificate, if members require one.
-    pub own: Option<OwnFiles>,
+    pub own: Option<ClientCertFiles>,
 }
 
 /// A program's certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OwnFiles {
+pub struct ClientCertFiles {
     /// The certificate, followed by its chain.
     pub cert: PathBuf,
     /// Its key, which others must not be able to read.
@@ -174,7 +174,7 @@ impl LoadedConfig {
             .with_root_certificates(roots);
         let mut config = match &files.own {
             None => builder.with_no_client_auth(),
-            Some(OwnFiles { cert, key }) => {
+            Some(ClientCertFiles { cert, key }) => {
                 let pair = (certificates(cert)?, private_key(key)?);
                 builder.with_client_auth_cert(pair.0, pair.1).map_err(|error| match error {
                     rustls::Error::InconsistentKeys(_) => wrong(

@@ -12,9 +12,9 @@ use rustls::{AlertDescription, CertificateError, InvalidMessage};
 use super::*;
 
 /// Writes a self-signed certificate and its key to `folder`.
-fn made(folder: &Path, name: &str) -> OwnFiles {
+fn made(folder: &Path, name: &str) -> ClientCertFiles {
     let files =
-        OwnFiles { cert: folder.join(format!("{name}.crt")), key: folder.join(format!("{name}.key")) };
+        ClientCertFiles { cert: folder.join(format!("{name}.crt")), key: folder.join(format!("{name}.key")) };
     let key = KeyPair::generate().unwrap();
     let cert = CertificateParams::new([name.to_owned()]).unwrap().self_signed(&key).unwrap();
     fs::write(&files.cert, cert.pem()).unwrap();
@@ -32,20 +32,21 @@ fn load_error_names_file_and_reason() {
     let folder = tempfile::tempdir().unwrap();
     let (ca, own, other) =
         (made(folder.path(), "ca").cert, made(folder.path(), "own"), made(folder.path(), "other"));
-    let with = |ca: &Path, own: &OwnFiles| Tls::load(TlsFiles { ca: ca.to_owned(), own: Some(own.clone()) });
+    let with =
+        |ca: &Path, own: &ClientCertFiles| Tls::load(TlsFiles { ca: ca.to_owned(), own: Some(own.clone()) });
     assert!(with(&ca, &own).is_ok() && Tls::load(TlsFiles { ca: ca.clone(), own: None }).is_ok());
 
-    let refused = |ca: &Path, own: &OwnFiles, path: &Path, words: &str| {
+    let refused = |ca: &Path, own: &ClientCertFiles, path: &Path, words: &str| {
         let error = with(ca, own).unwrap_err().to_string();
         assert!(error.starts_with(&format!("{}: ", path.display())) && error.contains(words), "{error}");
     };
     let none = folder.path().join("none");
     refused(&none, &own, &none, "cannot be read: No such file");
     refused(&own.key, &own, &own.key, "no certificate");
-    refused(&ca, &OwnFiles { cert: own.key.clone(), ..own.clone() }, &own.key, "no certificate");
-    refused(&ca, &OwnFiles { key: other.key.clone(), ..own.clone() }, &other.key, "not the key of");
+    refused(&ca, &ClientCertFiles { cert: own.key.clone(), ..own.clone() }, &own.key, "no certificate");
+    refused(&ca, &ClientCertFiles { key: other.key.clone(), ..own.clone() }, &other.key, "not the key of");
     set_mode(&own.cert, 0o600);
-    refused(&ca, &OwnFiles { key: own.cert.clone(), ..own.clone() }, &own.cert, "no private key");
+    refused(&ca, &ClientCertFiles { key: own.cert.clone(), ..own.clone() }, &own.cert, "no private key");
     set_mode(&own.key, 0o644);
     refused(&ca, &own, &own.key, "0644): chmod 600");
     set_mode(&own.key, 0o600);
