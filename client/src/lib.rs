@@ -14,9 +14,9 @@ pub use tenure_client::{
     Acquire, BEARER_START, Bearer, Claim, ClientCertFiles as OwnFiles, Clock, ClusterBinding as Belonging,
     ConnectionEvent as LinkNews, Download as Fetched, DownloadError as BrokenOff, Endpoint,
     EndpointError as Try, Error as Failure, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
-    InvalidEndpoint, InvalidToken, LossReason as LostWhy, Lost, OnForeign, OnLink, Options, PORT_DEFAULT,
-    Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable, Unknown, Watcher,
-    fetch,
+    InvalidEndpoint, InvalidToken, Loss as Lost, LossReason as LostWhy, OnForeign, OnLink, Options,
+    PORT_DEFAULT, Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable,
+    Unknown, Watcher, fetch,
 };
 
 /// See [`tenure_client::machine`].

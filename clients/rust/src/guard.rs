@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::mailbox::Command;
 use crate::session::{SessionState, WAIT_SLACK};
-use crate::{Acquire, Error, Grant, Instant, LossReason, Lost, Session};
+use crate::{Acquire, Error, Grant, Instant, Loss, LossReason, Session};
 
 /// A grant that the session extends automatically. A guard keeps its session open.
 ///
@@ -90,7 +90,7 @@ impl Guard {
 
     /// Resolves with the reason when the lease is lost, or immediately if it already is. The future
     /// is cancel safe and does not borrow the guard. Any number of them may wait at once.
-    pub fn lost(&self) -> impl Future<Output = Lost> + Send + use<> {
+    pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
         lost(self.session.shared.clone(), self.grant.clone())
     }
 
@@ -128,13 +128,13 @@ impl std::fmt::Debug for Guard {
 }
 
 // Cancel safe: the future holds nothing that other futures wait for.
-async fn lost(session: Arc<SessionState>, grant: Grant) -> Lost {
+async fn lost(session: Arc<SessionState>, grant: Grant) -> Loss {
     let token = grant.token();
     loop {
         // Register before checking, so that a change in between is not missed.
         let changed = grant.validity.changed().notified();
         if let Some(why) = grant.validity.over() {
-            return Lost { token, why };
+            return Loss { token, why };
         }
         let Some(until) = grant.safe_until() else {
             changed.await;
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(commands(&mailbox), (vec![TOKEN], vec![]));
         assert!(guard.is_held() && guard.remaining() == Duration::from_secs(9));
         let lost = guard.lost().await;
-        assert_eq!(lost, Lost { token: TOKEN, why: LossReason::Expired });
+        assert_eq!(lost, Loss { token: TOKEN, why: LossReason::Expired });
         assert!(guard.session.now() >= Instant::from_millis(9_000));
         assert!(guard.session.now() < Instant::from_millis(9_010));
         assert!(!guard.is_held() && guard.safe_until().is_none());

@@ -64,7 +64,7 @@ pub use error::*;
 pub use fetch::{Download, DownloadError, fetch};
 pub use grant::Grant;
 pub use guard::Guard;
-pub use loss::{LossReason, Lost};
+pub use loss::{Loss, LossReason};
 pub use machine::ForeignEndpoint;
 pub use options::*;
 pub use session::Session;

@@ -6,14 +6,14 @@ use crate::machine::End;
 
 /// The permanent loss of a grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lost {
+pub struct Loss {
     /// The grant's token.
     pub token: u64,
     /// The reason.
     pub why: LossReason,
 }
 
-impl fmt::Display for Lost {
+impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "token {} is lost: {}", self.token, self.why)
     }
@@ -113,11 +113,11 @@ mod tests {
             };
             let problem = api::Problem::new(api::Code::Lost, "gone");
             let why = LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
-            Lost { token: 7, why }.to_string()
+            Loss { token: 7, why }.to_string()
         };
         assert_eq!(ended("released", None), "token 7 is lost: released, not by this session");
         assert_eq!(ended("expired", None), "token 7 is lost: expired");
         assert_eq!(ended("revoked", Some("drill")), "token 7 is lost: revoked: drill");
-        assert_eq!(Lost { token: 7, why: LossReason::Released }.to_string(), "token 7 is lost: released");
+        assert_eq!(Loss { token: 7, why: LossReason::Released }.to_string(), "token 7 is lost: released");
     }
 }
