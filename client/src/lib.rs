@@ -15,8 +15,8 @@ pub use tenure_client::{
     ConnectionEvent as LinkNews, Download as Fetched, DownloadError as BrokenOff, Endpoint,
     EndpointError as Try, Error as Failure, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
     InvalidEndpoint, InvalidToken, Loss as Lost, LossReason as LostWhy, OnForeign, OnLink, Options,
-    PORT_DEFAULT, Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer, Unavailable,
-    Unknown, Watcher, fetch,
+    PORT_DEFAULT, Revocation as Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer,
+    Unavailable, Unknown, Watcher, fetch,
 };
 
 /// See [`tenure_client::machine`].

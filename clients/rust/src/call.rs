@@ -171,7 +171,7 @@ impl Step {
 
 /// The result of a revoke.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Revoked {
+pub enum Revocation {
     /// The grant has ended immediately. Its holder may not have noticed yet.
     Ended(api::Released),
     /// The grant can no longer be extended, and ends at its deadline.

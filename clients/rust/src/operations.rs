@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::machine::Ask;
 use crate::session::unexpected;
-use crate::{Error, Grant, LossReason, Revoked, Session, Transfer};
+use crate::{Error, Grant, LossReason, Revocation, Session, Transfer};
 
 impl Session {
     /// Transfers the lease to another holder in one step. The program stops being the holder
@@ -17,10 +17,10 @@ impl Session {
     }
 
     /// Revokes a grant, as an operator.
-    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revoked, Error> {
+    pub async fn revoke(&self, revoke: api::Revoke) -> Result<Revocation, Error> {
         match self.answer(api::Call::Revoke(revoke)).await? {
-            api::Reply::Released(released) => Ok(Revoked::Ended(released)),
-            api::Reply::Ending(ending) => Ok(Revoked::Ending(ending)),
+            api::Reply::Released(released) => Ok(Revocation::Ended(released)),
+            api::Reply::Ending(ending) => Ok(Revocation::Ending(ending)),
             _ => Err(unexpected()),
         }
     }

@@ -1,7 +1,7 @@
 //! Watches, administrative calls and reads.
 
 use api::{Call, Code, Push, Reply};
-use tenure_client::{Error, Revoked, Session, Unavailable, Watcher};
+use tenure_client::{Error, Revocation, Session, Unavailable, Watcher};
 
 use crate::member::*;
 
@@ -102,7 +102,7 @@ async fn admin_calls_and_reads_return_their_replies() {
     let revoke = api::Revoke { token: 7, ..api::Revoke::default() };
     let ending = api::Ending { token: 7, remaining_ms: 9 };
     let (revoked, _) = tokio::join!(session.revoke(revoke), answer(&mut peer, Reply::Ending(ending.clone())));
-    assert_eq!(revoked, Ok(Revoked::Ending(ending)));
+    assert_eq!(revoked, Ok(Revocation::Ending(ending)));
 
     let (pinned, call) = tokio::join!(session.pin(api::Pin::default()), answer(&mut peer, Reply::Done));
     assert!(pinned == Ok(()) && matches!(call, Call::Pin(_)));
