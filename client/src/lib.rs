@@ -22,6 +22,6 @@ pub use tenure_client::{
 /// See [`tenure_client::machine`].
 pub mod machine {
     pub use tenure_client::machine::{
-        Ask, Config, Done, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId,
+        Config, Done, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId, Request as Ask,
     };
 }

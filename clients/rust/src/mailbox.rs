@@ -13,14 +13,14 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
-use crate::machine::{Ask, Done, OpId};
+use crate::machine::{Done, OpId, Request};
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
 
 /// A message from a caller to the session's task.
 pub(crate) enum Command {
     /// Perform a request and return its result.
-    Ask { op: OpId, ask: Ask, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Error>> },
+    Ask { op: OpId, ask: Request, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Error>> },
     /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,

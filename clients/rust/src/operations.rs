@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::machine::Ask;
+use crate::machine::Request;
 use crate::session::unexpected;
 use crate::{Error, Grant, LossReason, Revocation, Session, Transfer};
 
@@ -13,7 +13,7 @@ impl Session {
     pub async fn transfer(&self, grant: &Grant, transfer: Transfer) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
         let call = api::Call::Transfer(grant.transfer_call(self.instance(), transfer));
-        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
+        self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Revokes a grant, as an operator.

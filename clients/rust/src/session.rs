@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::machine::{Ask, Done, OpId};
+use crate::machine::{Done, OpId, Request};
 use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
@@ -55,7 +55,7 @@ impl Session {
     /// See [`Session::connect`].
     pub async fn connect_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
         let session = Session::open_in(options, binding)?;
-        session.ask(Ask::Ready, Some(session.deadline)).await?;
+        session.ask(Request::Ready, Some(session.deadline)).await?;
         Ok(session)
     }
 
@@ -126,7 +126,7 @@ impl Session {
     pub async fn release(&self, grant: &Grant) -> Result<(), Error> {
         grant.validity.end(LossReason::Released);
         let call = api::Call::Release(grant.release_call(self.shared.instance));
-        self.ask(Ask::Call(call), Some(self.deadline)).await.map(|_| ())
+        self.ask(Request::Call(call), Some(self.deadline)).await.map(|_| ())
     }
 
     /// Extends the grant automatically with its current ttl, until the session closes or the grant
@@ -145,7 +145,7 @@ impl Session {
     pub async fn bulk(&self, steps: Vec<Step>) -> Result<Vec<Result<StepOutput, Error>>, Error> {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
-        let done = self.ask(Ask::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
+        let done = self.ask(Request::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
         let Done::Bulk(parts) = done else { return Err(unexpected()) };
         Ok(parts
             .into_iter()
@@ -164,7 +164,7 @@ impl Session {
             let message = "a watch has more than one answer: use Session::watch";
             return Err(Error::Refused(api::Problem::new(api::Code::BadRequest, message)));
         }
-        Ok(match self.ask(Ask::Call(call), Some(deadline)).await? {
+        Ok(match self.ask(Request::Call(call), Some(deadline)).await? {
             Done::Reply(reply) => reply,
             Done::Granted { grant, .. } => api::Reply::Granted(grant),
             Done::Bulk(parts) => api::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
@@ -186,7 +186,7 @@ impl Session {
         within: Option<Duration>,
         validity: Option<Arc<Validity>>,
     ) -> Result<Grant, Error> {
-        let done = self.ask(Ask::Call(call), within).await?;
+        let done = self.ask(Request::Call(call), within).await?;
         match self.stepped(done, validity)? {
             StepOutput::Granted(grant) => Ok(grant),
             StepOutput::Released => Err(unexpected()),
@@ -208,18 +208,18 @@ impl Session {
     }
 
     pub(crate) async fn reply(&self, call: api::Call, within: Option<Duration>) -> Result<api::Reply, Error> {
-        match self.ask(Ask::Call(call), within).await? {
+        match self.ask(Request::Call(call), within).await? {
             Done::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),
         }
     }
 
-    pub(crate) async fn ask(&self, ask: Ask, within: Option<Duration>) -> Result<Done, Error> {
+    pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Done, Error> {
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
         let mut waiting = PendingCall { mailbox: &self.shared.mailbox, op, answered, is_read: false };
-        let has_effect = matches!(&ask, Ask::Call(call) if call.has_effect());
+        let has_effect = matches!(&ask, Request::Call(call) if call.has_effect());
         let posted = self.shared.mailbox.post(Command::Ask { op, ask, ends, answer });
         let result = (&mut waiting.answered).await;
         waiting.is_read = true;

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
 use crate::feed::Feed;
-use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
+use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId, Request};
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
@@ -94,7 +94,7 @@ impl Task {
                 Command::Watch { op, watch, ends, answer, feed } => {
                     self.answers.insert(op, answer);
                     self.feeds.insert(op, feed);
-                    let ask = Ask::Call(api::Call::Watch(watch));
+                    let ask = Request::Call(api::Call::Watch(watch));
                     self.inputs.push_back(Input::Ask { op, ask, ends });
                 }
                 Command::Abandon { op } => {

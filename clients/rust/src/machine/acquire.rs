@@ -22,7 +22,7 @@ use api::{Call, Code, Problem};
 use super::deadlines::not_after_cancel;
 use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
-use super::{Ask, Done, Effect, Machine, OpId};
+use super::{Done, Effect, Machine, OpId, Request};
 use crate::{Error, Instant, Unavailable, belief};
 
 /// The bounds of the cluster's confirmation timeout.
@@ -66,7 +66,7 @@ impl Machine {
         op.stage = Stage::Confirming { by, token: grant.token };
         self.arm_op(id);
         let window = Duration::from_millis(grant.ttl_ms).clamp(WINDOW_MIN, WINDOW_MAX);
-        self.begin(now, by, Ask::Call(call), None, Purpose::Confirm { acquire: id, window });
+        self.begin(now, by, Request::Call(call), None, Purpose::Confirm { acquire: id, window });
     }
 
     /// Completes an acquire with the outcome of its confirmation. If the confirmation was too late,
@@ -133,7 +133,7 @@ impl Machine {
         });
         op.settled += before - op.attempts.len();
         let (ask, name) = (Arc::clone(&op.ask), op.name().cloned());
-        if let (Some(not_after), Ask::Call(call), Some(name)) = (newest, &*ask, name) {
+        if let (Some(not_after), Request::Call(call), Some(name)) = (newest, &*ask, name) {
             self.record_unanswered(Part::from(call), &name, not_after);
         }
     }

@@ -19,7 +19,7 @@
 use std::time::Duration;
 
 use super::op::Stage;
-use super::{Ask, Effect, LinkId, Machine, OpId, Timer};
+use super::{Effect, LinkId, Machine, OpId, Request, Timer};
 use crate::{EndpointError, Instant, backoff};
 
 /// A connection is pinged after this much silence.
@@ -411,7 +411,7 @@ impl Machine {
     }
 
     fn fail_ready(&mut self) {
-        let ready = self.ops.iter().filter(|(_, op)| *op.ask == Ask::Ready).map(|(id, _)| *id);
+        let ready = self.ops.iter().filter(|(_, op)| *op.ask == Request::Ready).map(|(id, _)| *id);
         for id in ready.collect::<Vec<_>>() {
             self.finish_ready(id);
         }

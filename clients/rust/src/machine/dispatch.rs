@@ -17,16 +17,16 @@ use api::Call;
 use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
 use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
-use super::{Ask, Done, Effect, LinkId, Machine, OpId, Timer};
+use super::{Done, Effect, LinkId, Machine, OpId, Request, Timer};
 use crate::{Error, Instant, Unavailable};
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
 const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 impl Machine {
-    pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Ask, ends: Option<Instant>) {
+    pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Request, ends: Option<Instant>) {
         debug_assert!(!self.ops.contains_key(&id), "call id {} was used twice", id.0);
-        if ask == Ask::Ready && self.connections.current().is_some() {
+        if ask == Request::Ready && self.connections.current().is_some() {
             self.out.push(Effect::Done { op: id, result: Ok(Done::Ready) });
             return;
         }
@@ -37,19 +37,19 @@ impl Machine {
         &mut self,
         now: Instant,
         id: OpId,
-        ask: Ask,
+        ask: Request,
         ends: Option<Instant>,
         purpose: Purpose,
     ) {
         let (ask, names, ttl) = match ask {
-            Ask::Ready => (Ask::Ready, Names::default(), None),
-            Ask::Call(mut call) => match self.prepare(now, id, &mut call, &purpose) {
+            Request::Ready => (Request::Ready, Names::default(), None),
+            Request::Call(mut call) => match self.prepare(now, id, &mut call, &purpose) {
                 Ok(names) => {
                     let ttl = match purpose {
                         Purpose::Confirm { window, .. } => Some(window),
                         _ => self.ttl_of(&call, &names),
                     };
-                    (Ask::Call(call), names, ttl)
+                    (Request::Call(call), names, ttl)
                 }
                 Err(problem) => {
                     self.out.push(Effect::Done { op: id, result: Err(Error::Refused(problem)) });
@@ -82,7 +82,7 @@ impl Machine {
     pub(super) fn dispatch(&mut self, now: Instant, id: OpId) {
         let current = self.connections.current();
         let Some(op) = self.ops.get_mut(&id) else { return };
-        if *op.ask == Ask::Ready && current.is_some() {
+        if *op.ask == Request::Ready && current.is_some() {
             self.finish_ready(id);
             return;
         }
@@ -143,8 +143,8 @@ impl Machine {
                 continue;
             }
             match &*op.ask {
-                Ask::Call(Call::Acquire(_)) => op.stage = Stage::Unsent,
-                Ask::Call(Call::Wait(_) | Call::Watch(_)) => {
+                Request::Call(Call::Acquire(_)) => op.stage = Stage::Unsent,
+                Request::Call(Call::Wait(_) | Call::Watch(_)) => {
                     self.frames.remove(&frame);
                     op.attempts.clear();
                     op.stage = Stage::Unsent;
@@ -263,7 +263,7 @@ impl Machine {
 
     fn time_out(&mut self, now: Instant, id: OpId) {
         let Some(op) = self.ops.get(&id) else { return };
-        if *op.ask == Ask::Ready {
+        if *op.ask == Request::Ready {
             self.finish_ready(id);
             return;
         }

@@ -42,7 +42,7 @@ pub struct LinkId(pub u64);
 
 /// A caller's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum Request {
     /// Wait until the session has connected, or all endpoints have failed.
     Ready,
     /// A call, answered by a reply.
@@ -75,7 +75,7 @@ pub enum Input {
         /// The call's id.
         op: OpId,
         /// The request.
-        ask: Ask,
+        ask: Request,
         /// The caller's deadline, if any.
         ends: Option<Instant>,
     },

@@ -14,7 +14,7 @@ use super::lease_name::LeaseName;
 use super::leases::Cleanup;
 use super::op::{Op, Purpose};
 use super::part::{Part, parts};
-use super::{Ask, Done, Effect, End, Machine, OpId, Timer};
+use super::{Done, Effect, End, Machine, OpId, Request, Timer};
 use crate::belief::Belief;
 use crate::clock::millis;
 use crate::{Error, Instant};
@@ -52,7 +52,7 @@ impl Machine {
             deadline_ms: None,
         });
         let ends = Some(now.after(CLEANUP_DEADLINE));
-        self.begin(now, id, Ask::Call(call), ends, Purpose::ReleaseUnwanted(name.clone()));
+        self.begin(now, id, Request::Call(call), ends, Purpose::ReleaseUnwanted(name.clone()));
     }
 
     /// Runs when the timer of a lease is due: ends an expired belief, extends the grant, or starts
@@ -135,7 +135,7 @@ impl Machine {
         // An extend after that would restore a grant that the caller already treats as lost.
         let ends = lease.belief_ends_at();
         lease.extend_op = Some(id);
-        self.begin(now, id, Ask::Call(call), ends, Purpose::AutoExtend(name.clone()));
+        self.begin(now, id, Request::Call(call), ends, Purpose::AutoExtend(name.clone()));
     }
 
     fn finish_auto_extend(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Error>) {
@@ -178,7 +178,7 @@ impl Machine {
         let id = self.next_own_op();
         let ends = self.leases.get(name).and_then(|lease| lease.belief_ends_at());
         let call = Call::Get(api::Get { namespace: name.namespace(), name: name.name(), stale: false });
-        self.begin(now, id, Ask::Call(call), ends, Purpose::RevocationReason(name.clone(), token));
+        self.begin(now, id, Request::Call(call), ends, Purpose::RevocationReason(name.clone(), token));
     }
 
     fn record_revocation_reason(&mut self, name: &LeaseName, token: u64, result: &Result<Done, Error>) {
@@ -199,7 +199,7 @@ impl Machine {
         lease.cleanup = Cleanup::Checking(id);
         let call = Call::Get(api::Get { namespace: name.namespace(), name: name.name(), stale: false });
         let ends = Some(now.after(CLEANUP_DEADLINE));
-        self.begin(now, id, Ask::Call(call), ends, Purpose::Check(name.clone()));
+        self.begin(now, id, Request::Call(call), ends, Purpose::Check(name.clone()));
     }
 
     fn finish_check(&mut self, now: Instant, id: OpId, name: &LeaseName, result: &Result<Done, Error>) {

@@ -91,7 +91,7 @@ pub struct Machine {
 const OWN_OPS_START: u64 = 1 << 63;
 
 impl Machine {
-    /// Creates a disconnected session. The first call or [`Ask::Ready`] makes it connect.
+    /// Creates a disconnected session. The first call or [`Request::Ready`] makes it connect.
     pub fn new(config: Config) -> Machine {
         assert!(!config.endpoints.is_empty(), "a session needs an endpoint");
         Machine {

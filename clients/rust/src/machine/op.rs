@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::Call;
 
 use super::lease_name::{LeaseName, Names};
-use super::{Ask, LinkId, OpId};
+use super::{LinkId, OpId, Request};
 use crate::{Instant, Unknown};
 
 /// The longest timeout of one attempt. The call is then sent to another endpoint.
@@ -17,7 +17,7 @@ pub(super) const ATTEMPT_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 pub(super) struct Op {
     /// The request. In an `Arc`, so that a response handler can read it while changing the state
     /// machine.
-    pub(super) ask: Arc<Ask>,
+    pub(super) ask: Arc<Request>,
     /// The lease that each part of the call names.
     pub(super) names: Names,
     /// Determines where the outcome goes.
@@ -97,8 +97,8 @@ pub(super) enum Stage {
 impl Op {
     pub(super) fn call(&self) -> Option<&Call> {
         match &*self.ask {
-            Ask::Call(call) => Some(call),
-            Ask::Ready => None,
+            Request::Call(call) => Some(call),
+            Request::Ready => None,
         }
     }
 

@@ -8,7 +8,7 @@ use super::lease_name::LeaseName;
 use super::op::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
-use super::{Ask, Done, LinkId, Machine, OpId, Timer};
+use super::{Done, LinkId, Machine, OpId, Request, Timer};
 use crate::{Error, Instant, Unavailable, Unknown, backoff, belief};
 
 impl Machine {
@@ -55,7 +55,7 @@ impl Machine {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let others_since = op.others_since(frame);
         let ask = Arc::clone(&op.ask);
-        let Ask::Call(call) = &*ask else { return };
+        let Request::Call(call) = &*ask else { return };
         if let (Call::Watch(_), Reply::Watching(watching)) = (call, &reply) {
             self.watching(id, link, frame, watching.clone());
             return;
@@ -106,7 +106,7 @@ impl Machine {
     ) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         let ask = Arc::clone(&op.ask);
-        let Ask::Call(call) = &*ask else { return };
+        let Request::Call(call) = &*ask else { return };
         // Taken temporarily to avoid a clone. Nothing below reads `op.names` before it is restored.
         let names = std::mem::take(&mut op.names);
         let of_call = names.first().and_then(Option::as_ref);
@@ -202,7 +202,7 @@ impl Machine {
         let Some(op) = self.ops.get_mut(&id) else { return };
         op.last = Some(problem.clone());
         let (ask, name) = (Arc::clone(&op.ask), op.name().cloned());
-        if let Ask::Call(call) = &*ask {
+        if let Request::Call(call) = &*ask {
             self.record_refusal(now, attempt, Part::from(call), name.as_ref(), &problem);
         }
         self.finish(now, id, Err(failure));
@@ -243,7 +243,7 @@ impl Machine {
     pub(super) fn renumber(&mut self, id: OpId) {
         let (seq, instance) = (self.next_seq(), self.config.instance);
         let Some(op) = self.ops.get_mut(&id) else { return };
-        if let Ask::Call(
+        if let Request::Call(
             Call::Claim(api::Claim { instance: by, seq: number, .. })
             | Call::Acquire(api::Acquire { instance: by, seq: number, .. }),
         ) = Arc::make_mut(&mut op.ask)

@@ -14,13 +14,13 @@ use std::sync::Arc;
 use api::{Call, Reply};
 
 use super::op::Stage;
-use super::{Ask, Done, Effect, LinkId, Machine, OpId};
+use super::{Done, Effect, LinkId, Machine, OpId, Request};
 
 impl Machine {
     /// Records that the member has started the watch. Its events will carry the id `frame`.
     pub(super) fn watching(&mut self, id: OpId, link: LinkId, frame: u64, watching: api::Watching) {
         let Some(op) = self.ops.get_mut(&id) else { return };
-        let Ask::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
+        let Request::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
         watch.after.get_or_insert(watching.revision);
         if let Stage::InFlight { give_up_at, .. } = &mut op.stage {
             *give_up_at = None;
@@ -42,7 +42,7 @@ impl Machine {
         };
         let Some(op) = self.ops.get_mut(&id) else { return };
         let present = op.attempts.iter().any(|attempt| attempt.frame == events.id);
-        let Ask::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
+        let Request::Call(Call::Watch(watch)) = Arc::make_mut(&mut op.ask) else { return };
         if !present {
             return;
         }

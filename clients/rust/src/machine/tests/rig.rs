@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::{Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
 
-use crate::machine::{Ask, Config, Done, Effect, End, Input, LinkId, Machine, OpId};
+use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId, Request};
 use crate::{Error, Instant, Unavailable};
 
 pub(super) const INSTANCE: u64 = 77;
@@ -88,7 +88,7 @@ impl Rig {
         self.op_last += 1;
         let op = OpId(self.op_last);
         let ends = Some(self.now.after(Duration::from_millis(within_ms)));
-        self.input(Input::Ask { op, ask: Ask::Call(call), ends });
+        self.input(Input::Ask { op, ask: Request::Call(call), ends });
         op
     }
 
@@ -96,7 +96,7 @@ impl Rig {
         self.op_last += 1;
         let op = OpId(self.op_last);
         let ends = Some(self.now.after(Duration::from_secs(60)));
-        self.input(Input::Ask { op, ask: Ask::Ready, ends });
+        self.input(Input::Ask { op, ask: Request::Ready, ends });
         op
     }
 

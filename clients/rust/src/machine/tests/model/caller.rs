@@ -6,7 +6,7 @@ use api::Call;
 
 use super::{CALM, Event, NAMES, World};
 use crate::machine::tests::rig::INSTANCE;
-use crate::machine::{Ask, Input, OpId};
+use crate::machine::{Input, OpId, Request};
 
 impl World {
     pub(super) fn rival(&mut self) {
@@ -93,7 +93,7 @@ impl World {
         let op = OpId(self.op_last);
         self.pending.insert(op);
         let ends = Some(self.now.after(Duration::from_millis(within)));
-        self.input(Input::Ask { op, ask: Ask::Call(call), ends });
+        self.input(Input::Ask { op, ask: Request::Call(call), ends });
     }
 }
 
