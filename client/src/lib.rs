@@ -22,6 +22,7 @@ pub use tenure_client::{
 /// See [`tenure_client::machine`].
 pub mod machine {
     pub use tenure_client::machine::{
-        Config, Done, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId, Request as Ask,
+        Config, Effect, End, ForeignEndpoint as Foreign, Input, LinkId, Machine, OpId, Request as Ask,
+        Response as Done,
     };
 }

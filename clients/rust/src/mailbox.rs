@@ -13,20 +13,20 @@ use futures_util::task::AtomicWaker;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
-use crate::machine::{Done, OpId, Request};
+use crate::machine::{OpId, Request, Response};
 use crate::validity::Validity;
 use crate::{Error, Instant, LossReason};
 
 /// A message from a caller to the session's task.
 pub(crate) enum Command {
     /// Perform a request and return its result.
-    Ask { op: OpId, ask: Request, ends: Option<Instant>, answer: oneshot::Sender<Result<Done, Error>> },
+    Ask { op: OpId, ask: Request, ends: Option<Instant>, answer: oneshot::Sender<Result<Response, Error>> },
     /// Start a watch. The result reports its start, and the events go to `feed`.
     Watch {
         op: OpId,
         watch: api::Watch,
         ends: Option<Instant>,
-        answer: oneshot::Sender<Result<Done, Error>>,
+        answer: oneshot::Sender<Result<Response, Error>>,
         feed: Arc<Feed>,
     },
     /// The caller has stopped waiting for this call.
@@ -92,12 +92,12 @@ impl Mailbox {
     }
 
     /// Asks the session to release the grants in a result that no caller will read.
-    pub(crate) fn disown(&self, result: Result<Done, Error>) {
+    pub(crate) fn disown(&self, result: Result<Response, Error>) {
         match result {
-            Ok(Done::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
+            Ok(Response::Granted { grant: api::Grant { namespace, name, token, .. }, .. }) => {
                 self.post(Command::Disown { namespace, name, token });
             }
-            Ok(Done::Bulk(parts)) => parts.into_iter().for_each(|part| self.disown(part)),
+            Ok(Response::Bulk(parts)) => parts.into_iter().for_each(|part| self.disown(part)),
             _ => {}
         }
     }

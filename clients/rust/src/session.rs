@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use crate::machine::{Done, OpId, Request};
+use crate::machine::{OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
 use crate::validity::Validity;
@@ -146,7 +146,7 @@ impl Session {
         let validities: Vec<_> = steps.iter().map(Step::validity).collect();
         let steps = steps.into_iter().map(|step| step.into_call(self.shared.instance)).collect();
         let done = self.ask(Request::Call(api::Call::Bulk(steps)), Some(self.deadline)).await?;
-        let Done::Bulk(parts) = done else { return Err(unexpected()) };
+        let Response::Bulk(parts) = done else { return Err(unexpected()) };
         Ok(parts
             .into_iter()
             .zip(validities)
@@ -165,10 +165,10 @@ impl Session {
             return Err(Error::Refused(api::Problem::new(api::Code::BadRequest, message)));
         }
         Ok(match self.ask(Request::Call(call), Some(deadline)).await? {
-            Done::Reply(reply) => reply,
-            Done::Granted { grant, .. } => api::Reply::Granted(grant),
-            Done::Bulk(parts) => api::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
-            Done::Ready => return Err(unexpected()),
+            Response::Reply(reply) => reply,
+            Response::Granted { grant, .. } => api::Reply::Granted(grant),
+            Response::Bulk(parts) => api::Reply::Bulk(parts.into_iter().map(part_reply).collect()),
+            Response::Ready => return Err(unexpected()),
         })
     }
 
@@ -193,28 +193,28 @@ impl Session {
         }
     }
 
-    fn stepped(&self, done: Done, validity: Option<Arc<Validity>>) -> Result<StepOutput, Error> {
+    fn stepped(&self, done: Response, validity: Option<Arc<Validity>>) -> Result<StepOutput, Error> {
         match done {
-            Done::Granted { grant, safe_until } => {
+            Response::Granted { grant, safe_until } => {
                 let validity = validity
                     .or_else(|| self.shared.mailbox.validity(grant.token))
                     .unwrap_or_else(Validity::ended);
                 validity.hold(safe_until);
                 Ok(StepOutput::Granted(Grant::new(grant, validity, self.shared.clock.clone())))
             }
-            Done::Reply(api::Reply::Released(_)) => Ok(StepOutput::Released),
+            Response::Reply(api::Reply::Released(_)) => Ok(StepOutput::Released),
             _ => Err(unexpected()),
         }
     }
 
     pub(crate) async fn reply(&self, call: api::Call, within: Option<Duration>) -> Result<api::Reply, Error> {
         match self.ask(Request::Call(call), within).await? {
-            Done::Reply(reply) => Ok(reply),
+            Response::Reply(reply) => Ok(reply),
             _ => Err(unexpected()),
         }
     }
 
-    pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Done, Error> {
+    pub(crate) async fn ask(&self, ask: Request, within: Option<Duration>) -> Result<Response, Error> {
         let ends = within.map(|within| self.shared.clock.now().after(within));
         let (answer, answered) = oneshot::channel();
         let op = self.shared.mailbox.next_op();
@@ -248,7 +248,7 @@ pub(crate) const WAIT_SLACK: Duration = Duration::from_secs(2);
 struct PendingCall<'a> {
     mailbox: &'a Mailbox,
     op: OpId,
-    answered: oneshot::Receiver<Result<Done, Error>>,
+    answered: oneshot::Receiver<Result<Response, Error>>,
     is_read: bool,
 }
 
@@ -288,12 +288,12 @@ pub(crate) fn unexpected() -> Error {
 }
 
 // Converts the result of a bulk step back to its wire format, for `Session::call`.
-fn part_reply(part: Result<Done, Error>) -> api::Reply {
+fn part_reply(part: Result<Response, Error>) -> api::Reply {
     let unknown = |text: String| api::Reply::Error(api::Problem::new(api::Code::Unknown, text));
     match part {
-        Ok(Done::Granted { grant, .. }) => api::Reply::Granted(grant),
-        Ok(Done::Reply(reply)) => reply,
-        Ok(Done::Ready | Done::Bulk(_)) => unknown("the response does not match the step".to_owned()),
+        Ok(Response::Granted { grant, .. }) => api::Reply::Granted(grant),
+        Ok(Response::Reply(reply)) => reply,
+        Ok(Response::Ready | Response::Bulk(_)) => unknown("the response does not match the step".to_owned()),
         Err(Error::Refused(problem) | Error::Unavailable(Unavailable::Answered(problem))) => {
             api::Reply::Error(problem)
         }

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
 use crate::feed::Feed;
-use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId, Request};
+use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::transport::{Event, Transport};
 use crate::{
@@ -33,7 +33,7 @@ pub(crate) struct Task {
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
     transports: Vec<Transport>,
-    answers: BTreeMap<OpId, oneshot::Sender<Result<Done, Error>>>,
+    answers: BTreeMap<OpId, oneshot::Sender<Result<Response, Error>>>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
     inputs: VecDeque<Input>,
     timer: Option<(Instant, Pin<Box<Sleep>>)>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use crate::feed::Feed;
-use crate::machine::{Done, OpId};
+use crate::machine::{OpId, Response};
 use crate::mailbox::Command;
 use crate::session::unexpected;
 use crate::{Error, Session, Unavailable};
@@ -38,7 +38,7 @@ impl Session {
         let mut watcher = Watcher { session: self.clone(), op, feed: feed.clone(), revision: 0 };
         self.shared.mailbox.post(Command::Watch { op, watch, ends, answer, feed });
         let closed = Err(Error::Unavailable(Unavailable::Closed));
-        let Done::Reply(api::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
+        let Response::Reply(api::Reply::Watching(watching)) = answered.await.unwrap_or(closed)? else {
             return Err(unexpected());
         };
         watcher.revision = after.unwrap_or(watching.revision);

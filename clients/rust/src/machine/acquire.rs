@@ -22,7 +22,7 @@ use api::{Call, Code, Problem};
 use super::deadlines::not_after_cancel;
 use super::op::{Attempt, Op, Purpose, Stage, is_cancellable};
 use super::part::Part;
-use super::{Done, Effect, Machine, OpId, Request};
+use super::{Effect, Machine, OpId, Request, Response};
 use crate::{Error, Instant, Unavailable, belief};
 
 /// The bounds of the cluster's confirmation timeout.
@@ -71,17 +71,17 @@ impl Machine {
 
     /// Completes an acquire with the outcome of its confirmation. If the confirmation was too late,
     /// the acquire rejoins the queue.
-    pub(super) fn confirmed(&mut self, now: Instant, by: OpId, id: OpId, result: &Result<Done, Error>) {
+    pub(super) fn confirmed(&mut self, now: Instant, by: OpId, id: OpId, result: &Result<Response, Error>) {
         let Some(op) = self.ops.get_mut(&id) else { return };
         if !matches!(op.stage, Stage::Confirming { by: present, .. } if present == by) {
             return;
         }
         match result {
-            Ok(Done::Granted { safe_until: Some(until), .. }) if *until > now => {
+            Ok(Response::Granted { safe_until: Some(until), .. }) if *until > now => {
                 self.finish(now, id, result.clone());
             }
             // The grant is confirmed, but the response arrived after `safe_until`.
-            Ok(Done::Granted { grant, safe_until: Some(_) }) => {
+            Ok(Response::Granted { grant, safe_until: Some(_) }) => {
                 let grant = grant.clone();
                 self.confirm(now, id, &grant);
             }

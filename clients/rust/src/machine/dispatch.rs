@@ -17,7 +17,7 @@ use api::Call;
 use super::deadlines::{ACQUIRE_DEADLINE, not_after, with_deadline};
 use super::lease_name::Names;
 use super::op::{ATTEMPT_TIMEOUT_MAX, Attempt, Op, Purpose, Stage, in_doubt, is_cancellable};
-use super::{Done, Effect, LinkId, Machine, OpId, Request, Timer};
+use super::{Effect, LinkId, Machine, OpId, Request, Response, Timer};
 use crate::{Error, Instant, Unavailable};
 
 /// The `not_after` of a waiting acquire. It gets a real bound when it is cancelled.
@@ -27,7 +27,7 @@ impl Machine {
     pub(super) fn ask(&mut self, now: Instant, id: OpId, ask: Request, ends: Option<Instant>) {
         debug_assert!(!self.ops.contains_key(&id), "call id {} was used twice", id.0);
         if ask == Request::Ready && self.connections.current().is_some() {
-            self.out.push(Effect::Done { op: id, result: Ok(Done::Ready) });
+            self.out.push(Effect::Done { op: id, result: Ok(Response::Ready) });
             return;
         }
         self.begin(now, id, ask, ends, Purpose::Caller);
@@ -229,7 +229,7 @@ impl Machine {
 
     pub(super) fn finish_ready(&mut self, id: OpId) {
         let result = match self.connections.current() {
-            Some(_) => Ok(Done::Ready),
+            Some(_) => Ok(Response::Ready),
             None => Err(Error::Unavailable(Unavailable::Unreachable(self.tries()))),
         };
         self.ops.remove(&id);
@@ -251,7 +251,7 @@ impl Machine {
     }
 
     /// Reports the outcome if a caller is waiting for it.
-    pub(super) fn report(&mut self, id: OpId, op: &Op, result: Result<Done, Error>) {
+    pub(super) fn report(&mut self, id: OpId, op: &Op, result: Result<Response, Error>) {
         if op.purpose != Purpose::Caller || op.abandoned {
             return;
         }

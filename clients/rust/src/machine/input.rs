@@ -51,7 +51,7 @@ pub enum Request {
 
 /// The result of a successful request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Done {
+pub enum Response {
     /// The session has connected.
     Ready,
     /// The result of a claim, acquire or extend.
@@ -64,7 +64,7 @@ pub enum Done {
     /// The result of any other call.
     Reply(api::Reply),
     /// The results of a bulk call, one per step, in order.
-    Bulk(Vec<Result<Done, Error>>),
+    Bulk(Vec<Result<Response, Error>>),
 }
 
 /// An event that the state machine handles.
@@ -164,7 +164,7 @@ pub enum Effect {
         /// The call's id.
         op: OpId,
         /// Its outcome.
-        result: Result<Done, Error>,
+        result: Result<Response, Error>,
     },
     /// Deliver events to a watch. Its outcome `Watching` has already been reported.
     Events {

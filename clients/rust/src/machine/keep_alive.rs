@@ -14,7 +14,7 @@ use super::lease_name::LeaseName;
 use super::leases::Cleanup;
 use super::op::{Op, Purpose};
 use super::part::{Part, parts};
-use super::{Done, Effect, End, Machine, OpId, Request, Timer};
+use super::{Effect, End, Machine, OpId, Request, Response, Timer};
 use crate::belief::Belief;
 use crate::clock::millis;
 use crate::{Error, Instant};
@@ -92,7 +92,7 @@ impl Machine {
     }
 
     /// Updates the leases that a call names once the call has its outcome.
-    pub(super) fn settle_op(&mut self, now: Instant, id: OpId, op: &Op, result: &Result<Done, Error>) {
+    pub(super) fn settle_op(&mut self, now: Instant, id: OpId, op: &Op, result: &Result<Response, Error>) {
         let parts = op.call().into_iter().flat_map(parts).zip(&op.names);
         for (at, (part, name)) in parts.enumerate() {
             let Some(name) = name else { continue };
@@ -138,7 +138,7 @@ impl Machine {
         self.begin(now, id, Request::Call(call), ends, Purpose::AutoExtend(name.clone()));
     }
 
-    fn finish_auto_extend(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Error>) {
+    fn finish_auto_extend(&mut self, now: Instant, name: &LeaseName, result: &Result<Response, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         lease.extend_op = None;
         let expired = lease.belief_ends_at().is_some_and(|end| end <= now);
@@ -181,8 +181,8 @@ impl Machine {
         self.begin(now, id, Request::Call(call), ends, Purpose::RevocationReason(name.clone(), token));
     }
 
-    fn record_revocation_reason(&mut self, name: &LeaseName, token: u64, result: &Result<Done, Error>) {
-        let Ok(Done::Reply(Reply::Lease(reported))) = result else { return };
+    fn record_revocation_reason(&mut self, name: &LeaseName, token: u64, result: &Result<Response, Error>) {
+        let Ok(Response::Reply(Reply::Lease(reported))) = result else { return };
         let Some(reason) = reason_of(reported, token) else { return };
         let Some(lease) = self.leases.get_mut(name) else { return };
         let is_current = lease.belief().is_some_and(|belief| belief.token() == token);
@@ -202,7 +202,7 @@ impl Machine {
         self.begin(now, id, Request::Call(call), ends, Purpose::Check(name.clone()));
     }
 
-    fn finish_check(&mut self, now: Instant, id: OpId, name: &LeaseName, result: &Result<Done, Error>) {
+    fn finish_check(&mut self, now: Instant, id: OpId, name: &LeaseName, result: &Result<Response, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         if lease.cleanup != Cleanup::Checking(id) {
             return;
@@ -213,7 +213,7 @@ impl Machine {
             // The check may have read the grant of the newer claim. If a check is still needed when
             // that claim has its outcome, the timer starts another one.
             _ if claimed_since => {}
-            Ok(Done::Reply(Reply::Lease(reported))) => {
+            Ok(Response::Reply(Reply::Lease(reported))) => {
                 (lease.check_at, lease.release_unresolved) = (None, false);
                 let holders = std::mem::take(&mut lease.unanswered_holders);
                 let last_ended_token = lease.last_ended_token;
@@ -231,7 +231,7 @@ impl Machine {
         self.settle(name);
     }
 
-    fn finish_release(&mut self, now: Instant, name: &LeaseName, result: &Result<Done, Error>) {
+    fn finish_release(&mut self, now: Instant, name: &LeaseName, result: &Result<Response, Error>) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         debug_assert_eq!(lease.cleanup, Cleanup::Releasing, "one release of an unwanted grant at a time");
         lease.cleanup = Cleanup::Idle;
@@ -277,10 +277,10 @@ fn reason_of(lease: &api::Lease, token: u64) -> Option<String> {
     ending.or_else(|| ended.and_then(|end| end.reason.clone()))
 }
 
-fn granted(result: &Result<Done, Error>, at: usize) -> Option<u64> {
+fn granted(result: &Result<Response, Error>, at: usize) -> Option<u64> {
     match result {
-        Ok(Done::Granted { grant, .. }) => Some(grant.token),
-        Ok(Done::Bulk(parts)) => parts.get(at).and_then(|part| granted(part, 0)),
+        Ok(Response::Granted { grant, .. }) => Some(grant.token),
+        Ok(Response::Bulk(parts)) => parts.get(at).and_then(|part| granted(part, 0)),
         _ => None,
     }
 }

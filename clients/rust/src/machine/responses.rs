@@ -8,7 +8,7 @@ use super::lease_name::LeaseName;
 use super::op::{Attempt, Stage};
 use super::part::{Part, parts};
 use super::reply_classifier::{ReplyClass, classify};
-use super::{Done, LinkId, Machine, OpId, Request, Timer};
+use super::{LinkId, Machine, OpId, Request, Response, Timer};
 use crate::{Error, Instant, Unavailable, Unknown, backoff, belief};
 
 impl Machine {
@@ -123,7 +123,7 @@ impl Machine {
                 let parts = parts(call).zip(&names).zip(replies).map(|((part, name), reply)| {
                     self.part(now, attempt, (part, name.as_ref()), reply, others_since)
                 });
-                NextStep::Done(Done::Bulk(parts.collect()))
+                NextStep::Done(Response::Bulk(parts.collect()))
             }
             (_, reply) => NextStep::Done(self.believe(now, attempt, of_call, reply)),
         };
@@ -148,7 +148,7 @@ impl Machine {
         (part, name): (Part<'_>, Option<&LeaseName>),
         reply: Reply,
         others_since: Option<Instant>,
-    ) -> Result<Done, Error> {
+    ) -> Result<Response, Error> {
         let record_unanswered = |machine: &mut Machine| {
             if let Some(name) = name {
                 machine.record_unanswered(part, name, attempt.not_after);
@@ -186,16 +186,22 @@ impl Machine {
         }
     }
 
-    fn believe(&mut self, now: Instant, attempt: &Attempt, name: Option<&LeaseName>, reply: Reply) -> Done {
+    fn believe(
+        &mut self,
+        now: Instant,
+        attempt: &Attempt,
+        name: Option<&LeaseName>,
+        reply: Reply,
+    ) -> Response {
         let Reply::Granted(grant) = reply else {
             if let Reply::Released(released) = &reply {
                 self.record_release(name, released.token);
             }
-            return Done::Reply(reply);
+            return Response::Reply(reply);
         };
         let believed = self.record_grant(now, attempt.sent_at, name, &grant);
         let safe_until = if believed { belief::safe_until(attempt.sent_at, &grant) } else { None };
-        Done::Granted { grant, safe_until }
+        Response::Granted { grant, safe_until }
     }
 
     fn refused(&mut self, now: Instant, id: OpId, attempt: &Attempt, problem: Problem, failure: Error) {
@@ -264,7 +270,7 @@ impl Machine {
     }
 
     /// Reports the outcome of a call, and updates the leases that it names.
-    pub(super) fn finish(&mut self, now: Instant, id: OpId, result: Result<Done, Error>) {
+    pub(super) fn finish(&mut self, now: Instant, id: OpId, result: Result<Response, Error>) {
         let Some(mut op) = self.ops.remove(&id) else { return };
         self.timers.set(Timer::Op(id), None);
         self.cancel_attempts(now, &mut op);
@@ -285,7 +291,7 @@ impl Machine {
 
 /// How a call continues after a successful response.
 enum NextStep {
-    Done(Done),
+    Done(Response),
     /// The response returned a grant that the session has already given up.
     LetGo(u64),
     /// The grant needs a confirmation.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use api::{Call, Reply};
 
 use super::op::Stage;
-use super::{Done, Effect, LinkId, Machine, OpId, Request};
+use super::{Effect, LinkId, Machine, OpId, Request, Response};
 
 impl Machine {
     /// Records that the member has started the watch. Its events will carry the id `frame`.
@@ -30,7 +30,7 @@ impl Machine {
         let first = !std::mem::replace(&mut op.watching, true);
         self.frames.insert(frame, (id, link));
         if first {
-            self.out.push(Effect::Done { op: id, result: Ok(Done::Reply(Reply::Watching(watching))) });
+            self.out.push(Effect::Done { op: id, result: Ok(Response::Reply(Reply::Watching(watching))) });
         }
         self.arm_op(id);
     }

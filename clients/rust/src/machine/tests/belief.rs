@@ -4,7 +4,7 @@ use api::{Call, Code};
 
 use super::rig::*;
 use crate::Instant;
-use crate::machine::{Done, Effect, End, Input, LinkId};
+use crate::machine::{Effect, End, Input, LinkId, Response};
 
 #[test]
 fn belief_counts_from_the_attempts_send_time() {
@@ -13,7 +13,7 @@ fn belief_counts_from_the_attempts_send_time() {
     let (link, frame, _) = rig.sent_one();
     rig.at(3_000).answer(link, frame, granted(5, 12_000));
     let until = Some(Instant::from_millis(1_000 + 11_762));
-    let Some(Ok(Done::Granted { safe_until, .. })) = rig.result(op) else { panic!("not granted") };
+    let Some(Ok(Response::Granted { safe_until, .. })) = rig.result(op) else { panic!("not granted") };
     assert_eq!(safe_until, until);
     assert!(rig.saw(&Effect::Held { token: 5, until }));
     assert!(rig.at(12_761).is_held());
@@ -31,7 +31,7 @@ fn each_attempt_has_its_own_send_time() {
         let second = rig.sent_one();
         let (link, frame, _) = if answered == 0 { first } else { second };
         rig.at(2_500).answer(link, frame, granted(5, 12_000));
-        let Some(Ok(Done::Granted { safe_until, .. })) = rig.result(op) else { panic!("not granted") };
+        let Some(Ok(Response::Granted { safe_until, .. })) = rig.result(op) else { panic!("not granted") };
         assert_eq!(safe_until, Some(Instant::from_millis(until_ms)), "attempt {answered}");
     }
 }

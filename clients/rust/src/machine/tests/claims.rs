@@ -3,7 +3,7 @@
 use api::{Call, Code};
 
 use super::rig::*;
-use crate::machine::{Done, Input, OpId};
+use crate::machine::{Input, OpId, Response};
 use crate::{Error, Unavailable};
 
 fn number(call: &Call) -> (Option<u64>, Option<u64>) {
@@ -87,7 +87,7 @@ fn overloaded_claim_honours_retry_after() {
     assert!(rig.at(709).sent().is_empty());
     let (link, frame, _) = rig.at(710).sent_one();
     rig.answer(link, frame, granted(5, 12_000));
-    assert!(matches!(rig.result(op), Some(Ok(Done::Granted { .. }))));
+    assert!(matches!(rig.result(op), Some(Ok(Response::Granted { .. }))));
 }
 
 #[test]

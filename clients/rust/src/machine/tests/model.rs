@@ -19,7 +19,7 @@ use super::cluster::{Cluster, RIVAL};
 use super::rig::INSTANCE;
 use crate::backoff::Rng;
 use crate::machine::part::{Part, parts};
-use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId};
+use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Response};
 use crate::{Error, Instant};
 use waiters::Waiter;
 
@@ -86,7 +86,7 @@ struct World {
     attempts: BTreeMap<u64, OpId>,
     /// The calls and steps that took effect, with the token that a claim won.
     applied: BTreeMap<(OpId, usize), Option<u64>>,
-    results: BTreeMap<OpId, Result<Done, Error>>,
+    results: BTreeMap<OpId, Result<Response, Error>>,
     pending: BTreeSet<OpId>,
     /// The session's newest waiting acquire for each lease.
     waiters: BTreeMap<String, Waiter>,
@@ -264,9 +264,9 @@ impl World {
         }
     }
 
-    fn note_tokens(&mut self, result: &Result<Done, Error>) {
+    fn note_tokens(&mut self, result: &Result<Response, Error>) {
         match result {
-            Ok(Done::Granted { grant, safe_until }) => {
+            Ok(Response::Granted { grant, safe_until }) => {
                 let deadline = self.cluster.deadline(&grant.name, grant.token);
                 let safe_until = safe_until.filter(|until| *until > self.now);
                 assert!(safe_until <= deadline, "token {}: told {safe_until:?} of {deadline:?}", grant.token);
@@ -274,7 +274,7 @@ impl World {
                 self.delivered.insert(grant.token);
                 self.tokens.extend(name.map(|name| (name, grant.token)));
             }
-            Ok(Done::Bulk(parts)) => parts.iter().for_each(|part| self.note_tokens(part)),
+            Ok(Response::Bulk(parts)) => parts.iter().for_each(|part| self.note_tokens(part)),
             _ => {}
         }
     }
@@ -342,7 +342,7 @@ impl World {
         assert!(self.pending.is_empty(), "calls without an outcome: {:?}", self.pending);
         for (op, result) in &self.results {
             self.check_no(*op, 0, result);
-            if let Ok(Done::Bulk(parts)) = result {
+            if let Ok(Response::Bulk(parts)) = result {
                 for (step, part) in parts.iter().enumerate() {
                     self.check_no(*op, step, part);
                 }
@@ -356,7 +356,7 @@ impl World {
         }
     }
 
-    fn check_no(&self, op: OpId, step: usize, result: &Result<Done, Error>) {
+    fn check_no(&self, op: OpId, step: usize, result: &Result<Response, Error>) {
         let acquire = self.acquires.contains_key(&op);
         if matches!(result, Err(Error::Refused(_) | Error::Unavailable(_))) && !acquire {
             assert!(

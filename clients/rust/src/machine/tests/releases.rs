@@ -4,7 +4,7 @@ use api::Code;
 
 use super::rig::*;
 use crate::Error;
-use crate::machine::{Done, Input, OpId};
+use crate::machine::{Input, OpId, Response};
 
 // Holds token 5 and sends `call` at 1 s. The retry at 3 s on another endpoint gets `reply` at 3.01
 // s.
@@ -23,7 +23,7 @@ fn repeated(call: api::Call, reply: api::Reply) -> (Rig, OpId) {
 #[test]
 fn history_proves_a_retried_release() {
     let (rig, op) = repeated(release(5), lost_since(5, "released", 2_000));
-    assert!(matches!(rig.result(op), Some(Ok(Done::Reply(reply))) if reply == released(5)));
+    assert!(matches!(rig.result(op), Some(Ok(Response::Reply(reply))) if reply == released(5)));
 }
 
 #[test]
@@ -123,8 +123,8 @@ fn bulk_returns_one_outcome_per_step() {
     let op = rig.ask(api::Call::Bulk(steps), 5_000);
     let (link, frame, _) = rig.sent_one();
     rig.at(1_000).answer(link, frame, api::Reply::Bulk(vec![granted(5, 12_000), no(Code::Lost)]));
-    let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
-    assert!(matches!(parts[0], Ok(Done::Granted { .. })) && matches!(parts[1], Err(Error::Refused(_))));
+    let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
+    assert!(matches!(parts[0], Ok(Response::Granted { .. })) && matches!(parts[1], Err(Error::Refused(_))));
     assert!(rig.is_held());
 }
 
@@ -133,7 +133,7 @@ fn refused_step_of_a_retried_bulk_is_unknown() {
     let api::Call::Release(step) = release(5) else { panic!() };
     let call = api::Call::Bulk(vec![api::Step::Release(step)]);
     let (rig, op) = repeated(call, api::Reply::Bulk(vec![no(Code::Lost)]));
-    let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
+    let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
     assert!(matches!(parts[0], Err(Error::Unknown(_))));
 }
 
@@ -154,7 +154,7 @@ fn retried_bulk_claim_of_a_released_token_is_unknown() {
             (link, frame, _) = sent.unwrap_or_else(|| panic!("no repeat"));
         }
         rig.answer(link, frame, api::Reply::Bulk(vec![granted(5, 12_000)]));
-        let Some(Ok(Done::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
+        let Some(Ok(Response::Bulk(parts))) = rig.result(op) else { panic!("{:?}", rig.result(op)) };
         assert_eq!(matches!(parts[0], Err(Error::Unknown(_))), others);
         assert!(!rig.is_held());
     }

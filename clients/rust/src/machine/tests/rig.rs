@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::{Call, Code, End as ApiEnd, Problem, Reply, ServerFrame};
 
-use crate::machine::{Config, Done, Effect, End, Input, LinkId, Machine, OpId, Request};
+use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::{Error, Instant, Unavailable};
 
 pub(super) const INSTANCE: u64 = 77;
@@ -185,12 +185,12 @@ impl Rig {
 
     /// The `safe_until` of a call's grant, in milliseconds.
     pub(super) fn granted_until(&self, op: OpId) -> Option<u64> {
-        let Some(Ok(Done::Granted { safe_until, .. })) = self.result(op) else { return None };
+        let Some(Ok(Response::Granted { safe_until, .. })) = self.result(op) else { return None };
         safe_until.map(|until| until.as_nanos() / 1_000_000)
     }
 
     /// The outcome of a call, if it has one.
-    pub(super) fn result(&self, op: OpId) -> Option<Result<Done, Error>> {
+    pub(super) fn result(&self, op: OpId) -> Option<Result<Response, Error>> {
         let mut results = self.seen.iter().filter_map(|effect| match effect {
             Effect::Done { op: done, result } if *done == op => Some(result.clone()),
             _ => None,
@@ -235,7 +235,7 @@ impl Rig {
         let op = self.ask(claim(12_000), 5_000);
         let (link, frame, _) = self.sent_one();
         self.answer(link, frame, granted(token, 12_000));
-        assert!(matches!(self.result(op), Some(Ok(Done::Granted { .. }))));
+        assert!(matches!(self.result(op), Some(Ok(Response::Granted { .. }))));
         self.seen.clear();
     }
 }

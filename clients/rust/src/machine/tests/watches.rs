@@ -3,7 +3,7 @@
 use api::{Call, Code, Reply};
 
 use super::rig::*;
-use crate::machine::{Done, Input, OpId};
+use crate::machine::{Input, OpId, Response};
 use crate::{Error, Unavailable};
 
 fn watching(revision: u64) -> Reply {
@@ -23,7 +23,7 @@ fn begun(endpoints: usize) -> (Rig, OpId, u64) {
     let (link, frame, call) = rig.sent_one();
     assert_eq!(after(&call), None);
     rig.answer(link, frame, watching(10));
-    assert_eq!(rig.result(op), Some(Ok(Done::Reply(watching(10)))));
+    assert_eq!(rig.result(op), Some(Ok(Response::Reply(watching(10)))));
     (rig, op, frame)
 }
 
@@ -48,7 +48,7 @@ fn watch_resumes_without_duplicates() {
     rig.answer(link, frame, watching(12));
     rig.push(link, frame, [12, 13, 14]);
     assert_eq!(rig.delivered(op), [11, 12, 13, 14]);
-    assert_eq!(rig.result(op), Some(Ok(Done::Reply(watching(10)))), "the start is reported only once");
+    assert_eq!(rig.result(op), Some(Ok(Response::Reply(watching(10)))), "the start is reported only once");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api::{Code, Problem, Reply, ServerFrame};
 
 use super::{Error, Event, INSTANCE, World};
-use crate::machine::{Done, LinkId, OpId};
+use crate::machine::{LinkId, OpId, Response};
 
 /// A waiting acquire.
 #[derive(Clone)]
@@ -54,7 +54,7 @@ impl World {
 
     /// Checks that an acquire that definitely failed holds no grant. Ignores grants that are
     /// unconfirmed, are being released, or belong to another call.
-    pub(super) fn check_acquire(&self, op: OpId, result: &Result<Done, Error>) {
+    pub(super) fn check_acquire(&self, op: OpId, result: &Result<Response, Error>) {
         let Some((name, before)) = self.acquires.get(&op) else { return };
         match result {
             // Another call of this session is claiming or holding the lease.
@@ -66,7 +66,7 @@ impl World {
                 let known = older || self.gone.contains(&token) || self.delivered.contains(&token);
                 assert!(known, "acquire {} ended as {result:?} and has token {token}", op.0);
             }
-            Ok(Done::Granted { safe_until, .. }) => {
+            Ok(Response::Granted { safe_until, .. }) => {
                 assert!(
                     safe_until.is_some_and(|until| until > self.now),
                     "an acquire returned an unconfirmed grant"
