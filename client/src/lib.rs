@@ -10,13 +10,15 @@ mod session;
 
 pub use outcome::Outcome;
 pub use session::{Guard, Session};
+#[doc(inline)]
+pub use tenure_client::compat::fetch;
 pub use tenure_client::{
     Acquire, BEARER_START, Bearer, Claim, ClientCertFiles as OwnFiles, Clock, ClusterBinding as Belonging,
     ConnectionEvent as LinkNews, Download as Fetched, DownloadError as BrokenOff, Endpoint,
     EndpointError as Try, Error as Failure, ForeignEndpoint as Foreign, Grant, HolderClock, Instant,
     InvalidEndpoint, InvalidToken, Loss as Lost, LossReason as LostWhy, OnForeign, OnLink, Options,
     PORT_DEFAULT, Revocation as Revoked, Step, StepOutput as Stepped, Tls, TlsError, TlsFiles, Transfer,
-    Unavailable, Unknown, Watcher, fetch,
+    Unavailable, Unknown, Watcher,
 };
 
 /// See [`tenure_client::machine`].

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tenure_client::api;
+use tenure_client::{api, compat};
 
 use crate::{
     Acquire, Belonging, Claim, Failure, Grant, Instant, Lost, LostWhy, Options, Outcome, Revoked, Step,
@@ -40,7 +40,7 @@ impl Session {
 
     /// Like [`Session::connect`], with an explicit cluster binding.
     pub async fn connect_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
-        tenure_client::Session::connect_in(options, belonging).await.map(Session)
+        compat::connect(options, belonging).await.map(Session)
     }
 
     /// Opens a session without waiting for a connection.
@@ -50,7 +50,7 @@ impl Session {
 
     /// Like [`Session::open`], with an explicit cluster binding.
     pub fn open_in(options: Options, belonging: Belonging) -> Result<Session, Failure> {
-        tenure_client::Session::open_in(options, belonging).map(Session)
+        compat::open(options, belonging).map(Session)
     }
 
     forward! { Session:

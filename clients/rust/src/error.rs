@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use api::Problem;
+use api::{Code, Problem};
 
 /// Why a call failed, and whether it may have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,6 +104,29 @@ pub struct EndpointError {
     pub endpoint: String,
     /// The reason, for people.
     pub cause: String,
+}
+
+/// How to report that every endpoint has rejected the credentials with HTTP 401.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum AuthFailure {
+    /// As a refusal with the code `unauthenticated`.
+    Refused,
+    /// Like any other failure to connect. The package `client` promises this.
+    Unreachable,
+}
+
+impl AuthFailure {
+    /// The error after all `tries` have failed. `rejected` names the endpoints that sent HTTP 401.
+    pub(crate) fn error(self, tries: Vec<EndpointError>, rejected: &[String]) -> Error {
+        let all_rejected = !tries.is_empty() && tries.iter().all(|it| rejected.contains(&it.endpoint));
+        match self {
+            AuthFailure::Refused if all_rejected => {
+                let message = format!("authentication failed at {}", Tries(&tries));
+                Error::Refused(Problem::new(Code::Unauthenticated, message))
+            }
+            _ => Error::Unavailable(Unavailable::Unreachable(tries)),
+        }
+    }
 }
 
 struct Tries<'a>(&'a [EndpointError]);

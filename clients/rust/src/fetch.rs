@@ -10,12 +10,12 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use api::{ErrorBody, Kind};
-use hyper::Request;
 use hyper::body::{Body as _, Bytes, Incoming};
+use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use crate::error::{EndpointError, Error, Unavailable};
+use crate::error::{AuthFailure, EndpointError, Error, Unavailable};
 use crate::tls::{self, Tls};
 use crate::{Bearer, Endpoint};
 
@@ -59,13 +59,23 @@ pub async fn fetch(
     path: &str,
     timeout: Duration,
 ) -> Result<Download, Error> {
+    download(endpoints, (tls, token), path, timeout, AuthFailure::Refused).await
+}
+
+pub(crate) async fn download(
+    endpoints: &[Endpoint],
+    (tls, token): (Option<&Tls>, Option<&Bearer>),
+    path: &str,
+    timeout: Duration,
+    auth_failure: AuthFailure,
+) -> Result<Download, Error> {
     let until = Instant::now() + timeout;
     loop {
-        let mut tries = Vec::new();
+        let (mut tries, mut rejected) = (Vec::new(), Vec::new());
         let mut answered = None;
         for endpoint in endpoints {
             let within = until.saturating_duration_since(Instant::now());
-            match ask(endpoint, (tls, token), path, within).await {
+            match ask(endpoint, (tls, token), path, within, &mut rejected).await {
                 Ok(download) => return Ok(download),
                 Err(Error::Unavailable(Unavailable::Answered(problem))) => answered = Some(problem),
                 Err(Error::Unavailable(Unavailable::Unreachable(failed))) => tries.extend(failed),
@@ -73,20 +83,22 @@ pub async fn fetch(
             }
         }
         if until.saturating_duration_since(Instant::now()) <= PAUSE {
-            return Err(Error::Unavailable(match answered {
-                Some(problem) => Unavailable::Answered(problem),
-                None => Unavailable::Unreachable(tries),
-            }));
+            return Err(match answered {
+                Some(problem) => Error::Unavailable(Unavailable::Answered(problem)),
+                None => auth_failure.error(tries, &rejected),
+            });
         }
         tokio::time::sleep(PAUSE).await;
     }
 }
 
+/// Tries one endpoint, and adds it to `rejected` if it responds with HTTP 401.
 async fn ask(
     endpoint: &Endpoint,
     (tls, token): (Option<&Tls>, Option<&Bearer>),
     path: &str,
     within: Duration,
+    rejected: &mut Vec<String>,
 ) -> Result<Download, Error> {
     let unreachable = |cause: String| {
         Error::Unavailable(Unavailable::Unreachable(vec![EndpointError {
@@ -117,6 +129,9 @@ async fn ask(
         }
     };
     let (parts, body) = response.into_parts();
+    if parts.status == StatusCode::UNAUTHORIZED {
+        rejected.push(endpoint.to_string());
+    }
     let download = Download { body, endpoint: endpoint.clone() };
     match parts.status.is_success() {
         true => Ok(download),

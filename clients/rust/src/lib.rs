@@ -33,6 +33,8 @@ mod backoff;
 mod belief;
 mod call;
 mod clock;
+#[doc(hidden)]
+pub mod compat;
 mod endpoint;
 mod error;
 mod feed;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
+use crate::error::AuthFailure;
 use crate::machine::{OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
 use crate::task::Task;
@@ -54,9 +55,12 @@ impl Session {
     /// # Errors
     /// See [`Session::connect`].
     pub async fn connect_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
-        let session = Session::open_in(options, binding)?;
-        session.ask(Request::Ready, Some(session.deadline)).await?;
-        Ok(session)
+        Session::open_in(options, binding)?.connected().await
+    }
+
+    pub(crate) async fn connected(self) -> Result<Session, Error> {
+        self.ask(Request::Ready, Some(self.deadline)).await?;
+        Ok(self)
     }
 
     /// Opens a session without waiting for a connection. Each call waits for one, up to its
@@ -73,6 +77,14 @@ impl Session {
     /// # Errors
     /// See [`Session::open`].
     pub fn open_in(options: Options, binding: ClusterBinding) -> Result<Session, Error> {
+        Session::start(options, binding, AuthFailure::Refused)
+    }
+
+    pub(crate) fn start(
+        options: Options,
+        binding: ClusterBinding,
+        auth_failure: AuthFailure,
+    ) -> Result<Session, Error> {
         let clock: Arc<dyn Clock> = match options.clock.clone() {
             Some(clock) => clock,
             None => Arc::new(HolderClock::start().map_err(|error| no_clock(&error))?),
@@ -84,7 +96,7 @@ impl Session {
         let instance = instance();
         let deadline = options.deadline;
         let (seed, task_clock) = (rand::random(), clock.clone());
-        tokio::spawn(Task::new((options, binding), instance, seed, task_clock, mailbox.clone()));
+        tokio::spawn(Task::new(options, binding, auth_failure, instance, seed, task_clock, mailbox.clone()));
         Ok(Session { shared: Arc::new(SessionState { mailbox, clock, instance }), deadline })
     }
 

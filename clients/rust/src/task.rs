@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
+use crate::error::AuthFailure;
 use crate::feed::Feed;
 use crate::machine::{Config, Effect, End, Input, LinkId, Machine, OpId, Request, Response};
 use crate::mailbox::{Command, Mailbox};
@@ -32,6 +33,9 @@ pub(crate) struct Task {
     connect_timeout: Duration,
     on_link: Option<OnLink>,
     on_foreign: Option<OnForeign>,
+    auth_failure: AuthFailure,
+    /// The endpoints at which the latest connection failed with HTTP 401.
+    rejected: Vec<String>,
     transports: Vec<Transport>,
     answers: BTreeMap<OpId, oneshot::Sender<Result<Response, Error>>>,
     feeds: BTreeMap<OpId, Arc<Feed>>,
@@ -47,7 +51,9 @@ struct Shutdown {
 
 impl Task {
     pub(crate) fn new(
-        (options, binding): (Options, ClusterBinding),
+        options: Options,
+        binding: ClusterBinding,
+        auth_failure: AuthFailure,
         instance: u64,
         seed: u64,
         clock: Arc<dyn Clock>,
@@ -75,6 +81,8 @@ impl Task {
             connect_timeout: options.connect_timeout,
             on_link: options.on_link,
             on_foreign: binding.on_foreign,
+            auth_failure,
+            rejected: Vec::new(),
             transports: Vec::new(),
             answers: BTreeMap::new(),
             feeds: BTreeMap::new(),
@@ -230,6 +238,12 @@ impl Task {
                 self.drop_transport(link, &cause);
             }
             Effect::Done { op, result } => {
+                let result = result.map_err(|error| match error {
+                    Error::Unavailable(Unavailable::Unreachable(tries)) => {
+                        self.auth_failure.error(tries, &self.rejected)
+                    }
+                    error => error,
+                });
                 if let Some(answer) = self.answers.remove(&op)
                     && let Err(result) = answer.send(result)
                 {
@@ -259,9 +273,14 @@ impl Task {
     fn drop_transport(&mut self, link: LinkId, cause: &str) {
         let Some(at) = self.transports.iter().position(|transport| transport.id == link) else { return };
         let transport = self.transports.remove(at);
+        let endpoint = transport.endpoint.to_string();
+        self.rejected.retain(|it| *it != endpoint);
+        if transport.unauthenticated {
+            self.rejected.push(endpoint.clone());
+        }
         let is_cut_off = self.machine.link().is_none_or(|linked| linked == link);
         if let Some(callback) = self.on_link.as_ref().filter(|_| is_cut_off) {
-            callback(ConnectionEvent::Lost { endpoint: &transport.endpoint.to_string(), cause });
+            callback(ConnectionEvent::Lost { endpoint: &endpoint, cause });
         }
     }
 

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
-use tokio_tungstenite::tungstenite::http::HeaderValue;
+use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Bytes, Error, Message};
 
@@ -31,12 +31,27 @@ const WRITE_BUFFER: usize = 4 * 1024;
 type Socket = WebSocketStream<Stream>;
 /// The TLS configuration and the bearer token.
 pub(crate) type Credentials = (Option<Tls>, Option<Bearer>);
-type Handshake = Pin<Box<dyn Future<Output = Result<Socket, String>> + Send>>;
+type Handshake = Pin<Box<dyn Future<Output = Result<Socket, ConnectError>> + Send>>;
+
+/// Why a connection could not be opened.
+struct ConnectError {
+    cause: String,
+    /// Whether the server responded with HTTP 401.
+    unauthenticated: bool,
+}
+
+impl From<String> for ConnectError {
+    fn from(cause: String) -> ConnectError {
+        ConnectError { cause, unauthenticated: false }
+    }
+}
 
 /// One connection, including its handshake.
 pub(crate) struct Transport {
     pub(crate) id: LinkId,
     pub(crate) endpoint: Endpoint,
+    /// Whether the handshake failed with HTTP 401.
+    pub(crate) unauthenticated: bool,
     state: State,
 }
 
@@ -64,7 +79,7 @@ impl Transport {
         within: Duration,
     ) -> Transport {
         let state = State::Handshake(Box::pin(connect(endpoint.clone(), credentials, within)));
-        Transport { id, endpoint, state }
+        Transport { id, endpoint, unauthenticated: false, state }
     }
 
     /// Queues a text frame.
@@ -91,7 +106,10 @@ impl Transport {
                         State::Open { socket: Box::new(socket), outbox: VecDeque::new(), flushing: false };
                     Poll::Ready(Event::Opened)
                 }
-                Err(cause) => self.lost(cause),
+                Err(error) => {
+                    self.unauthenticated = error.unauthenticated;
+                    self.lost(error.cause)
+                }
             },
             State::Open { socket, outbox, flushing } => {
                 if let Poll::Ready(Err(error)) = write(socket, outbox, flushing, cx) {
@@ -171,7 +189,11 @@ fn write(
     Poll::Ready(Ok(()))
 }
 
-async fn connect(endpoint: Endpoint, (tls, token): Credentials, within: Duration) -> Result<Socket, String> {
+async fn connect(
+    endpoint: Endpoint,
+    (tls, token): Credentials,
+    within: Duration,
+) -> Result<Socket, ConnectError> {
     let handshake = async {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port()))
             .await
@@ -180,9 +202,8 @@ async fn connect(endpoint: Endpoint, (tls, token): Credentials, within: Duration
         tcp.set_nodelay(true).map_err(|error| tls::cause(&error, None))?;
         // An eavesdropper could use the token.
         if token.is_some() && !endpoint.is_tls() && !tcp.peer_addr().is_ok_and(|to| to.ip().is_loopback()) {
-            return Err(
-                "sending a token to another machine requires TLS: use https:// in the address".to_owned()
-            );
+            let cause = "sending a token to another machine requires TLS: use https:// in the address";
+            return Err(ConnectError::from(cause.to_owned()));
         }
         let stream = tls::secure(tcp, &endpoint, tls.as_ref()).await?;
         let config = WebSocketConfig::default()
@@ -200,11 +221,11 @@ async fn connect(endpoint: Endpoint, (tls, token): Credentials, within: Duration
         let handshake = tokio_tungstenite::client_async_with_config(request, stream, Some(config));
         // In TLS 1.3, the rejection of a client certificate arrives only now, after the client has
         // finished its TLS handshake.
-        handshake.await.map(|(socket, _)| socket).map_err(|error| cause(&error, tls.as_ref()))
+        handshake.await.map(|(socket, _)| socket).map_err(|error| ConnectError { cause: cause(&error, tls.as_ref()), unauthenticated: matches!(&error, Error::Http(response) if response.status() == StatusCode::UNAUTHORIZED) })
     };
     match tokio::time::timeout(within, handshake).await {
         Ok(result) => result,
-        Err(_) => Err(format!("timed out after {}", api::Span(within.as_millis() as u64))),
+        Err(_) => Err(format!("timed out after {}", api::Span(within.as_millis() as u64)).into()),
     }
 }
 
