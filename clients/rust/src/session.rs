@@ -247,7 +247,8 @@ impl Session {
 
 impl fmt::Debug for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Session(instance {})", self.shared.instance)
+        // The instance is a secret.
+        f.debug_struct("Session").field("deadline", &self.deadline).finish_non_exhaustive()
     }
 }
 

@@ -122,3 +122,10 @@ async fn admin_calls_and_reads_return_their_replies() {
     let (stale, _) = tokio::join!(session.check("default", "a", 6), answer(&mut peer, no(Code::StaleToken)));
     assert!(matches!(stale, Err(Error::Refused(problem)) if problem.code == Code::StaleToken));
 }
+
+#[tokio::test]
+async fn debug_output_hides_the_instance() {
+    let (_member, mut peer, session) = connected().await;
+    let (watcher, _) = watching(&session, &mut peer).await;
+    assert!(!format!("{session:?} {watcher:?}").contains(&session.instance().to_string()));
+}
