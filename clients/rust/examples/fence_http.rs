@@ -16,7 +16,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tenure_client::{Endpoint, Error, Options, Session};
+use tenure_client::{Error, Options, Session};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -24,8 +24,7 @@ const LEASE: &str = "example/writer";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
-    let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
+    let session = Session::connect(Options::from_env()?).await?;
     let listener = TcpListener::bind("127.0.0.1:8080").await?;
     println!("listening on {}", listener.local_addr()?);
     let highest = AtomicU64::new(0);

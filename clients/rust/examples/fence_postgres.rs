@@ -16,7 +16,7 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Endpoint, Options, Session};
+use tenure_client::{Acquire, Options, Session};
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config, NoTls};
 
@@ -28,8 +28,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (Some(database), Some(holder)) = (arguments.next(), arguments.next()) else {
         return Err("give a PostgreSQL connection string, and a name that no other process has".into());
     };
-    let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
-    let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
+    let session = Session::connect(Options::from_env()?).await?;
     let mut database = open(&database.parse()?).await?;
 
     let acquire = Acquire { ttl: Duration::from_secs(5), ..Acquire::new(LEASE, &holder) };

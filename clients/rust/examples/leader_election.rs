@@ -12,13 +12,12 @@
 
 use std::time::Duration;
 
-use tenure_client::{Acquire, Endpoint, Options, Session};
+use tenure_client::{Acquire, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let name = std::env::args().nth(1).ok_or("give a name that no other process has")?;
-    let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
-    let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
+    let session = Session::connect(Options::from_env()?).await?;
     loop {
         println!("{name}: waiting");
         // Readers of the lease see the value: where to find the leader.

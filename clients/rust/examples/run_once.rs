@@ -15,7 +15,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use tenure_client::{Claim, Code, Endpoint, Error, Options, Session};
+use tenure_client::{Claim, Code, Error, Options, Session};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
@@ -23,8 +23,7 @@ async fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     let (Some(job), Some(machine)) = (arguments.next(), arguments.next()) else {
         return Err("give the job's name with its day, and this machine's name".into());
     };
-    let endpoints = std::env::var("TENURE_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
-    let session = Session::connect(Options::new(Endpoint::parse_list(&endpoints)?)).await?;
+    let session = Session::connect(Options::from_env()?).await?;
 
     let guard = match session.claim(Claim::new(&job, &machine)).await {
         Ok(grant) => session.guard(grant),

@@ -36,6 +36,7 @@ mod clock;
 #[doc(hidden)]
 pub mod compat;
 mod endpoint;
+mod environment;
 mod error;
 mod feed;
 mod fetch;
@@ -62,6 +63,7 @@ pub use api::{
 pub use call::*;
 pub use clock::{Clock, HolderClock, Instant};
 pub use endpoint::{Endpoint, InvalidEndpoint, PORT_DEFAULT};
+pub use environment::EnvError;
 pub use error::*;
 pub use fetch::{Download, DownloadError, fetch};
 pub use grant::Grant;

@@ -77,7 +77,7 @@ struct Reload {
 /// A certificate or key file is unusable. The message names the file and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsError {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     why: String,
 }
 

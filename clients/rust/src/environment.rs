@@ -1,0 +1,137 @@
+//! Reads a session's options from the environment variables that the `tenure` command uses.
+
+use std::ffi::OsString;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use crate::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Options, Tls, TlsFiles};
+
+#[cfg(test)]
+mod tests;
+
+const ENDPOINTS: &str = "TENURE_ENDPOINTS";
+const CA: &str = "TENURE_CA";
+const CERT: &str = "TENURE_CERT";
+const KEY: &str = "TENURE_KEY";
+const CREDENTIAL: &str = "TENURE_CREDENTIAL";
+const TOKEN_FILE: &str = "TENURE_TOKEN_FILE";
+const TOKEN: &str = "TENURE_TOKEN";
+
+impl Options {
+    /// Reads the endpoints and credentials from the same variables as the `tenure` command.
+    ///
+    /// | variable | content |
+    /// |---|---|
+    /// | `TENURE_ENDPOINTS` | comma-separated addresses; default `127.0.0.1:7400` |
+    /// | `TENURE_CA` | path of the cluster's CA; required for `https://` endpoints |
+    /// | `TENURE_CERT`, `TENURE_KEY` | paths of a client certificate and its key |
+    /// | `TENURE_CREDENTIAL` | a bearer token |
+    /// | `TENURE_TOKEN_FILE` | path of a file with a bearer token |
+    /// | `TENURE_TOKEN` | a bearer token; any other value is ignored |
+    ///
+    /// The first bearer token in this order is used. `TENURE_NAMESPACE` is not read, because the
+    /// namespace is an argument of each call.
+    ///
+    /// # Errors
+    /// A variable or its file is invalid, other users can read a secret file, or certificates are
+    /// set although no endpoint uses TLS.
+    pub fn from_env() -> Result<Options, EnvError> {
+        Environment(&|name| std::env::var_os(name)).options()
+    }
+}
+
+/// An environment variable is missing or invalid. The error never contains a secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EnvError {
+    variable: &'static str,
+    reason: String,
+}
+
+impl EnvError {
+    /// The name of the variable to correct.
+    pub fn variable(&self) -> &str {
+        self.variable
+    }
+}
+
+impl fmt::Display for EnvError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.variable, self.reason)
+    }
+}
+
+impl std::error::Error for EnvError {}
+
+fn invalid(variable: &'static str, reason: impl fmt::Display) -> EnvError {
+    EnvError { variable, reason: input::secret::hidden(&reason.to_string()).into_owned() }
+}
+
+/// Looks up variables. Tests supply their own.
+struct Environment<'a>(&'a dyn Fn(&str) -> Option<OsString>);
+
+impl Environment<'_> {
+    fn options(&self) -> Result<Options, EnvError> {
+        let endpoints = Endpoint::parse_list(self.text(ENDPOINTS).as_deref().unwrap_or(api::ADDRESS_DEFAULT))
+            .map_err(|error| invalid(ENDPOINTS, error))?;
+        Ok(Options { tls: self.tls(&endpoints)?, token: self.token()?, ..Options::new(endpoints) })
+    }
+
+    fn tls(&self, endpoints: &[Endpoint]) -> Result<Option<Tls>, EnvError> {
+        let own = match (self.path(CERT)?, self.path(KEY)?) {
+            (Some(cert), Some(key)) => Some(ClientCertFiles { cert, key }),
+            (None, None) => None,
+            (Some(_), None) => return Err(invalid(KEY, "must be set together with TENURE_CERT")),
+            (None, Some(_)) => return Err(invalid(CERT, "must be set together with TENURE_KEY")),
+        };
+        match (endpoints.iter().any(Endpoint::is_tls), self.path(CA)?) {
+            (true, Some(ca)) => Tls::load(TlsFiles { ca, own }).map(Some).map_err(|error| {
+                let names_file = |name: &&str| (self.0)(name).is_some_and(|path| path == error.path);
+                invalid([CERT, KEY].into_iter().find(names_file).unwrap_or(CA), &error)
+            }),
+            (true, None) => Err(invalid(CA, "must name the cluster's CA, because an endpoint uses TLS")),
+            (false, None) if own.is_none() => Ok(None),
+            // Otherwise the user would wrongly assume that the connection is encrypted.
+            (false, _) => Err(invalid(
+                ENDPOINTS,
+                "certificates are set, but no endpoint uses TLS: add https://, or unset the certificates",
+            )),
+        }
+    }
+
+    fn token(&self) -> Result<Option<Bearer>, EnvError> {
+        let (variable, text) = if let Some(text) = self.text(CREDENTIAL).filter(|text| !text.is_empty()) {
+            (CREDENTIAL, text)
+        } else if let Some(path) = self.path(TOKEN_FILE)? {
+            let unusable = |reason: String| invalid(TOKEN_FILE, format!("{}: {reason}", path.display()));
+            (TOKEN_FILE, read_secret(&path).map_err(unusable)?)
+        } else if let Some(text) = self.text(TOKEN).filter(|text| text.starts_with(BEARER_START)) {
+            // The prefix matters, because `tenure run` puts the fencing token in this variable.
+            (TOKEN, text)
+        } else {
+            return Ok(None);
+        };
+        Bearer::parse(&text).map(Some).map_err(|error| invalid(variable, error))
+    }
+
+    fn text(&self, name: &str) -> Option<String> {
+        Some((self.0)(name)?.to_string_lossy().trim().to_owned())
+    }
+
+    fn path(&self, name: &'static str) -> Result<Option<PathBuf>, EnvError> {
+        match (self.0)(name) {
+            Some(path) if path.is_empty() => Err(invalid(name, "is empty: set it to a path, or unset it")),
+            Some(path) if input::secret::is_in(&path.to_string_lossy()) => {
+                Err(invalid(name, "contains a secret instead of a path: write it to a file with mode 0600"))
+            }
+            path => Ok(path.map(PathBuf::from)),
+        }
+    }
+}
+
+fn read_secret(path: &Path) -> Result<String, String> {
+    let bytes = input::file::read(path).map_err(|error| error.to_string())?;
+    if let Some(mode) = input::file::loose_mode(path) {
+        return Err(format!("other users can read or change it (mode {mode:04o}): use chmod 600"));
+    }
+    input::text::read(&bytes).map(str::to_owned).map_err(|error| error.to_string())
+}

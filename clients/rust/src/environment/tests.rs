@@ -1,0 +1,90 @@
+//! Options from a simulated environment. No test opens a connection.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use tempfile::TempDir;
+
+use super::*;
+
+const HTTPS: (&str, &str) = (ENDPOINTS, "https://a.example");
+
+fn options(variables: &[(&str, &str)]) -> Result<Options, EnvError> {
+    Environment(&|name| variables.iter().find(|it| it.0 == name).map(|it| it.1.into())).options()
+}
+
+fn write(folder: &TempDir, name: &str, text: &str, mode: u32) -> String {
+    let path = folder.path().join(name);
+    fs::write(&path, text).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+    path.display().to_string()
+}
+
+#[test]
+fn endpoints_default_to_the_development_server() {
+    let defaults = options(&[]).unwrap();
+    assert_eq!(defaults.endpoints, Endpoint::parse_list("127.0.0.1:7400").unwrap());
+    assert!(defaults.tls.is_none() && defaults.token.is_none());
+    assert_eq!(options(&[(ENDPOINTS, "a:1, b:2")]).unwrap().endpoints.len(), 2);
+}
+
+#[test]
+fn credential_precedes_token_file_and_token() {
+    let folder = TempDir::new().unwrap();
+    let file = write(&folder, "token", "\u{feff}tenure-token-1\r\n", 0o600);
+    let variables = [(CREDENTIAL, "tenure-token-0"), (TOKEN_FILE, &file), (TOKEN, "tenure-token-2")];
+    for first in 0..3 {
+        let expected = Bearer::parse(&format!("tenure-token-{first}")).unwrap();
+        assert_eq!(options(&variables[first..]).unwrap().token, Some(expected));
+    }
+}
+
+#[test]
+fn fencing_token_and_empty_credential_are_ignored() {
+    assert_eq!(options(&[(CREDENTIAL, ""), (TOKEN, "41")]).unwrap().token, None);
+}
+
+#[test]
+fn certificates_are_loaded_for_https() {
+    let folder = TempDir::new().unwrap();
+    let pair = rcgen::generate_simple_self_signed(["a.example".to_owned()]).unwrap();
+    let cert = write(&folder, "cert", &pair.cert.pem(), 0o644);
+    let with_key = |mode| {
+        let key = write(&folder, "key", &pair.signing_key.serialize_pem(), mode);
+        options(&[HTTPS, (CA, &cert), (CERT, &cert), (KEY, &key)])
+    };
+    assert!(with_key(0o600).unwrap().tls.is_some());
+    assert_eq!(with_key(0o644).unwrap_err().variable(), KEY);
+}
+
+#[test]
+fn errors_name_the_variable() {
+    let folder = TempDir::new().unwrap();
+    let readable = write(&folder, "token", "tenure-token-1", 0o644);
+    let missing = format!("{readable}.missing");
+    let cases: [(&[(&str, &str)], &str); 11] = [
+        (&[(ENDPOINTS, "")], ENDPOINTS),
+        (&[(ENDPOINTS, "a:0")], ENDPOINTS),
+        (&[(CA, &missing)], ENDPOINTS),
+        (&[HTTPS], CA),
+        (&[HTTPS, (CA, &missing)], CA),
+        (&[HTTPS, (CERT, &missing)], KEY),
+        (&[HTTPS, (KEY, &missing)], CERT),
+        (&[(CREDENTIAL, "41")], CREDENTIAL),
+        (&[(TOKEN_FILE, "")], TOKEN_FILE),
+        (&[(TOKEN_FILE, &missing)], TOKEN_FILE),
+        (&[(TOKEN_FILE, &readable)], TOKEN_FILE),
+    ];
+    for (variables, expected) in cases {
+        assert_eq!(options(variables).unwrap_err().variable(), expected, "{variables:?}");
+    }
+}
+
+#[test]
+fn errors_never_show_a_secret() {
+    let misplaced = format!("tenure-token-0123456789abcdef-{}-01234567!", "5a".repeat(32));
+    for variable in [ENDPOINTS, CA, CERT, KEY, CREDENTIAL, TOKEN_FILE, TOKEN] {
+        let error = options(&[(variable, &misplaced)]).unwrap_err();
+        assert!(!format!("{error} {error:?}").contains("5a5a"), "{error}");
+    }
+}
