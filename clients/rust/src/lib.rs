@@ -1,32 +1,66 @@
-//! For programs that hold leases: a [`Session`] with many leases and many calls in flight on one
-//! connection.
+//! The async Rust client for Tenure, a lease service. It requires Linux and tokio.
+//!
+//! # Leader election
+//!
+//! Start a server with `tenure serve --dev`, and run this program twice with different names. One
+//! process leads. If it dies, the other takes over within the ttl, which is 15 s by default.
+//!
+//! ```no_run
+//! use tenure_client::{Acquire, Options, Session};
+//!
+//! #[tokio::main(flavor = "current_thread")]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let name = std::env::args().nth(1).ok_or("usage: elect NAME")?;
+//!     let session = Session::connect(Options::from_env()?).await?;
+//!     loop {
+//!         // Waits for the lease. The guard then extends it in the background.
+//!         let guard = session.hold(Acquire::new("app/leader", &name)).await?;
+//!         println!("{name} leads with fencing token {}", guard.token());
+//!         // Resolves when this process must stop leading.
+//!         let loss = guard.lost().await;
+//!         println!("{name} steps down: {loss}");
+//!     }
+//! }
+//! ```
+//!
+//! A process can be paused while it leads. Pass [`Guard::token`] to every resource that the lease
+//! protects, so that the resource can reject a former leader.
+//!
+//! # Main types
+//!
+//! | type | purpose |
+//! |---|---|
+//! | [`Options`] | endpoints, credentials and timeouts; see [`Options::from_env`] |
+//! | [`Session`] | one connection for many leases and concurrent calls, with retries and failover |
+//! | [`Guard`] | a lease that is extended automatically, and released on drop |
+//! | [`Grant`] | a lease that the program extends and releases itself |
+//! | [`Watcher`] | a stream of changes |
+//! | [`Error`] | a call was refused, the cluster was unavailable, or the outcome is unknown |
+//! | [`api`] | all messages of the protocol |
+//!
+//! # Guarantees
+//!
+//! * [`Grant::is_held`] becomes false before the grant expires in the cluster, and as soon as the
+//!   program requests a release. [`Guard::lost`] resolves at that time, even without a connection.
+//! * A failed call that may have taken effect returns [`Error::Unknown`], never a refusal.
+//! * If an unanswered claim may have won a lease, the session checks the lease and releases it.
+//! * A session stays with one cluster, even if its endpoints belong to several.
+//! * A [`Watcher`] delivers each event once and in order across reconnects, or ends with an error.
+//!
+//! # Design
 //!
 //! ```text
 //!     program ──▶ Session ──mailbox──▶ task ──▶ Machine (pure) ──▶ frames ──▶ member
 //!        ▲                              │                                       │
-//!        └───────── outcome, Grant ◀────┴──────────── replies ◀─────────────────┘
+//!        └────────── result, Grant ◀────┴──────────── replies ◀─────────────────┘
 //! ```
 //!
-//! A session is one task and one connection; leases and calls on it cost map entries. What to send,
-//! believe and report is decided by [`machine::Machine`], which reads no clock and owns no socket;
-//! the task carries.
-//!
-//! What it promises:
-//! * [`Grant::is_held`] is true only before the instant that the cluster's answer allows, counted
-//!   on this machine's faster clock from before the answered attempt left; and never again once a
-//!   release was asked for.
-//! * A session stays with the cluster that it first reached: no two clusters grant it one lease.
-//! * A call that may have had an effect ends as [`Error::Unknown`] at worst, never as a false no.
-//! * What a lost answer may have won is looked for and released.
-//! * A [`Guard`] keeps its lease, says when it is lost at the very instant at which belief ends,
-//!   and why.
-//!
-//! * A [`Watcher`] gives each event once and in order, over any number of connections, or says that
-//!   it cannot.
+//! A session has one task and one connection. Each lease or call costs only a map entry.
+//! [`machine::Machine`] makes all decisions, and the task performs the I/O.
 
 #![allow(
     clippy::result_large_err,
-    reason = "a failure carries the member's whole problem, and to move it costs nothing beside the round trip"
+    reason = "moving a large error costs little compared with a network round trip"
 )]
 
 mod backoff;
@@ -54,6 +88,11 @@ mod token;
 mod transport;
 mod validity;
 mod watcher;
+
+/// Compiles the examples in the user guide.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/rust.md")]
+struct UserGuide;
 
 pub use api;
 pub use api::{
