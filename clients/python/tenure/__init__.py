@@ -1,22 +1,29 @@
-"""Hold leases of a Tenure cluster.
+"""The asyncio client for Tenure, a lease service.
 
     async with tenure.connect("localhost:7400") as session:
         async with await session.hold("db/primary", holder="mysql/0", ttl=15) as guard:
             while guard.is_held():
                 await work(guard.token)
 
-The session keeps the lease until the block is left or the lease is lost; `await guard.lost()` says
-when and why. A check is valid for an instant: a process that is paused after it acts late. So show
-`guard.token` to whatever the lease protects before the first read, and let that reject every
-request with a lower token than the highest that it has seen.
+The session extends the lease until the block ends or the lease is lost. `await guard.lost()`
+waits for the loss and returns its reason.
 
-    clock    holder time            belief   what a holder may believe, and until when (pure)
-    link     one WebSocket          outcome  the kinds of "no", and what an answer proves (pure)
-    links    which member to ask    call     one call's life, over any number of attempts
-    session  claims and reads       guard    a lease that keeps itself       watch  what changes
-    tls      certificates, tokens   pem      files as secret stores save them
-    cluster  which one a session belongs to (pure)
-    fork     keeps a child process off its parent's session
+A process can be paused right after `is_held()`. So show `guard.token` to the protected resource
+before the first read. The resource must reject tokens below the highest one that it has seen.
+
+Modules:
+    session    claims and reads
+    guard      a lease that is extended automatically
+    watch      a stream of changes
+    belief     until when the program may act as the holder (pure)
+    clock      elapsed time, as a holder must count it
+    call       retries and timeouts of one call
+    outcome    the exceptions, and what a response proves (pure)
+    link       one WebSocket connection
+    links      endpoint selection and reconnects
+    cluster    binds a session to one cluster (pure)
+    tls, pem   certificates, bearer tokens and their files
+    fork       keeps a child process from using its parent's session
     terminate  releases leases on SIGTERM
 """
 

@@ -1,11 +1,13 @@
-"""What a holder may believe about one grant, and until when. Pure: time is an argument, in ns of
-holder time.
+"""Belief: the client's conclusion that it may act as the holder of a grant, and until when.
 
-    granted, confirmed ──▶ held until sent_at + hold_ms ◀── extended (only ever later)
-    granted, unconfirmed ─▶ not held, until an extend is answered
-    safe_until passes, a release or transfer is sent, or the cluster reports its end ──▶ lost, for good
+This module is pure. Times are arguments, in nanoseconds of holder time.
 
-Invariant: `is_held(now)` is false for every `now >= safe_until`, with or without news.
+* A confirmed grant is held until `sent_at + hold_ms`. Extends only move that time later.
+* An unconfirmed grant is not held until an extend succeeds.
+* A grant is lost permanently when `safe_until` passes, when a release or transfer is sent, or
+  when the cluster reports its end.
+
+Invariant: `is_held(now)` is false for `now >= safe_until`, even if the cluster is unreachable.
 """
 
 from dataclasses import dataclass
@@ -18,16 +20,23 @@ RHO_PER_MILLE = 10
 
 @dataclass(frozen=True)
 class Lost:
-    """Why a grant is over for its holder."""
+    """The loss of a grant.
+
+    `why` is one of:
+    * `released`, `transferred`: this session ended the grant. If `end` is set, another client
+      did.
+    * `given_up`: this session's transfer was refused, and `reason` has the code. The program
+      stopped being the holder when the transfer was sent.
+    * `unheard`: no extend succeeded in time. The grant may last a little longer in the cluster.
+    * `forked`: this process is a child of the holder.
+    * `revoked`: an operator revoked the grant.
+    * `refused`: the cluster refused an extend; see `reason`.
+    * `expired`, `unconfirmed`, `restored`: the cluster reported this end.
+    * `lost`: the cluster reported the end without details.
+    """
 
     token: int
-    #: `released`, `transferred`: by this session. `given_up`: this session's transfer was refused,
-    #: with the code as `reason`. Nothing was handed on, but belief had ended when the transfer
-    #: left. `unheard`: the cluster did not answer before belief ended by our own clock; the grant
-    #: can last a little longer. `forked`: this process is a child of the one that holds the grant.
-    #: `revoked`: by an operator. `refused`: it could not be extended, for the `reason` given.
-    #: `expired`, `unconfirmed`, `restored`, and `released` or `transferred` with an `end`: the
-    #: cluster reports that it ended so, not by this session. `lost`: the cluster gives no details.
+    #: The kind of loss, from the list above.
     why: str
     #: The operator's reason if it was revoked, or why an extend or a transfer was refused.
     reason: str | None = None
@@ -46,24 +55,23 @@ class Lost:
 def safe_until(sent_at: int, grant: dict[str, Any]) -> int | None:
     """The end of belief after an answer to an attempt that was sent at `sent_at`. None if the
     holder must extend first."""
-    # Count from before the attempt left, because the cluster may have granted the lease the moment
-    # it arrived. Limit `hold_ms`, so that a server error cannot extend belief beyond what the ttl
-    # and the clocks' rates allow.
+    # Count from the send time, because the cluster may have granted the lease as soon as the
+    # request arrived. Cap `hold_ms`, so that a server bug cannot make the belief last longer than
+    # the ttl and the clock rates allow.
     hold_ms_max: int = grant["ttl_ms"] * (1_000 - RHO_PER_MILLE) // (1_000 + RHO_PER_MILLE)
     hold_ms: int = min(grant["hold_ms"], hold_ms_max)
     return sent_at + hold_ms * MS if grant["confirmed"] else None
 
 
 def extend_at(sent_at: int, now: int, grant: dict[str, Any]) -> int:
-    """When to extend a grant whose answer came at `now`, for an attempt that was sent at
-    `sent_at`."""
+    """When to extend next. The attempt was sent at `sent_at` and answered at `now`."""
     if not grant["confirmed"]:
         return now
     # Use a third of the ttl if the server names no time, or one too late for a second try.
     said: int = grant["extend_after_ms"]
     after = said if 0 < said <= grant["hold_ms"] * 2 // 3 else int(grant["ttl_ms"]) // 3
-    # Count from when the attempt left, like belief: after a slow answer, a third of the ttl later
-    # would leave little time.
+    # Count from the send time, as `safe_until` does. After a slow response, counting from its
+    # arrival would leave little time to extend.
     return max(now, sent_at + after * MS)
 
 
@@ -81,8 +89,7 @@ class Belief:
         self.extended(sent_at, now, grant)
 
     def extended(self, sent_at: int, now: int, grant: dict[str, Any]) -> None:
-        """Takes in the answer to an extend. A late answer restores nothing, and one out of order
-        shortens nothing."""
+        """Records a successful extend. It never restores a lost grant or shortens the belief."""
         assert grant["token"] == self.token, "an extend keeps its token"
         if self.lost(now) is not None:
             return
@@ -93,11 +100,11 @@ class Belief:
         self.extend_at = max(self.extend_at, extend_at(sent_at, now, grant))
 
     def is_held(self, now: int) -> bool:
-        """Whether the holder may act as such at `now`."""
+        """Whether the program may act as the holder at `now`."""
         return self.safe_until is not None and self.lost(now) is None
 
     def remaining(self, now: int) -> int:
-        """How much longer the holder may believe without further news, in ns."""
+        """The nanoseconds until `safe_until`, or 0 if the grant is not held."""
         return (
             self.safe_until - now if self.safe_until is not None and self.lost(now) is None else 0
         )
@@ -109,10 +116,10 @@ class Belief:
         return self._lost
 
     def end(self, lost: Lost) -> None:
-        """Ends belief: a release or transfer is about to leave, or the cluster reported the end."""
+        """Ends the belief, before a release or transfer or after the cluster reported the end."""
         self._lost = self._lost or lost
 
     def gave_up(self, code: str, end: dict[str, Any] | None) -> None:
         """The transfer that ended belief was refused. This changes only the reason."""
-        assert self._lost is not None, "belief ends when a transfer leaves"
+        assert self._lost is not None, "belief ends before a transfer is sent"
         self._lost = Lost(self.token, "given_up", code, end)

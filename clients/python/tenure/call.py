@@ -1,13 +1,12 @@
-"""The life of one call: it is sent, moved to the next endpoint, or repeated after a pause, until it
-has an outcome or runs out of time.
+"""Sends one call, and retries it until it has an outcome or its deadline passes.
 
-    unsent ──send──▶ flying ──answered──▶ outcome
+    unsent ──send──▶ in flight ──response──▶ outcome
       ▲  ▲             │ │
-      │  └──given up───┘ └─surely not done─▶ resting
-      └────────────────────────────────────────┘
+      │  └───timeout───┘ └─unavailable─▶ backoff
+      └─────────────────────────────────────┘
 
-A retry is the same call, with the same instance and seq. Belief counts from when the answered
-attempt left.
+An attempt is one transmission of the call. A retry has the same instance and seq. Belief counts
+from the send time of the attempt that succeeded.
 """
 
 import asyncio
@@ -37,16 +36,18 @@ NEVER = 1 << 63
 
 @dataclass(eq=False)
 class Attempt:
-    """An attempt that left: when, and from when on it can have no effect. In ns of holder time."""
+    """When an attempt was sent, and until when it can take effect, in ns of holder time."""
 
     sent_at: int
     not_after: int
 
 
 class Call:
-    """A call and its attempts. `ends` is in ns of holder time. `ttl` is that of the grant in
-    question, and `patience` how long to wait for an answer, a sixth of the ttl by default; both in
-    seconds."""
+    """A call and its attempts.
+
+    `ends` is the deadline, in ns of holder time. `ttl` is the grant's ttl in seconds. `patience`
+    is the timeout of one attempt in seconds, by default a sixth of the ttl.
+    """
 
     def __init__(
         self,
@@ -62,7 +63,7 @@ class Call:
         self.verb, self.body = verb, body
         self._links, self._clock = links, clock
         self._began, self._ends = clock.now(), ends
-        # Only a live grant is urgent. A claim waits as long as the server asks.
+        # Shorten the backoff only if an existing grant could expire.
         self._at_stake = ttl if verb == "extend" or patience is not None else None
         if patience is None and ttl is not None and ttl >= TTL_SECONDS_MIN:
             patience = ttl / 6
@@ -76,8 +77,9 @@ class Call:
         self.frame: tuple[Link, int] | None = None
 
     async def run(self, next_seq: Callable[[], int] | None = None) -> tuple[dict[str, Any], int]:
-        """Sends the call until it has an outcome. Returns the answer, and when the answered attempt
-        left. `next_seq` numbers a claim that must be judged anew."""
+        """Sends the call until it has an outcome. Returns the response, and the send time of the
+        successful attempt. `next_seq` supplies a new sequence number after the error `late`.
+        """
         try:
             while True:
                 link = await self._link()
@@ -89,10 +91,10 @@ class Call:
                     return answer, attempt.sent_at
                 if verdict in (Verdict.AGAIN, Verdict.DOUBT):
                     if answer["code"] == "late" and next_seq is not None:
-                        # A grant won by an earlier attempt may have ended. With a new number the
-                        # claim is judged anew, and attempts with lower numbers cannot win any more.
+                        # An earlier attempt may have won a grant that has since ended. A new
+                        # number makes this a new claim, which older attempts cannot override.
                         self.body["seq"] = str(next_seq())
-                    await self._rest(link, answer)
+                    await self._back_off(link, answer)
         finally:
             self.loose = max([self.loose, *(one.not_after for one in self._unanswered)])
 
@@ -105,7 +107,7 @@ class Call:
                 self._check_time()
 
     async def _attempt(self, link: Link) -> tuple[Attempt, Reply]:
-        # Before the attempt leaves: belief counts from here.
+        # Read the clock before sending, because belief counts from this time.
         sent_at = self._clock.now()
         body, not_after = self._timed(sent_at)
         attempt = Attempt(sent_at, not_after)
@@ -125,7 +127,7 @@ class Call:
                     if len(self._links.endpoints) > 1:
                         link.leave("an answer was overdue")
                         break
-                    # The same member again would not help. If the link is dead, a new one will.
+                    # Resending on a working connection would not help. Replace it if it is dead.
                     link.probe(self._patience)
         finally:
             if not reply.done():
@@ -138,7 +140,7 @@ class Call:
                 )
         return attempt, reply.result() if reply.done() else None
 
-    # The call with the time that is left, so that no attempt outlives its caller's patience.
+    # Adds the remaining time to the call, so that no attempt outlives the caller's timeout.
     def _timed(self, now: int) -> tuple[dict[str, Any], int]:
         left_ms = (
             DEADLINE_MS_MAX
@@ -170,8 +172,8 @@ class Call:
         since = min((one.sent_at for one in others), default=None)
         verdict, answer = judge(self.verb, self.body, reply, since, now)
         if verdict is Verdict.NONSENSE:
-            # The attempt left, and its answer is unreadable.
-            link.lose("a reply that does not fit its call")
+            # The reply is unusable, so the attempt still counts as unanswered.
+            link.lose("a reply that does not match its call")
             return verdict, {}
         if verdict is not Verdict.DOUBT:
             self._unanswered = others
@@ -180,14 +182,14 @@ class Call:
         if verdict is Verdict.REFUSED:
             raise refusal(answer)
         if verdict is Verdict.UNPROVABLE:
-            # `still_held` may mean: by a grant that an older attempt won. Once no older attempt can
-            # take effect, asking again gives a certain answer.
+            # An older attempt may have won the grant that causes `still_held`. Once no older
+            # attempt can take effect, one more attempt gets a definite response.
             settled = self.verb == "acquire" and all(one.not_after <= now for one in others)
             if answer["code"] != "still_held" or not settled:
                 raise Unknown(len(others), answer)
         return verdict, answer
 
-    async def _rest(self, link: Link, problem: dict[str, Any]) -> None:
+    async def _back_off(self, link: Link, problem: dict[str, Any]) -> None:
         self._tries += 1
         if problem["code"] != "overloaded" and len(self._links.endpoints) > 1:
             link.leave(f"{problem['code']}: {problem['message']}")
@@ -207,8 +209,8 @@ class Call:
             self._check_time()
             await asyncio.sleep(self._left(until))
 
-    # In seconds, and at most one: our clock can run faster than the loop's, and counts during
-    # suspend.
+    # How long to sleep, in seconds. At most one, because holder time can run faster than the
+    # loop's clock and continues during a suspend.
     def _left(self, until: int = NEVER) -> float:
         return max(0.0, min(SECOND, min(until, self._ends or NEVER) - self._clock.now()) / SECOND)
 

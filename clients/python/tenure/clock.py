@@ -1,12 +1,12 @@
-"""Holder time: the time that has passed, as a holder must count it, in nanoseconds.
+"""Holder time: elapsed time as the holder of a lease must count it, in nanoseconds.
 
-A holder that counts too little believes too long, and then two believe at once. So it counts with
-the faster of two clocks: CLOCK_BOOTTIME counts during suspend, and CLOCK_MONOTONIC_RAW is not
-slewed by a time daemon. Neither is a wall clock.
+A holder that counts too little time overlaps with the next holder. Holder time therefore follows
+the faster of two clocks: CLOCK_BOOTTIME, which runs during a suspend, and CLOCK_MONOTONIC_RAW,
+which no time daemon adjusts. Setting the date affects neither.
 
-Comparing totals would be wrong: after one suspend, CLOCK_BOOTTIME is ahead for ever, and a later
-slew would stay hidden. So the larger advance of the two is added up, interval by interval. A new
-interval starts when the clocks have come apart.
+Comparing totals is not enough. After one suspend, CLOCK_BOOTTIME is always ahead, even while a
+daemon slows it down. So the clock divides time into intervals, and adds the larger advance in
+each. A new interval starts when the two clocks have drifted apart.
 """
 
 import threading
@@ -16,9 +16,8 @@ from collections.abc import Callable
 MS = 1_000_000
 SECOND = 1_000 * MS
 
-# How far the clocks may come apart, in ns, before a new interval starts; and how many times longer
-# than reading both clocks an interval must be, so that an interrupted reading adds less than a
-# thousandth.
+# A new interval starts when the clocks differ by more than APART ns. An interval must last QUICK
+# times as long as it took to read both clocks, so that preemption adds less than 0.1%.
 APART = 100_000
 QUICK = 1_000
 
@@ -39,7 +38,7 @@ class Clock:
         self._read = read
         self._lock = threading.Lock()
         self._from = read()
-        self._before = self._told = 0
+        self._before = self._elapsed = 0
 
     def now(self) -> int:
         """Nanoseconds since the clock was made, on the faster of the two."""
@@ -47,7 +46,7 @@ class Clock:
             pair = self._read()
             boottime, raw = pair[0] - self._from[0], pair[1] - self._from[1]
             counted = max(boottime, raw)
-            self._told = max(self._told, self._before + counted)
+            self._elapsed = max(self._elapsed, self._before + counted)
             if abs(boottime - raw) > APART and pair[2] <= counted // QUICK:
-                self._from, self._before = pair, self._told
-            return self._told
+                self._from, self._before = pair, self._elapsed
+            return self._elapsed

@@ -1,10 +1,10 @@
-"""Which cluster a session belongs to: the first that it connected to. Pure.
+"""Binds a session to the first cluster that it connects to. Pure.
 
-Endpoints of two clusters in one list would otherwise let the second grant what a holder of the
-first still believes in. The one exception is a cluster that names the session's own among its
-`predecessors`: the session belongs to that one from then on. `tenure recover` creates such a
-cluster, which keeps the grants of the old one. `tenure restore` ends all grants, and its cluster
-names no predecessors: the session rejects it, and the program needs a new session.
+If the endpoints belonged to two clusters, both could grant the same lease.
+
+The session does move to a cluster that lists the session's cluster among its `predecessors`.
+`tenure recover` creates such a cluster, which keeps the old grants. `tenure restore` ends all
+grants and lists no predecessors, so the program needs a new session afterwards.
 """
 
 from typing import Any
@@ -21,8 +21,9 @@ class Belonging:
         self.cluster: str | None = None
 
     def admit(self, welcome: dict[str, Any]) -> bool:
-        """Takes in what a member answered to `hello`: whether the session has followed to a new
-        cluster. Raises ForeignCluster where the member is none of ours."""
+        """Checks a member's reply to `hello`. Returns whether the session has moved to a
+        recovered cluster. Raises ForeignCluster if the member belongs to an unrelated one.
+        """
         theirs, ours = welcome["cluster"], self.cluster
         if not isinstance(theirs, str):
             raise ForeignCluster("it does not name its cluster")

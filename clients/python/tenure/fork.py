@@ -1,15 +1,13 @@
-"""What a forked child inherits of a session: a belief that is its parent's, sockets, and an event
-loop that waits on them.
+"""Keeps a forked child from using its parent's leases, sockets and event loop.
 
-A lease belongs to one process. `process()` names it, so that a session can tell that a fork brought
-it here; it then believes nothing and sends nothing. Beyond that, the child's copies of the sockets
-are cut off from the parent's connections, because a child that leaves its parent's `async with`
-blocks, or closes the inherited event loop, would otherwise write to them, read from them, or end
-the parent's waiting on them.
+A lease belongs to one process. A session detects a fork with `process()`, and then holds and
+sends nothing. The child's copies of the sockets are also disconnected. Otherwise a child that
+exits the inherited `async with` blocks, or closes the event loop, would disturb the parent's
+connections.
 
-`os.fork` and `multiprocessing` run the hook at the end of this file. uWSGI and other C programs may
-fork without it: their children do not run the inherited event loop, and the process id alone tells
-them apart.
+`os.fork` and `multiprocessing` run the hook at the end of this file. uWSGI and other C programs
+may fork without it. Their children do not run the inherited event loop, so checking the process
+id is enough.
 """
 
 import asyncio
@@ -28,8 +26,7 @@ _loops: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
 
 
 def process() -> Process:
-    """Names this process: its id and how many forks led to it, since a grandchild may get the id of
-    a process that has ended."""
+    """Identifies this process by its id and fork depth, because process ids can be reused."""
     return os.getpid(), _forks
 
 
@@ -70,8 +67,7 @@ def _after_in_child() -> None:
 
 
 def _cut_off(descriptor: int) -> None:
-    """Puts a socket without a peer in the place of the child's copy: reads end, writes fail, and
-    the parent's connection stays open."""
+    """Replaces the child's copy with a disconnected socket, without affecting the parent."""
     dead, peer = socket.socketpair()
     peer.close()
     os.dup2(dead.fileno(), descriptor, inheritable=False)
@@ -79,9 +75,12 @@ def _cut_off(descriptor: int) -> None:
 
 
 def _separate(loop: asyncio.AbstractEventLoop) -> None:
-    """Gives the child's copy of an event loop an epoll instance of its own. Both copies share one
-    after a fork, and a child that closes its loop removes the parent's wake-up socket from it: the
-    parent then hears of no name lookup or thread that has finished."""
+    """Gives the child's event loop its own epoll instance.
+
+    After a fork, both loops share one. A child that closed its loop would unregister the
+    parent's wake-up socket, and the parent would miss the completion of threads and name
+    lookups.
+    """
     selector = getattr(loop, "_selector", None)  # uvloop has none, and separates its loops itself.
     if not isinstance(selector, selectors.EpollSelector) or not selector.get_map():
         return

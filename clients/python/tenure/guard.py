@@ -1,9 +1,9 @@
-"""A lease that extends itself, and reports when and why it is lost.
+"""A guard holds a lease, extends it automatically, and reports its loss.
 
-hold or claim ──▶ Guard ──extends, unasked──▶ held ──release, end of the block──▶ lost: released
-                                               ├─the cluster says so───────────▶ lost: how it ended
-                                               ├─revoked, its time over────────▶ lost: revoked, why
-                                               └─nothing heard in time─────────▶ lost: unheard
+hold or claim ──▶ Guard ─┬─ release, or end of the block ────▶ released
+                         ├─ the cluster reports the end ─────▶ the reported reason
+                         ├─ revoked, and safe_until passes ──▶ revoked
+                         └─ no extend succeeds in time ──────▶ unheard
 """
 
 import asyncio
@@ -25,7 +25,7 @@ class Guard:
     the lease is lost."""
 
     def __init__(self, session: "Session", key: "Key", belief: Belief) -> None:
-        #: In Unicode's composed form, however they were typed.
+        #: Normalized to Unicode NFC.
         self.namespace, self.name, self.holder = key.namespace, key.name, key.holder
         #: Identifies the grant. Show it to every resource that the lease protects, before the first
         #: read.
@@ -36,12 +36,11 @@ class Guard:
         self._keeper = asyncio.create_task(self._keep())
 
     def is_held(self) -> bool:
-        """Whether this process may act as the holder at this instant. Any thread may ask."""
+        """Whether this process may act as the holder now. Thread-safe."""
         return not self._session.is_inherited() and self._belief.is_held(self._session.clock.now())
 
     def remaining(self) -> float:
-        """How much longer this process may act as the holder without further news, in seconds; zero
-        if it may not."""
+        """The seconds until `safe_until`, or zero if the lease is not held."""
         return (
             0.0
             if self._session.is_inherited()
@@ -55,7 +54,7 @@ class Guard:
 
     @property
     def safe_until(self) -> int:
-        """The end of belief without further news, in ns on `session.clock`."""
+        """When the lease is lost unless an extend succeeds, in ns on `session.clock`."""
         return 0 if self._session.is_inherited() else self._belief.safe_until or 0
 
     @property
@@ -65,7 +64,7 @@ class Guard:
         return self._belief.doom
 
     async def lost(self) -> Lost:
-        """Waits until the lease is lost, with or without news, and returns why."""
+        """Waits until the lease is lost, and returns the reason. Works without a connection."""
         while (lost := self._lost()) is None:
             with contextlib.suppress(TimeoutError):
                 # The loop's clock can be slower than ours, or stop during suspend: check again.
@@ -88,8 +87,7 @@ class Guard:
         await self._let_go("transferred", "transfer", {"to": to, "force": force})
 
     def settle(self) -> None:
-        """If the lease is lost, makes it available to the session again. The first call does
-        this."""
+        """If the lease is lost, lets the session claim it again. Idempotent."""
         lost = self._lost()
         if lost is not None and not self._left:
             self._end(lost)
@@ -164,7 +162,7 @@ class Guard:
         except Refused as no:
             await self._refused(no.problem)
         except Unknown as doubt:
-            # A refused repeat proves as much about the grant.
+            # A refused retry says as much about the grant as a refused first attempt.
             if doubt.last is not None and doubt.last["code"] in REFUSED:
                 await self._refused(doubt.last)
         except Unavailable:
@@ -182,7 +180,7 @@ class Guard:
             )
             self._end(lost)
             return
-        # The opinion of one member, whose clock may be wrong. It says nothing about the lease.
+        # This says nothing about the lease, and may be caused by one member's wrong clock.
         if problem["code"] == "unauthenticated":
             await asyncio.sleep(min(0.1, self.ttl / 8))
             return

@@ -4,15 +4,15 @@ import asyncio
 
 
 class Key:
-    """One lease, by its composed names (`names.py`)."""
+    """The state of one lease. Its names are normalized (`names.py`)."""
 
     def __init__(self, namespace: str, name: str) -> None:
         self.namespace, self.name = namespace, name
         self.holder = ""
         #: The session claims or guards it.
         self.busy = False
-        #: Until when an unanswered attempt can still win the lease; and until when a grant existed,
-        #: during which an attempt could win nothing else.
+        #: `loose`: until when an unanswered attempt can still win the lease. `stood_until`: until
+        #: when the session held a grant, so that no attempt could win another.
         self.loose = self.stood_until = 0
         #: Set while no token is waiting to be released.
         self.released = asyncio.Event()

@@ -1,6 +1,6 @@
-"""One WebSocket to one member: numbers calls, sends them, and delivers their replies.
+"""A link is a WebSocket connection to one member. It sends calls and matches their replies.
 
-A reply of None means that the link is gone: the call may have been done.
+A reply of None means that the connection was lost, so the call may have taken effect.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ from .outcome import STANDING
 AGENT = "tenure-python 0.1.0"
 #: The longest reply, in bytes, that a member may send.
 REPLY_BYTES_MAX = 16 * 1024 * 1024
-#: How long a link that was left may still deliver answers, in seconds.
+#: How long a replaced connection stays open for outstanding responses, in seconds.
 DRAIN_SECONDS = 10.0
 #: The most unread events of one watch.
 UNREAD_MAX = 10_000
@@ -106,19 +106,21 @@ class Link:
                 try:
                     await link._greet()
                 except BaseException:
-                    link.lose("it gave no welcome")
+                    link.lose("the member sent no welcome")
                     raise
                 return link
         except TimeoutError:
             raise TimeoutError(f"it did not answer within {within:.1f} s") from None
 
-    # No call may leave before the member has named its cluster.
+    # No call may be sent before the member has identified its cluster.
     async def _greet(self) -> None:
         reply = await self.send("hello", {"version": 1, "agent": AGENT})[1]
         if reply is None:
             raise ConnectionError(self.cause)
         if "welcome" not in reply:
-            raise ConnectionError(reply.get("error", {}).get("message", "it gave no welcome"))
+            raise ConnectionError(
+                reply.get("error", {}).get("message", "the member sent no welcome")
+            )
         self.welcome = reply["welcome"]
 
     def send(self, verb: str, body: dict[str, Any]) -> tuple[int, asyncio.Future[Reply]]:
@@ -167,8 +169,7 @@ class Link:
         self._drop()
 
     def probe(self, within: float) -> None:
-        """A reply is overdue: closes the link if the member does not answer a ping within so many
-        seconds."""
+        """Pings the member, and closes the connection if it does not respond `within` seconds."""
         if self._probe is None or self._probe.done():
             self._probe = asyncio.create_task(self._ping(within))
 
@@ -213,7 +214,7 @@ class Link:
             async with asyncio.timeout(within):
                 await (await self._socket.ping())
         except (OSError, WebSocketException):
-            self.lose("no sign of life, not even to a ping")
+            self.lose("no response to a ping")
 
     def _take(self, frame: dict[str, Any]) -> None:
         push = frame.get("push", {})
@@ -249,7 +250,7 @@ class Link:
                     {
                         "error": {
                             "code": "unread",
-                            "message": f"{UNREAD_MAX} events wait unread: read faster",
+                            "message": f"more than {UNREAD_MAX} events are unread: read faster",
                         }
                     }
                 )

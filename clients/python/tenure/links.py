@@ -1,8 +1,8 @@
-"""Chooses the member to talk to: one link at a time, then one to the next endpoint.
+"""Keeps one connection (link) open, and fails over to the next endpoint.
 
-seek ──▶ opening ──▶ current
- ▲          │ failed    │ lost, or left because an answer was overdue or the member said to go
- └──pause───┴───────────┘
+connect ──▶ opening ──▶ current
+   ▲           │ failed    │ lost, timed out, or asked to move
+   └──backoff──┴───────────┘
 """
 
 import asyncio
@@ -45,17 +45,19 @@ def endpoint(text: str) -> str:
         or (":" in host and not host.startswith("["))
     ):
         raise ValueError(
-            f"{text!r} is no endpoint: write HOST:PORT, as localhost:{PORT_DEFAULT}, or https://HOST:PORT"
+            f"{text!r} is not an endpoint: write HOST:PORT, such as localhost:{PORT_DEFAULT}, or https://HOST:PORT"
         )
     return f"https://{host}:{port}" if secured else f"{host}:{port}"
 
 
 def pause(tries: int, ttl: float | None) -> float:
-    """The pause before try number `tries` (from 1), in seconds: 250 ms, doubled each time up to 10
-    s, and at most an eighth of `ttl` if a grant with that ttl is at stake. The second half of it is
-    random."""
+    """The delay in seconds before retry number `tries`, counted from 1.
+
+    The upper bound starts at 250 ms and doubles up to 10 s. If a grant could expire, it is at
+    most an eighth of `ttl`. The delay is a random time between half the bound and the bound.
+    """
     most = min(0.25 * 2.0 ** min(tries - 1, 10), 10.0)
-    # Half of a grant's life must allow several tries.
+    # Several retries must fit into half a ttl.
     most = most if ttl is None else min(most, ttl / 8)
     return most * random.uniform(0.5, 1.0)
 
@@ -72,7 +74,7 @@ class Links:
         at_stake: Callable[[], float | None],
     ) -> None:
         self.endpoints, self._tls, self._token = endpoints, tls, token
-        #: Why each endpoint failed last, since one was reached.
+        #: Each endpoint's latest failure since the last successful connection.
         self.causes: dict[str, str] = {}
         self._at_stake = at_stake
         self._next = 0
@@ -91,8 +93,7 @@ class Links:
 
     @property
     def closed(self) -> bool:
-        """Whether no call can leave any more. True also in a process that inherited the session by
-        a fork."""
+        """Whether the session is closed, or was inherited through a fork."""
         return self._is_closed or self.process != process()
 
     def check_open(self) -> None:
@@ -114,11 +115,11 @@ class Links:
             self.check_open()
             if self._current is not None:
                 return self._current
-            # A caller that gives up leaves the search to the others.
+            # Cancelling this caller must not cancel the reconnect, which other calls need.
             await asyncio.wait([self._seek_soon()])
 
     def unreachable(self) -> str:
-        """Every endpoint that failed since one was reached, with its cause."""
+        """An error message with each failed endpoint and its cause."""
         causes = ", ".join(f"{endpoint} ({cause})" for endpoint, cause in self.causes.items())
         return f"no endpoint could be reached: {causes}; start a member, or correct the endpoints"
 
@@ -161,9 +162,7 @@ class Links:
             )
             try:
                 link, followed = await self._open(address, within)
-            except (
-                Exception
-            ) as error:  # Whatever keeps this link from opening, the next endpoint may do better.
+            except Exception as error:  # After any failure, try the next endpoint.
                 self.causes[address] = tls.cause(error)
                 continue
             self._use(link, address, followed)
@@ -185,7 +184,7 @@ class Links:
         stake = self._at_stake()
         await asyncio.sleep(after if stake is None else min(after, stake / 8))
         left = self._at
-        # Not by `_round`: the current link serves until another is open.
+        # Unlike `_round`, keep using the current connection until another is open.
         for _ in self.endpoints:
             address, self._next = self.endpoints[self._next], (self._next + 1) % len(self.endpoints)
             if address == left:
@@ -199,7 +198,7 @@ class Links:
                 return await other.close()
             self._left = [one for one in self._left if one.is_open()] + [link]
             self._use(other, address, followed)
-            link.leave("the member sent the session away")
+            link.leave("the member asked the session to move")
             return None
         return None
 
@@ -223,9 +222,9 @@ class Links:
     def _use(self, link: Link, address: str, followed: bool) -> None:
         self._current, self._at = link, address
         if followed:
-            # Answers of the previous cluster do not bind this one.
+            # Late responses from the previous cluster are not valid in this one.
             for left in self._left:
-                left.lose("the session has followed to another cluster")
+                left.lose("the session has moved to another cluster")
         if link.away_after is not None:
             # Later: the task that moves the session must end before the next one starts.
             asyncio.get_running_loop().call_soon(self._going, link, link.away_after)

@@ -15,7 +15,7 @@ NAMES = frozenset(("namespace", "name", "holder", "prefix", "to"))
 def composed(fields: dict[str, Any]) -> dict[str, Any]:
     """The fields of a call or an answer, with their names composed."""
     return {
-        # The server refuses what is no text, and names the field.
+        # The server rejects values that are not strings, and names the field.
         field: normalize("NFC", value) if field in NAMES and isinstance(value, str) else value
         for field, value in fields.items()
     }

@@ -13,7 +13,7 @@ class TenureError(Exception):
 
 
 class Refused(TenureError):
-    """The cluster decided: no. Repeating the call gives the same answer."""
+    """The cluster refused the call. A retry against the same state gets the same refusal."""
 
     def __init__(self, problem: dict[str, Any]) -> None:
         super().__init__(f"{problem['code']}: {problem['message']}")
@@ -43,9 +43,9 @@ class Unknown(TenureError):
     check with `get`."""
 
     def __init__(self, unanswered: int, last: dict[str, Any] | None) -> None:
-        said = f" (a later answer said {last['code']}: {last['message']})" if last else ""
+        said = f" (the last response was {last['code']}: {last['message']})" if last else ""
         super().__init__(
-            f"{unanswered} of the call's attempts left and had no answer{said}; it may have happened, or may yet"
+            f"{unanswered} of the call's attempts got no response{said}; the call may have taken effect, or may still do so"
         )
         #: The last answer, if there was one. It says nothing about the attempts before.
         self.last = last
@@ -94,10 +94,10 @@ def refusal(problem: dict[str, Any]) -> Refused:
 class Verdict(enum.Enum):
     """What a reply says about its call."""
 
-    DONE = "done, by this attempt or one before it"
-    REFUSED = "decided, and surely no attempt had or will have an effect"
-    AGAIN = "this attempt surely did nothing: worth another"
-    DOUBT = "not even the server knows about this attempt"
+    DONE = "this attempt or an earlier one succeeded"
+    REFUSED = "refused; no attempt had or will have an effect"
+    AGAIN = "this attempt had no effect; a retry may succeed"
+    DOUBT = "the server does not know whether this attempt had an effect"
     UNPROVABLE = "this attempt was refused, but one before it may have been done"
     NONSENSE = "a reply that does not fit the call"
 
@@ -105,8 +105,9 @@ class Verdict(enum.Enum):
 def judge(
     verb: str, body: dict[str, Any], reply: dict[str, Any], others_since: int | None, now: int
 ) -> tuple[Verdict, dict[str, Any]]:
-    """Judges `reply` at `now`. `others_since` is when the first other unanswered attempt left, if
-    any (ns)."""
+    """Classifies `reply`. `others_since` is the send time in ns of the oldest other unanswered
+    attempt, if any.
+    """
     problem = reply.get("error")
     if problem is None:
         return fits(verb, body, reply)
@@ -155,10 +156,12 @@ def fits(verb: str, body: dict[str, Any], reply: dict[str, Any]) -> tuple[Verdic
 def refused_repeat(
     verb: str, body: dict[str, Any], problem: dict[str, Any], since_ns: int
 ) -> tuple[Verdict, dict[str, Any]]:
-    """A refusal to a repeat describes the state after the earlier attempts. `held` may mean: by the
-    grant that the first attempt won; `lost`: by the release that the first attempt was. So it
-    proves nothing, except in these cases."""
-    # The first attempt had the same text.
+    """Classifies the refusal of a retry.
+
+    An earlier attempt may have caused it: `held` by winning the grant, or `lost` by releasing
+    it. So the refusal proves something only in the cases below.
+    """
+    # A malformed request was malformed in every attempt.
     if problem["code"] in ("bad_request", "bad_name", "too_large", "not_found"):
         return Verdict.REFUSED, problem
     end = problem.get("end")
@@ -172,8 +175,8 @@ def refused_repeat(
             if end["why"] == asked
             else (Verdict.REFUSED, problem)
         )
-    # The lease clock can lag behind ours, but runs ahead by at most both rates' error. So the grant
-    # ended before our first attempt.
+    # Check whether the grant certainly ended before the first attempt. The lease clock can stall,
+    # but never runs faster than ours by more than the allowed rate error.
     ago_ms = end["ago_ms"] * (1_000 - RHO_PER_MILLE) // (1_000 + RHO_PER_MILLE)
     early = verb == "extend" and ago_ms > since_ns // MS + 1
     return (Verdict.REFUSED if early else Verdict.UNPROVABLE), problem

@@ -26,7 +26,7 @@ def read_text(path: str) -> str:
     wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     with contextlib.suppress(UnicodeDecodeError):
         return data.decode("utf-16" if wide else "utf-8-sig")
-    # Not raised from that error, which has the whole file with it, and so perhaps a key.
+    # Do not chain the UnicodeDecodeError: it contains the file, which may be a key.
     raise ValueError(f"{path!r} is not a text file: save it as UTF-8")
 
 
@@ -44,7 +44,7 @@ def repair(text: str, path: str) -> str:
 def _block(match: re.Match[str], path: str) -> str:
     label, body = match.groups()
     if ":" in body:
-        # Headers, as of a key that is locked with a password: they need the lines that they have.
+        # The block has headers, as an encrypted key does. Keep its line breaks.
         return f"-----BEGIN {label}-----{body}-----END {label}-----\n".replace("\r\n", "\n")
     letters = _BREAKS.sub("", body)
     if not _BASE64.fullmatch(letters) or len(letters) % 4:
@@ -57,8 +57,7 @@ def _block(match: re.Match[str], path: str) -> str:
 
 @contextlib.contextmanager
 def readable(path: str) -> Iterator[str]:
-    """A path from which OpenSSL reads the PEM in `path`, repaired: a file in memory, since it takes
-    a key only as a file."""
+    """The path of a repaired in-memory copy of `path`. `ssl` loads keys only from files."""
     descriptor = os.memfd_create("tenure")
     try:
         with open(descriptor, "w", encoding="utf-8", closefd=False) as file:
@@ -66,6 +65,6 @@ def readable(path: str) -> Iterator[str]:
         in_memory = f"/proc/self/fd/{descriptor}"
         yield (
             in_memory if os.path.exists(in_memory) else path
-        )  # Where /proc is not mounted, the file must be right as it is.
+        )  # Without /proc, the file is used unrepaired.
     finally:
         os.close(descriptor)

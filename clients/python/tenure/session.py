@@ -1,12 +1,12 @@
-"""A session with a cluster: one instance that claims leases, waits for them, and reads.
+"""A session with a cluster: one instance that claims, waits for and reads leases.
 
-If a claim has no answer, the session later checks whether it won, and releases the grant.
+If a claim gets no response, the session later checks whether it won, and releases the grant.
 
-A lease in a session:
+The states of a lease in a session:
 
     free ──hold, claim──▶ claiming ──granted, confirmed──▶ guarded
-     ▲                       │ any other outcome              │ released, handed on, lost
-     └──released, looked─────┴────────────────────────────────┘
+     ▲                       │ any other outcome              │ released, transferred, lost
+     └────────cleanup────────┴────────────────────────────────┘
 """
 
 import asyncio
@@ -54,16 +54,16 @@ def connect(*endpoints: str, tls: SSLContext | None = None, token: str | None = 
     TENURE_CREDENTIAL, TENURE_TOKEN_FILE or TENURE_TOKEN."""
     form = 'write connect("a:7400", "b:7400"), or connect("a:7400,b:7400")'
     if wrong := [one for one in endpoints if not isinstance(one, str)]:
-        raise TypeError(f"an endpoint is a string, and not {wrong[0]!r}: {form}")
+        raise TypeError(f"an endpoint must be a string, not {wrong[0]!r}: {form}")
     if not endpoints:
-        raise ValueError(f"connect takes one endpoint at least: {form}")
+        raise ValueError(f"connect needs at least one endpoint: {form}")
     found = [endpoint(one) for text in endpoints for one in text.split(",")]
     if tls is None and any(one.startswith("https://") for one in found):
         tls = tls_context()
     known_by = token_of(token)
     if known_by and (open_to_all := [one for one in found if not is_guarded(one)]):
         raise ValueError(
-            f"a token goes to another machine by https alone: write https://{open_to_all[0]}"
+            f"sending a token to another machine requires TLS: write https://{open_to_all[0]}"
         )
     return Session(found, tls=tls, token=known_by)
 
@@ -101,9 +101,9 @@ class Session:
         namespace: str = "default",
         timeout: float | None = None,
     ) -> Guard:
-        """Takes the lease, or waits for it in the queue, first come, first served; for ever, or for
-        `timeout` seconds. The place in the queue survives a lost connection. Refused as
-        `still_held` after the timeout."""
+        """Claims the lease, or waits for it in a first-in, first-out queue. The position in the
+        queue survives a reconnect. Refused as `still_held` after `timeout` seconds, if given.
+        """
         body: Fields = {"namespace": namespace, "name": name, "holder": holder, "value": value}
         # The time that is left is set when the call is sent.
         body |= {
@@ -137,9 +137,10 @@ class Session:
         timeout: float | None = None,
         namespace: str = "default",
     ) -> int:
-        """Waits until the lease is free, and returns the revision at which it was. Refused as
-        `still_held` after the timeout. `after` is the revision of a refusal: no older state
-        answers."""
+        """Waits until the lease is free, and returns that revision. Refused as `still_held`
+        after the timeout. Pass the revision of a refused claim as `after` to ignore older
+        states.
+        """
         body: Fields = {
             "namespace": namespace,
             "name": name,
@@ -197,8 +198,9 @@ class Session:
     async def revoke(
         self, name: str, token: int, *, why: str = "", now: bool = False, namespace: str = "default"
     ) -> Fields:
-        """As an operator, takes a grant away. It ends at its deadline or, with `now`, at once,
-        although its holder may still believe in it."""
+        """Revokes a grant, as an operator. It ends at its deadline. With `now`, it ends
+        immediately, although its holder may still be acting on it.
+        """
         return await self._ask(
             "revoke", namespace=namespace, name=name, token=str(token), why=why, now=now
         )
@@ -211,8 +213,9 @@ class Session:
         after: int | None = None,
         namespace: str = "default",
     ) -> Watcher:
-        """Every change of the lease, of all leases whose names start with `prefix`, or of the whole
-        namespace, after a revision or from now on. Returns once the watch has started."""
+        """Watches one lease, a name prefix or a whole namespace. Starts after the revision
+        `after`, or else now. Returns when the watch has started.
+        """
         body = {
             "namespace": namespace,
             "name": name,
@@ -278,8 +281,9 @@ class Session:
         ends: int | None = -1,
         **more: Any,
     ) -> Call:
-        """A call that is ready to run: for 5 s, until `ends` in ns of holder time, or for ever if
-        that is None."""
+        """Prepares a call. `ends` is its deadline in ns of holder time, or None for no deadline.
+        The default is 5 s from now.
+        """
         self._use()
         body = composed({field: value for field, value in body.items() if value is not None})
         ends = self._ends(DEADLINE_SECONDS) if ends == -1 else ends
@@ -356,7 +360,7 @@ class Session:
             self.leave(key, token)
             raise
 
-    # Each time as a new claim, with a new number.
+    # Every invocation is a new claim with a new sequence number.
     async def _claim(
         self, key: Key, verb: str, body: Fields, ends: int | None, **more: Any
     ) -> tuple[Fields, int]:
@@ -413,7 +417,7 @@ class Session:
             ) from None
         finally:
             if key.released.is_set():
-                # Otherwise it continues.
+                # The cleanup task may be cancelled only after its release has completed.
                 key.tidying.cancel()
 
     async def _tidy(self, key: Key, token: int | None) -> None:
@@ -445,8 +449,8 @@ class Session:
                 return (await call.run())[0]
             except Refused as no:
                 if no.code == "not_yours":
-                    # After a forced transfer, our next claim gets the grant with the same token. No
-                    # release that is still in flight may meet it.
+                    # After a forced transfer, our next claim gets the grant with the same token.
+                    # Wait until no release in flight can end that grant.
                     await self._until(loose)
                 return None
             except TenureError:

@@ -17,7 +17,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from types import FrameType
 
-#: What shells and containers report of a program that SIGTERM ended.
+#: The conventional exit code after SIGTERM.
 EXIT_CODE = 128 + signal.SIGTERM
 
 _open: list["Termination"] = []
@@ -38,7 +38,7 @@ class Termination:
         """The session is open."""
         if threading.current_thread() is not threading.main_thread():
             return  # Only the main thread may set a handler.
-        # While others end because of SIGTERM, a second one is to end the process.
+        # During a shutdown, keep the default handler, so that a second SIGTERM ends the process.
         is_ending = any(one._is_asked for one in _open)
         if signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and not is_ending:
             signal.signal(signal.SIGTERM, _on_signal)
@@ -60,7 +60,7 @@ class Termination:
         return self._loop.is_running()
 
     def ask(self) -> None:
-        """Ends the session soon. Any thread may ask, and a signal handler."""
+        """Schedules the session's end. Safe in any thread and in a signal handler."""
         self._loop.call_soon_threadsafe(self._cancel)
 
     def _cancel(self) -> None:

@@ -41,14 +41,14 @@ def context(
         raise ValueError(
             f"a certificate goes with its key: give both cert and key, or {CERT} and {KEY}, or neither"
         )
-    return _made((ca, cert, key))
+    return _load((ca, cert, key))
 
 
-class _OfFiles(ssl.SSLContext):
+class _FileContext(ssl.SSLContext):
     """A context that was made from files, with what is needed to see that they have changed."""
 
-    complaint: str | None = None
-    looker: threading.Thread | None = None
+    last_error: str | None = None
+    reloader: threading.Thread | None = None
     files: tuple[str, str | None, str | None]
     stamps: list[tuple[int, int, int] | None]
 
@@ -58,27 +58,27 @@ def renewed(tls: ssl.SSLContext | None) -> ssl.SSLContext | None:
     the new files are unusable, as between writing a certificate and its key, `tls` stays in use,
     and the log says why, once. Changes that a program made to `tls`, such as a revocation list, are
     not copied: a program that needs them must make its own contexts."""
-    if not isinstance(tls, _OfFiles) or tls.stamps == _stamps(tls.files):
+    if not isinstance(tls, _FileContext) or tls.stamps == _stamps(tls.files):
         return tls
     try:
-        return _made(tls.files)
+        return _load(tls.files)
     except ValueError as error:
         # Reported once, and tried again each time: the cause may disappear without a change of the
         # files.
-        if tls.complaint != str(error):
+        if tls.last_error != str(error):
             _log.warning(
-                "changed certificates cannot be used, those that were read before are: %s", error
+                "the changed certificates cannot be used; keeping the previous ones: %s", error
             )
-            tls.complaint = str(error)
+            tls.last_error = str(error)
         return tls
 
 
 async def renewed_aside(tls: ssl.SSLContext | None, seconds: float) -> ssl.SSLContext | None:
-    """The same on a thread, so that files that hang block neither the loop nor the exit. While one
-    call checks a context's files, others get the context as it is. TimeoutError if it takes
-    longer."""
+    """Runs `renewed` on a thread, so that a hung file blocks neither the loop nor the exit.
+    Concurrent callers get the unchanged context. Raises TimeoutError after `seconds`.
+    """
     # In a child process, its parent's thread is not alive.
-    if not isinstance(tls, _OfFiles) or (tls.looker is not None and tls.looker.is_alive()):
+    if not isinstance(tls, _FileContext) or (tls.reloader is not None and tls.reloader.is_alive()):
         return tls
     loop = asyncio.get_running_loop()
     found: asyncio.Future[ssl.SSLContext | None] = loop.create_future()
@@ -92,13 +92,13 @@ async def renewed_aside(tls: ssl.SSLContext | None, seconds: float) -> ssl.SSLCo
         with contextlib.suppress(RuntimeError):  # The loop is closed, and nothing waits for it.
             loop.call_soon_threadsafe(give, again)
 
-    tls.looker = threading.Thread(target=look, name="tenure-certificates", daemon=True)
-    tls.looker.start()
+    tls.reloader = threading.Thread(target=look, name="tenure-certificates", daemon=True)
+    tls.reloader.start()
     try:
         return await asyncio.wait_for(found, seconds)
     except TimeoutError:
         raise TimeoutError(
-            f"the files of the certificates have not answered within {seconds:.1f} s"
+            f"the certificate files could not be read within {seconds:.1f} s"
         ) from None
 
 
@@ -113,9 +113,9 @@ def _stamps(files: tuple[str | None, ...]) -> list[tuple[int, int, int] | None]:
     return [stamp(path) for path in files if path]
 
 
-def _made(files: tuple[str, str | None, str | None]) -> _OfFiles:
+def _load(files: tuple[str, str | None, str | None]) -> _FileContext:
     ca, cert, key = files
-    made = _OfFiles(ssl.PROTOCOL_TLS_CLIENT)
+    made = _FileContext(ssl.PROTOCOL_TLS_CLIENT)
     # Before reading: a change meanwhile is then seen the next time.
     made.files, made.stamps = files, _stamps(files)
     made.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -128,7 +128,7 @@ def _made(files: tuple[str, str | None, str | None]) -> _OfFiles:
         try:
             with pem.readable(cert) as certificate, pem.readable(key) as private:
                 made.load_cert_chain(certificate, private, password=_no_password)
-        except (OSError, ValueError, _Locked) as error:
+        except (OSError, ValueError, _EncryptedKeyError) as error:
             raise ValueError(
                 f"the certificate {cert!r} with the key {key!r} cannot be used: {error}"
             ) from error
@@ -176,22 +176,24 @@ def token(given: str | None = None) -> str | None:
     return text
 
 
-class _Locked(Exception):
+class _EncryptedKeyError(Exception):
     pass
 
 
 # Without it, OpenSSL asks for a password on the terminal.
 def _no_password() -> str:
-    raise _Locked("the key is locked with a password: store it without one, with mode 0600")
+    raise _EncryptedKeyError(
+        "the key is locked with a password: store it without one, with mode 0600"
+    )
 
 
 #: How a member rejects our certificate, and what is wrong with it.
 _ALERTS = {
-    "TLSV13_ALERT_CERTIFICATE_REQUIRED": f"it asks for a client's certificate: give cert and key, or {CERT} and {KEY}",
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": f"it requires a client certificate: give cert and key, or {CERT} and {KEY}",
     "TLSV1_ALERT_UNKNOWN_CA": "it does not know the CA that issued our certificate: give one of that cluster's client CA",
-    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "by its clock our certificate has expired, or is not yet valid: have a new one made",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "by the member's clock, our certificate has expired or is not yet valid: renew it",
     "SSLV3_ALERT_BAD_CERTIFICATE": "it refuses our certificate: its log says more",
-    "WRONG_VERSION_NUMBER": "it does not speak TLS: where that is meant, write http:// for https://",
+    "WRONG_VERSION_NUMBER": "it does not speak TLS: if that is intended, use http:// instead of https://",
 }
 
 
@@ -201,7 +203,7 @@ def cause(error: BaseException) -> str:
     while seen is not None and not isinstance(seen, ssl.SSLError):
         seen = seen.__cause__ or seen.__context__
     if isinstance(seen, ssl.SSLCertVerificationError):
-        return f"its certificate cannot be believed: {seen.verify_message}"
+        return f"its certificate is invalid: {seen.verify_message}"
     if isinstance(seen, ssl.SSLError) and seen.reason in _ALERTS:
         return _ALERTS[seen.reason]
     return str(seen or error) or type(error).__name__

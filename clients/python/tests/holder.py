@@ -33,8 +33,7 @@ async def main(endpoint: str, mode: str, holder: str, ttl: str, path: str) -> No
                 while held:
                     asked_at = time.monotonic_ns()
                     held, remaining = guard.is_held(), guard.remaining()
-                    # Read after `remaining`, so that what is logged is never earlier than what is
-                    # believed.
+                    # Read the clock after `remaining`, so that the logged time is never too early.
                     until = time.monotonic_ns() + int(remaining * 1e9)
                     note("check", asked_at, int(held), guard.token, until)
                     await asyncio.sleep(0.005)

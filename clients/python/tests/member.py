@@ -1,5 +1,4 @@
-"""A member that says what a test tells it to: for the rules that a real server would hardly put to
-the test."""
+"""A mock member, for situations that are hard to produce with a real server."""
 
 import asyncio
 import json
@@ -11,8 +10,8 @@ from websockets.asyncio.server import ServerConnection, serve
 
 
 @dataclass
-class Asked:
-    """A call that a member was asked."""
+class ReceivedCall:
+    """A call that the member has received."""
 
     connection: ServerConnection
     id: int
@@ -63,7 +62,7 @@ class Asked:
         await self.connection.send(json.dumps({"push": {"going": going}}))
 
     def cut(self) -> None:
-        """The connection is gone, and nobody says goodbye."""
+        """Aborts the connection without a close frame."""
         self.connection.transport.abort()
 
 
@@ -81,7 +80,7 @@ class Member:
             self.welcome["predecessors"] = list(predecessors)
 
     async def __aenter__(self) -> Self:
-        self.calls: asyncio.Queue[Asked] = asyncio.Queue()
+        self.calls: asyncio.Queue[ReceivedCall] = asyncio.Queue()
         self.server = await serve(self._serve, "127.0.0.1", 0, close_timeout=0.1)
         self.address = f"127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
         return self
@@ -94,7 +93,7 @@ class Member:
         self.server.close()
         await self.server.wait_closed()
 
-    async def asked(self, verb: str) -> Asked:
+    async def asked(self, verb: str) -> ReceivedCall:
         """The next call, which must be this one."""
         async with asyncio.timeout(10):
             call = await self.calls.get()
@@ -107,10 +106,10 @@ class Member:
                 frame = json.loads(text)
                 ((verb, body),) = frame["call"].items()
                 if verb == "hello":
-                    await Asked(connection, frame["id"], verb, body).reply(
+                    await ReceivedCall(connection, frame["id"], verb, body).reply(
                         {"welcome": self.welcome}
                     )
                 else:
-                    self.calls.put_nowait(Asked(connection, frame["id"], verb, body))
+                    self.calls.put_nowait(ReceivedCall(connection, frame["id"], verb, body))
         except Exception:
             pass

@@ -1,5 +1,4 @@
-"""A real server of the binary TENURE_BIN, in a folder of its own, on a port that it chose; and real
-processes that hold."""
+"""Runs a real server (TENURE_BIN) on a free port, and holders as separate processes."""
 
 import asyncio
 import contextlib
@@ -19,7 +18,7 @@ HERE = pathlib.Path(__file__).parent
 
 
 def initialized(folder: pathlib.Path, *flags: str) -> None:
-    """What `tenure init` makes."""
+    """Runs `tenure init`."""
     command = [os.environ["TENURE_BIN"], "init", str(folder), *flags]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
@@ -57,7 +56,7 @@ class Server:
         self.listen = line.split()[-1]
 
     def kill(self) -> None:
-        """As kill -9 does."""
+        """Kills the server with SIGKILL."""
         if self.process is not None:
             self.process.kill()
             self.process.wait()
@@ -99,13 +98,13 @@ class Holder:
 
     def end(self) -> None:
         if self.process.poll() is None:
-            # A stopped process takes this one too.
+            # SIGKILL also ends a stopped process.
             self.signal(signal.SIGKILL)
         self.process.wait()
 
 
 async def until(what: Callable[[], Found], seconds: float = 20.0) -> Found:
-    """Asks again until it is true, but not for ever; gives what it gave."""
+    """Polls `what` until it returns a true value, and returns that. Fails after `seconds`."""
     async with asyncio.timeout(seconds):
         while not (found := what()):
             await asyncio.sleep(0.005)

@@ -30,7 +30,7 @@ class Clusters(unittest.IsolatedAsyncioTestCase):
             self.assertFalse(hold.done())
             hold.cancel()
 
-    async def test_session_follows_to_a_successor_and_never_back(self) -> None:
+    async def test_session_moves_permanently_to_a_recovered_cluster(self) -> None:
         home, successor, later = Member("a"), Member("b", ["0", "a"]), Member("a")
         async with session_with(home, successor, later) as session:
             guard = await guarded(session, home)
@@ -46,7 +46,7 @@ class Clusters(unittest.IsolatedAsyncioTestCase):
             self.assertIn(later.address, said.output[0])
             self.assertTrue(later.calls.empty())
 
-    async def test_late_answer_of_the_cluster_before_does_not_count(self) -> None:
+    async def test_late_response_from_the_previous_cluster_is_ignored(self) -> None:
         home, successor = Member("a"), Member("b", ["a"])
         async with session_with(home, successor) as session:
             claim = asyncio.create_task(session.claim("a", holder="h"))

@@ -83,7 +83,7 @@ class Files(unittest.TestCase):
             with mock.patch.dict(os.environ, named, clear=True):
                 self.assertEqual(tenure.tls.token(), TOKEN)
 
-    def test_credential_goes_before_what_tenure_run_sets(self) -> None:
+    def test_credential_variable_takes_precedence(self) -> None:
         for variables, found in (
             ({"TENURE_CREDENTIAL": TOKEN, "TENURE_TOKEN": "41"}, TOKEN),
             ({"TENURE_CREDENTIAL": TOKEN, "TENURE_TOKEN": "tenure-token-99"}, TOKEN),

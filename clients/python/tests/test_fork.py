@@ -54,7 +54,7 @@ class Forks(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(forked(lambda: asyncio.run(call())), "unavailable")
             self.assertNotIn("held", await one.get("a"))
 
-    async def test_session_made_before_the_fork_is_an_instance_of_its_own_in_each_child(
+    async def test_unused_session_gets_a_new_instance_in_each_child(
         self,
     ) -> None:
         made = session(self.server)
@@ -75,7 +75,7 @@ class Forks(unittest.IsolatedAsyncioTestCase):
         self.assertEqual([first[1], second[1]], ["granted", "held"])
         self.assertNotEqual(first[0], second[0])
 
-    async def test_child_that_leaves_its_parents_blocks_changes_nothing_for_the_parent(
+    async def test_child_exit_does_not_affect_the_parent(
         self,
     ) -> None:
         command = [sys.executable, str(HERE / "unwind.py"), self.server.listen]

@@ -1,5 +1,4 @@
-"""What is pure: holder time, belief, what an answer proves, endpoints and pauses. No server, no
-sleep."""
+"""The pure parts: holder time, belief, reply classification, endpoints and backoff."""
 
 import math
 import unittest
@@ -32,7 +31,7 @@ def grant(
 
 
 class World:
-    """Two clocks, and what holder time makes of them."""
+    """Holder time on two simulated clocks."""
 
     def __init__(self) -> None:
         self.boottime, self.raw, self.took = 5 * SECOND, 3 * SECOND, 0
@@ -45,12 +44,12 @@ class World:
 
 
 class HolderTime(unittest.TestCase):
-    def test_it_begins_at_zero_and_counts_with_the_faster_clock(self) -> None:
+    def test_starts_at_zero_and_follows_the_faster_clock(self) -> None:
         world = World()
         self.assertEqual(world.clock.now(), 0)
         self.assertEqual(world.passes(SECOND, 2 * SECOND), 2 * SECOND)
 
-    def test_after_a_sleep_the_raw_clock_still_counts_where_it_is_faster(self) -> None:
+    def test_faster_raw_clock_counts_after_a_suspend(self) -> None:
         world = World()
         world.passes(3_600 * SECOND, 0)
         asleep = world.clock.now()
@@ -61,7 +60,7 @@ class HolderTime(unittest.TestCase):
         before = world.passes(SECOND, SECOND)
         self.assertEqual(world.passes(-SECOND, -SECOND), before)
 
-    def test_the_real_one_runs(self) -> None:
+    def test_system_clock_advances(self) -> None:
         clock = Clock()
         first = clock.now()
         while clock.now() == first:
@@ -69,8 +68,8 @@ class HolderTime(unittest.TestCase):
         self.assertLess(clock.now(), SECOND)
 
 
-class Believing(unittest.TestCase):
-    def test_it_counts_from_before_the_attempt_left_and_ends_at_the_instant(self) -> None:
+class Beliefs(unittest.TestCase):
+    def test_belief_counts_from_the_send_time(self) -> None:
         belief = Belief(100 * MS, 900 * MS, grant())
         self.assertTrue(belief.is_held(9_100 * MS - 1))
         self.assertEqual(belief.remaining(9_000 * MS), 100 * MS)
@@ -78,10 +77,10 @@ class Believing(unittest.TestCase):
         self.assertEqual(belief.lost(9_100 * MS), Lost(7, "unheard"))
         self.assertEqual(belief.extend_at, 3_100 * MS)
 
-    def test_hold_is_cut_to_what_the_ttl_and_the_clock_rates_allow(self) -> None:
+    def test_hold_is_capped_by_ttl_and_clock_rates(self) -> None:
         self.assertEqual(Belief(0, 0, grant(hold_ms=10_000)).safe_until, 9_801 * MS)
 
-    def test_a_third_of_the_ttl_where_the_server_gives_no_useful_time(self) -> None:
+    def test_extend_time_defaults_to_a_third_of_the_ttl(self) -> None:
         for said in (0, 9_000):
             self.assertEqual(Belief(0, 0, grant(9_000, 8_000, said)).extend_at, 3_000 * MS)
 
@@ -99,12 +98,12 @@ class Believing(unittest.TestCase):
         belief.extended(2_000 * MS, 5_002 * MS, grant())
         self.assertEqual(belief.safe_until, 14_000 * MS)
 
-    def test_what_its_holder_was_told_is_lost_does_not_come_back(self) -> None:
+    def test_lost_grant_is_not_restored(self) -> None:
         belief = Belief(0, MS, grant())
         belief.extended(8_000 * MS, 9_000 * MS, grant())
         self.assertFalse(belief.is_held(9_000 * MS), "the answer came at the very instant")
 
-    def test_sending_a_release_ends_it_for_good_and_the_first_reason_stands(self) -> None:
+    def test_release_is_permanent_and_keeps_its_reason(self) -> None:
         belief = Belief(0, MS, grant())
         belief.end(Lost(7, "released"))
         belief.end(Lost(7, "expired"))
@@ -113,12 +112,12 @@ class Believing(unittest.TestCase):
         self.assertEqual(belief.remaining(7 * MS), 0)
         self.assertEqual(belief.lost(99_000 * MS), Lost(7, "released"))
 
-    def test_a_release_by_anothers_hand_is_told_apart_from_the_sessions_own(self) -> None:
+    def test_release_by_another_client_is_distinguished(self) -> None:
         self.assertEqual(str(Lost(7, "released")), "token 7 is lost: released")
         theirs = Lost(7, "released", end={"token": 7, "why": "released"})
         self.assertEqual(str(theirs), "token 7 is lost: released, not by this session")
 
-    def test_a_refused_transfer_changes_the_reason_and_brings_nothing_back(self) -> None:
+    def test_refused_transfer_changes_only_the_reason(self) -> None:
         belief = Belief(0, MS, grant())
         belief.end(Lost(7, "transferred"))
         belief.gave_up("not_waiting", None)
@@ -126,7 +125,7 @@ class Believing(unittest.TestCase):
         self.assertFalse(belief.is_held(7 * MS))
         self.assertEqual(belief.lost(7 * MS), Lost(7, "given_up", "not_waiting"))
 
-    def test_a_revoked_grant_is_held_to_its_time_and_lost_with_the_reason(self) -> None:
+    def test_revoked_grant_is_held_until_safe_until(self) -> None:
         belief = Belief(0, MS, grant())
         belief.doom = Lost(7, "revoked", "maintenance")
         self.assertTrue(belief.is_held(8_999 * MS))
@@ -143,7 +142,7 @@ def ended(why: str, ago_ms: int = 0, token: int = 7) -> dict[str, Any]:
     )
 
 
-class Judging(unittest.TestCase):
+class ReplyClassification(unittest.TestCase):
     CLAIM = {"namespace": "default", "name": "a"}
     BY_TOKEN = {"namespace": "default", "name": "a", "token": "7"}
 
@@ -161,7 +160,7 @@ class Judging(unittest.TestCase):
     def test_a_grant_counts_whichever_attempt_won_it(self) -> None:
         self.expect(Verdict.DONE, "claim", {"granted": grant()}, since=0)
 
-    def test_a_refusal_to_the_only_attempt_is_one(self) -> None:
+    def test_refusal_of_the_only_attempt_is_definite(self) -> None:
         self.expect(Verdict.REFUSED, "claim", problem("held"))
 
     def test_a_refusal_to_a_retry_proves_nothing(self) -> None:
@@ -169,16 +168,16 @@ class Judging(unittest.TestCase):
             self.expect(Verdict.UNPROVABLE, "claim", problem(code), since=0)
         self.expect(Verdict.UNPROVABLE, "extend", problem("lost"), since=0)
 
-    def test_but_the_same_text_was_wrong_the_first_time_too(self) -> None:
+    def test_malformed_retry_is_refused(self) -> None:
         self.expect(Verdict.REFUSED, "claim", problem("bad_name"), since=0)
 
-    def test_a_repeated_release_finds_its_own_end_or_another_one(self) -> None:
+    def test_history_decides_a_retried_release(self) -> None:
         self.expect(Verdict.DONE, "release", ended("released"), since=0)
         self.expect(Verdict.REFUSED, "release", ended("expired"), since=0)
         self.expect(Verdict.DONE, "transfer", ended("transferred"), since=0)
         self.expect(Verdict.UNPROVABLE, "release", ended("released", token=6), since=0)
 
-    def test_a_repeated_extend_is_refused_by_an_end_before_its_first_attempt(self) -> None:
+    def test_retried_extend_is_refused_if_the_grant_ended_first(self) -> None:
         self.expect(Verdict.REFUSED, "extend", ended("expired", ago_ms=11_000), since=0)
         self.expect(Verdict.UNPROVABLE, "extend", ended("expired", ago_ms=10_000), since=0)
 
@@ -191,7 +190,7 @@ class Judging(unittest.TestCase):
         self.expect(Verdict.AGAIN, "acquire", problem("queued"))
         self.expect(Verdict.REFUSED, "claim", problem("queued"))
 
-    def test_surely_not_done_is_worth_another(self) -> None:
+    def test_unavailable_is_retried(self) -> None:
         for code in (
             "overloaded",
             "late",
@@ -204,12 +203,12 @@ class Judging(unittest.TestCase):
         ):
             self.expect(Verdict.AGAIN, "claim", problem(code), since=0)
 
-    def test_what_the_server_does_not_know_is_in_doubt_unless_it_only_reads(self) -> None:
+    def test_unknown_applies_only_to_writes(self) -> None:
         for code in ("unknown", "a_code_from_the_future"):
             self.expect(Verdict.DOUBT, "claim", problem(code))
             self.expect(Verdict.AGAIN, "get", problem(code))
 
-    def test_a_reply_that_does_not_fit_its_call_is_none(self) -> None:
+    def test_mismatched_reply_is_rejected(self) -> None:
         for verb, reply in (
             ("claim", {"released": {"token": 7}}),
             ("claim", {"granted": {**grant(), "name": "b"}}),
@@ -223,7 +222,7 @@ class Judging(unittest.TestCase):
 
 
 class BadArguments(unittest.TestCase):
-    def test_what_is_no_length_of_time_names_the_argument_and_the_form(self) -> None:
+    def test_invalid_duration_names_the_argument(self) -> None:
         for wrong, kind in (
             ("15s", TypeError),
             (None, TypeError),
@@ -235,11 +234,11 @@ class BadArguments(unittest.TestCase):
                 seconds("ttl", cast(float, wrong))
         self.assertEqual([seconds("ttl", good) for good in (0, 1.5, 20)], [0, 1.5, 20])
 
-    def test_a_session_is_over_endpoints_that_are_strings(self) -> None:
+    def test_endpoints_must_be_strings(self) -> None:
         for wrong in (None, ["a:1", "b:1"], 7400):
-            with self.assertRaisesRegex(TypeError, r"an endpoint is a string.*connect\("):
+            with self.assertRaisesRegex(TypeError, r"must be a string.*connect\("):
                 connect(cast(str, wrong))
-        with self.assertRaisesRegex(ValueError, "one endpoint at least"):
+        with self.assertRaisesRegex(ValueError, "at least one endpoint"):
             connect()
 
 
@@ -259,7 +258,7 @@ class Connecting(unittest.TestCase):
             with self.assertRaises(ValueError, msg=text):
                 endpoint(text)
 
-    def test_pauses_double_and_a_live_grant_caps_them_at_an_eighth_of_its_ttl(self) -> None:
+    def test_backoff_doubles_and_is_capped_by_the_ttl(self) -> None:
         for tries, most in ((1, 0.25), (2, 0.5), (3, 1.0), (6, 8.0), (7, 10.0), (4_000, 10.0)):
             for _ in range(50):
                 self.assertTrue(most / 2 <= pause(tries, None) <= most)

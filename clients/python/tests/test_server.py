@@ -12,14 +12,14 @@ from server import Holder, Server, session, until
 import tenure
 
 
-class Against(unittest.IsolatedAsyncioTestCase):
+class RealServer(unittest.IsolatedAsyncioTestCase):
     def setUp(self) -> None:
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
         self.server = Server(self.stack)
 
     async def asyncSetUp(self) -> None:
-        # It would tell that a server's start takes its time.
+        # Debug mode would warn about the slow start of a server.
         asyncio.get_running_loop().set_debug(False)
 
     async def test_claim_extend_release(self) -> None:
@@ -47,7 +47,7 @@ class Against(unittest.IsolatedAsyncioTestCase):
             async with await one.claim("db/primary", holder="mysql/0") as again:
                 self.assertGreater(again.token, guard.token)
 
-    async def test_what_is_held_is_refused_with_its_holder(self) -> None:
+    async def test_refusal_names_the_holder(self) -> None:
         async with session(self.server) as one, session(self.server) as two:
             async with await one.claim("a", holder="h1", ttl=15) as guard:
                 with self.assertRaises(tenure.Refused) as caught:
@@ -87,7 +87,7 @@ class Against(unittest.IsolatedAsyncioTestCase):
                     self.assertGreater(other.token, guard.token)
                     self.assertFalse(guard.is_held())
 
-    async def test_a_lease_is_handed_on_to_who_waits_for_it(self) -> None:
+    async def test_transfer_goes_to_the_waiter(self) -> None:
         async with session(self.server) as one, session(self.server) as two:
             guard = await one.claim("a", holder="h1")
             with self.assertRaisesRegex(tenure.Refused, "not_waiting"):
@@ -95,14 +95,14 @@ class Against(unittest.IsolatedAsyncioTestCase):
             self.assertFalse(guard.is_held())
             guard = await one.claim("a", holder="h1")
             waiting = asyncio.create_task(two.hold("a", holder="h2", value="here"))
-            await in_line(two, "a")
+            await until_queued(two, "a")
             await guard.transfer("h2")
             self.assertFalse(guard.is_held())
             async with await waiting as second:
                 self.assertTrue(second.is_held() and second.token > guard.token)
                 self.assertEqual((await two.get("a"))["held"]["value"], "here")
 
-    async def test_a_revoked_guard_is_lost_in_its_time_with_the_operators_reason(self) -> None:
+    async def test_revoked_guard_reports_the_reason(self) -> None:
         async with session(self.server) as one, session(self.server) as operator:
             guard = await one.claim("a", holder="h1", ttl=1)
             await operator.revoke("a", guard.token, why="maintenance")
@@ -147,13 +147,13 @@ class Against(unittest.IsolatedAsyncioTestCase):
             async with await one.watch(prefix="db/", after=0) as again:
                 self.assertEqual([await anext(again) for _ in range(4)], seen)
 
-    async def test_a_guard_keeps_its_token_over_a_restart_of_the_server_and_so_does_the_line(
+    async def test_guard_and_waiter_survive_a_server_restart(
         self,
     ) -> None:
         async with session(self.server) as one, session(self.server) as two:
             guard = await one.hold("a", holder="h1", ttl=10)
             waiting = asyncio.create_task(two.hold("a", holder="h2"))
-            await in_line(two, "a")
+            await until_queued(two, "a")
             self.server.kill()
             before = guard.safe_until
             self.server.start()
@@ -183,7 +183,7 @@ class Against(unittest.IsolatedAsyncioTestCase):
             self.assertLess(ended, began, "two held at once")
             self.assertLess(token, next_token)
 
-    async def test_after_a_kill_of_the_holder_the_next_is_granted_in_time_and_never_early(
+    async def test_killed_holder_is_replaced_on_time_and_never_early(
         self,
     ) -> None:
         ttl = 2.0
@@ -191,7 +191,7 @@ class Against(unittest.IsolatedAsyncioTestCase):
         await until(lambda: holder.lines())
         async with session(self.server) as one:
             waiting = asyncio.create_task(one.hold("job", holder="next"))
-            await in_line(one, "job")
+            await until_queued(one, "job")
             holder.signal(signal.SIGKILL)
             holder.process.wait()
             killed_at = time.monotonic_ns()
@@ -203,19 +203,19 @@ class Against(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(held, 1)
             self.assertGreater(guard.token, token)
             self.assertGreater(
-                granted_at, believed_until, "granted while the dead one would still believe"
+                granted_at, believed_until, "granted before the killed holder's safe_until"
             )
             # A debug build on a busy machine may be late, but not by another ttl.
             self.assertLess(granted_at - killed_at, 2 * ttl * 1e9)
             self.assertEqual((await one.history("job"))[0]["end"]["why"], "expired")
             await guard.release()
 
-    async def test_a_holder_that_was_stopped_past_its_ttl_finds_that_it_holds_no_more(self) -> None:
+    async def test_holder_paused_past_its_ttl_notices_the_loss(self) -> None:
         holder = Holder(self.stack, self.server, "keep", "stopped", 1.0)
         await until(lambda: holder.lines())
         async with session(self.server) as one:
             waiting = asyncio.create_task(one.hold("job", holder="next"))
-            await in_line(one, "job")
+            await until_queued(one, "job")
             holder.signal(signal.SIGSTOP)
             async with asyncio.timeout(20):
                 guard = await waiting
@@ -230,15 +230,14 @@ class Against(unittest.IsolatedAsyncioTestCase):
                     self.assertLess(asked_at, granted_at)
                     self.assertLess(believed_until, granted_at)
             self.assertEqual(holder.lines()[-1][1], "unheard")
-            # And whatever it may have been about to do with its token, a resource that fences
-            # refuses.
+            # A fenced resource rejects any write that the paused holder was about to make.
             resource = Resource()
             resource.write(guard.token, "new")
             with self.assertRaises(PermissionError):
                 resource.write(stale, "stale")
             await guard.release()
 
-    async def test_a_resource_that_fences_refuses_the_stale_token_and_check_tells_it_from_the_valid_one(
+    async def test_fencing_and_check_reject_a_stale_token(
         self,
     ) -> None:
         async with session(self.server) as one, session(self.server) as two:
@@ -246,7 +245,7 @@ class Against(unittest.IsolatedAsyncioTestCase):
             first = await one.claim("a", holder="h1")
             resource.write(first.token, "one")
             self.assertEqual((await two.check("a", first.token))["holder"], "h1")
-            # Its holder believes on: only the token protects the resource now.
+            # The first holder does not notice the revoke, so only fencing protects the resource.
             await two.revoke("a", first.token, now=True)
             second = await two.claim("a", holder="h2")
             # From the new holder's first read on, the old one cannot change what was read.
@@ -287,9 +286,10 @@ class Resource:
         self.token = token
 
 
-async def in_line(waiter: tenure.Session, name: str) -> None:
-    """Waits until the hold that this session began stands in line. Calls of one connection are
-    taken in their order: once a later one is answered, the server has the earlier."""
+async def until_queued(waiter: tenure.Session, name: str) -> None:
+    """Waits until this session's `hold` is in the queue. The server handles a connection's calls
+    in order, so a response to a later call proves that.
+    """
     for _ in range(2):
         await waiter.get(name)
 

@@ -1,4 +1,4 @@
-"""The client's rules, against a member that the test plays."""
+"""The client's rules, against a mock member."""
 
 import asyncio
 import contextlib
@@ -14,8 +14,7 @@ import tenure
 
 @contextlib.asynccontextmanager
 async def session_with(*members: Member) -> AsyncIterator[tenure.Session]:
-    """A session; what it asks while it closes is answered by nobody, and so its members go
-    first."""
+    """A session with these mock members. It closes without waiting for their responses."""
     async with contextlib.AsyncExitStack() as stack:
         for member in members:
             await stack.enter_async_context(member)
@@ -24,7 +23,7 @@ async def session_with(*members: Member) -> AsyncIterator[tenure.Session]:
         try:
             yield session
         finally:
-            # No goodbyes: a guard's release would wait for an answer.
+            # Skip the releases, which would wait for a response.
             for guard in list(session._guards.values()):
                 guard._keeper.cancel()
             session._guards.clear()
@@ -40,7 +39,7 @@ async def guarded(session: tenure.Session, member: Member, **options: Any) -> te
 
 
 class Rules(unittest.IsolatedAsyncioTestCase):
-    async def test_a_refusal_to_a_retry_after_an_unanswered_attempt_is_unknown(self) -> None:
+    async def test_refused_retry_is_unknown(self) -> None:
         member = Member()
         async with session_with(member) as session:
             claim = asyncio.create_task(session.claim("a", holder="h"))
@@ -55,7 +54,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await claim
             self.assertEqual((caught.exception.last or {})["code"], "held")
 
-    async def test_an_answer_to_a_retry_counts_from_when_the_retry_left(self) -> None:
+    async def test_belief_counts_from_the_retrys_send_time(self) -> None:
         member = Member()
         async with session_with(member) as session:
             claim = asyncio.create_task(session.claim("a", holder="h", ttl=20))
@@ -91,7 +90,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             with self.assertRaises(tenure.BadCall):
                 await claim
 
-    async def test_a_session_that_is_sent_away_goes_and_its_guard_with_it(self) -> None:
+    async def test_going_moves_the_session_and_its_guard(self) -> None:
         home, other = Member(), Member()
         async with session_with(home, other) as session:
             claim = asyncio.create_task(session.claim("a", holder="h", ttl=1.2))
@@ -103,7 +102,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await extend.grant()
             self.assertTrue(guard.is_held())
 
-    async def test_one_that_knows_no_other_member_stays_and_is_served(self) -> None:
+    async def test_going_is_ignored_with_one_endpoint(self) -> None:
         home = Member()
         async with session_with(home) as session:
             claim = asyncio.create_task(session.claim("a", holder="h", ttl=20.0))
@@ -112,7 +111,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await first.grant()
             self.assertTrue((await claim).is_held())
 
-    async def test_a_dead_endpoint_is_passed_over_and_all_dead_are_named(self) -> None:
+    async def test_dead_endpoints_are_skipped_and_reported(self) -> None:
         async with Member() as gone:
             dead = gone.address
         live = Member()
@@ -124,7 +123,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             async with tenure.connect(dead):
                 pass
 
-    async def test_what_came_by_waiting_is_given_only_once_it_is_confirmed(self) -> None:
+    async def test_hold_returns_after_confirmation(self) -> None:
         member = Member()
         async with session_with(member) as session:
             hold = asyncio.create_task(session.hold("a", holder="h"))
@@ -134,7 +133,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await confirm.grant()
             self.assertTrue((await hold).is_held())
 
-    async def test_a_confirmation_that_came_too_late_waits_again_as_a_new_claim(self) -> None:
+    async def test_late_confirmation_requeues_with_a_new_seq(self) -> None:
         member = Member()
         async with session_with(member) as session:
             hold = asyncio.create_task(session.hold("a", holder="h"))
@@ -146,7 +145,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await again.grant(token=8)
             self.assertEqual((await hold).token, 8)
 
-    async def test_an_acquire_outlives_its_connection_and_keeps_its_number(self) -> None:
+    async def test_acquire_keeps_its_seq_across_reconnects(self) -> None:
         member = Member()
         async with session_with(member) as session:
             hold = asyncio.create_task(session.hold("a", holder="h"))
@@ -157,7 +156,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             await again.grant()
             self.assertTrue((await hold).is_held())
 
-    async def test_late_is_tried_again_at_once_with_a_new_number(self) -> None:
+    async def test_late_claim_is_retried_with_a_new_seq(self) -> None:
         member = Member()
         async with session_with(member) as session:
             claim = asyncio.create_task(session.claim("a", holder="h"))
@@ -183,7 +182,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             while guard.safe_until == before:
                 await asyncio.sleep(0.005)
 
-    async def test_a_member_that_does_not_know_who_asks_ends_no_grant(self) -> None:
+    async def test_unauthenticated_extend_does_not_end_the_grant(self) -> None:
         member = Member()
         async with session_with(member) as session:
             claim = asyncio.create_task(session.claim("a", holder="h", ttl=30))
@@ -266,7 +265,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 self.assertEqual(release.body["token"], "9")
                 await release.reply({"released": {"token": "9"}})
 
-    async def test_an_unknown_claim_is_looked_for_after_its_time_and_released(self) -> None:
+    async def test_grant_of_an_unknown_claim_is_released(self) -> None:
         member = Member()
         async with session_with(member) as session:
             began = time.monotonic()
@@ -288,8 +287,8 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             )
             await release.reply({"released": {"token": "9"}})
 
-    # A forced transfer to our holder: its grant is another's until we claim, under the same token.
-    async def test_no_claim_leaves_while_a_release_refused_as_anothers_may_yet_take_effect(
+    # After a forced transfer to our holder, our next claim gets the grant with the same token.
+    async def test_claim_waits_while_a_refused_release_can_take_effect(
         self,
     ) -> None:
         member = Member()
@@ -307,7 +306,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await session.claim("a", holder="h", within=0.5)
             self.assertTrue(member.calls.empty())
 
-    async def test_a_call_that_is_wrong_itself_is_a_bad_call(self) -> None:
+    async def test_invalid_call_raises_bad_call(self) -> None:
         member = Member()
         async with session_with(member) as session:
             for code, kind in (
@@ -328,7 +327,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 await session.wait("a", **wrong)
             self.assertTrue(member.calls.empty())
 
-    async def test_a_call_after_the_block_is_told_that_the_session_is_closed(self) -> None:
+    async def test_closed_session_rejects_calls(self) -> None:
         async with Member() as member:
             async with tenure.connect(member.address) as session:
                 pass
@@ -336,7 +335,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
                 with self.assertRaisesRegex(tenure.Unavailable, "^this session is closed"):
                     await call
 
-    async def test_a_transfer_that_is_refused_handed_nothing_on_and_the_lease_was_given_up(
+    async def test_refused_transfer_is_reported_as_given_up(
         self,
     ) -> None:
         member = Member()
@@ -354,7 +353,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             )
             await (await member.asked("release")).reply({"released": {"token": "7"}})
 
-    async def test_a_hold_that_nobody_waits_for_any_more_is_cancelled(self) -> None:
+    async def test_abandoned_hold_is_cancelled(self) -> None:
         member = Member()
         async with session_with(member) as session:
             hold = asyncio.create_task(session.hold("a", holder="h"))
@@ -362,7 +361,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             hold.cancel()
             self.assertEqual((await member.asked("cancel")).body, {"id": asked.id})
 
-    async def test_without_news_a_guard_is_lost_in_time_and_then_released(self) -> None:
+    async def test_unextended_guard_expires_and_is_released(self) -> None:
         member = Member()
         async with session_with(member) as session:
             guard = await guarded(session, member, ttl=0.6)
@@ -376,7 +375,7 @@ class Rules(unittest.IsolatedAsyncioTestCase):
             self.assertFalse(guard.is_held(), "a late answer brings nothing back")
             await release.reply({"released": {"token": "7"}})
 
-    async def test_a_watch_goes_on_behind_the_last_event_that_was_read(self) -> None:
+    async def test_watch_resumes_after_the_last_event(self) -> None:
         member = Member()
         async with session_with(member) as session:
             watch = asyncio.create_task(session.watch(prefix="a"))

@@ -50,7 +50,7 @@ class Stops(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(await self.stop("plain"), (143, "cancelled\nclean\n", ""))
         self.assertEqual(await self.end(), "released")
 
-    async def test_lease_is_released_where_the_task_that_opened_the_session_has_ended(self) -> None:
+    async def test_lease_is_released_if_the_opening_task_has_ended(self) -> None:
         code, _, errors = await self.stop("hook")
         self.assertEqual((code, errors), (143, ""))
         self.assertEqual(await self.end(), "released")

@@ -1,5 +1,4 @@
-"""TLS against a real server that `tenure init` secured: who is let in, and what is said to those
-who are not."""
+"""TLS and authentication against a real server that `tenure init` has set up."""
 
 import asyncio
 import contextlib
@@ -18,7 +17,7 @@ from server import Server
 import tenure
 
 
-class Secured(unittest.IsolatedAsyncioTestCase):
+class TlsServer(unittest.IsolatedAsyncioTestCase):
     def setUp(self) -> None:
         self.stack = contextlib.ExitStack()
         self.addCleanup(self.stack.close)
@@ -32,7 +31,7 @@ class Secured(unittest.IsolatedAsyncioTestCase):
         self.files = {name: self.server.path(file) for name, file in self.files.items()}
 
     async def asyncSetUp(self) -> None:
-        # It would tell that a server's start takes its time.
+        # Debug mode would warn about the slow start of a server.
         asyncio.get_running_loop().set_debug(False)
 
     async def refused(self, words: str, endpoint: str | None = None, **files: str) -> None:
@@ -41,7 +40,7 @@ class Secured(unittest.IsolatedAsyncioTestCase):
             async with tenure.connect(endpoint or self.endpoint, tls=tls):
                 pass
 
-    async def test_an_operator_claims_by_files_that_the_environment_names(self) -> None:
+    async def test_certificates_are_read_from_the_environment(self) -> None:
         variables = {f"TENURE_{name.upper()}": path for name, path in self.files.items()}
         with mock.patch.dict(os.environ, variables):
             connected = tenure.connect(self.endpoint)
@@ -77,7 +76,7 @@ class Secured(unittest.IsolatedAsyncioTestCase):
                 await session.hold("postgresql", holder="mysql/0")
             self.assertEqual(caught.exception.code, "forbidden")
 
-    async def test_a_context_of_ones_own_is_taken(self) -> None:
+    async def test_custom_context_is_used(self) -> None:
         own = ssl.create_default_context(cafile=self.files["ca"])
         own.load_cert_chain(self.files["cert"], self.files["key"])
         async with tenure.connect(self.endpoint, tls=own) as session:
@@ -101,12 +100,12 @@ class Secured(unittest.IsolatedAsyncioTestCase):
         async with tenure.connect(self.endpoint, tls=tls) as session:
             async with await session.claim("db/first", holder="me"):
                 pass
-            # Of the new pair the certificate alone: it cannot be used, and what was read before is.
+            # The new certificate is unusable without its key, so the old context stays in use.
             os.replace(self.server.path("../bob/operator/bob.crt"), own["crt"])
             with self.assertLogs("tenure", "WARNING") as said:
                 self.assertIs(tenure.tls.renewed(tls), tls)
                 self.assertIs(tenure.tls.renewed(tls), tls)
-            self.assertEqual(len(said.output), 1, "it is said once")
+            self.assertEqual(len(said.output), 1, "the warning is logged once")
             os.replace(self.server.path("../bob/operator/bob.key"), own["key"])
             self.server.kill()
             self.server.start()
@@ -117,25 +116,25 @@ class Secured(unittest.IsolatedAsyncioTestCase):
         who = {line["name"]: line["who"] for line in lines if line.get("verb") == "claim"}
         self.assertEqual(who, {"db/first": "admin", "db/second": "bob"})
 
-    async def test_a_file_that_hangs_costs_one_link_its_try_and_nobody_else_anything(self) -> None:
+    async def test_hung_file_blocks_only_one_connection(self) -> None:
         own = {end: self.server.path(f"hung.{end}") for end in ("crt", "key")}
         for end, path in own.items():
             shutil.copy(self.server.path(f"operator/admin.{end}"), path)
         tls = tenure.tls.context(ca=self.files["ca"], cert=own["crt"], key=own["key"])
         with open(own["crt"], encoding="utf-8") as file:
             pem = file.read()
-        # Whoever opens a pipe to read it waits for one who writes.
+        # Opening a FIFO for reading blocks until there is a writer.
         os.remove(own["crt"])
         os.mkfifo(own["crt"])
-        with self.assertRaisesRegex(TimeoutError, "have not answered within 0.1 s"):
+        with self.assertRaisesRegex(TimeoutError, "within 0.1 s"):
             await tenure.tls.renewed_aside(tls, 0.1)
         self.assertIs(await tenure.tls.renewed_aside(tls, 0.1), tls)
-        # One writes for each that reads: nobody else does.
+        # Only one reload is running, so one writer is enough.
         await asyncio.to_thread(pathlib.Path(own["crt"]).write_text, pem)
         while any(one.name == "tenure-certificates" for one in threading.enumerate()):
             await asyncio.sleep(0.01)
 
-    async def test_who_is_not_known_is_told_why(self) -> None:
+    async def test_authentication_failures_name_the_cause(self) -> None:
         ca = self.files["ca"]
         await self.refused("HTTP 401", ca=ca)
         stranger = self.server.path("node/peer.crt")
@@ -143,19 +142,19 @@ class Secured(unittest.IsolatedAsyncioTestCase):
             "does not know the CA", ca=ca, cert=stranger, key=self.server.path("node/peer.key")
         )
         await self.refused(
-            "cannot be believed", **self.files | {"ca": self.server.path("ca/peer.crt")}
+            "certificate is invalid", **self.files | {"ca": self.server.path("ca/peer.crt")}
         )
         with self.assertRaisesRegex(tenure.Unavailable, "HTTP 400|speaks TLS"):
             async with tenure.connect(self.endpoint.removeprefix("https://")):
                 pass
 
-    async def test_tls_to_a_plain_port_is_told_so(self) -> None:
+    async def test_tls_to_a_plain_port_is_diagnosed(self) -> None:
         plain = Server(self.stack)
         await self.refused("does not speak TLS", endpoint=f"https://{plain.listen}", **self.files)
 
 
 class Files(unittest.TestCase):
-    def test_what_is_missing_or_wrong_is_named(self) -> None:
+    def test_errors_name_the_missing_or_invalid_file(self) -> None:
         with mock.patch.dict(os.environ, clear=True):
             for words, files in [
                 ("needs the cluster's CA.*TENURE_CA", {}),
