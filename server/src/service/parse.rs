@@ -107,8 +107,8 @@ pub(super) fn ttl(ttl_ms: u64) -> Result<Ttl, Problem> {
         false => {
             let usual = TTL_MIN_DEFAULT.as_millis();
             let message = format!(
-                "ttl_ms {ttl_ms} is out of bounds: give {least} to {most} milliseconds ({least} is the least that any \
-                 namespace may allow, {usual} unless the namespace says otherwise)"
+                "ttl_ms {ttl_ms} is out of bounds: give {least} to {most} milliseconds ({least} is \
+                 the absolute minimum; a namespace's default minimum is {usual})"
             );
             Err(Problem::new(Code::BadTtl, message).in_field("ttl_ms"))
         }

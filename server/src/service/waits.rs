@@ -121,7 +121,7 @@ impl PendingWait {
     /// Cancels the call at its timeout. For a wait, returns the error to send.
     ///
     /// Returns `None` for an acquire, because its responder gets the result. If no result arrives
-    /// within [`TURN_SLACK`], the outcome is unknown.
+    /// within [`super::TURN_SLACK`], the outcome is unknown.
     pub(crate) fn time_out(&self) -> Option<Problem> {
         self.cancel();
         let WaitKind::Wait { after } = self.what else { return None };
