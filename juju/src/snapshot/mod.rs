@@ -33,7 +33,7 @@ pub use plan::{Import, Wanted};
 
 use input::duration::GoDuration;
 pub use yaml::InvalidYaml;
-use yaml::{Kind, Node};
+use yaml::{Kind, Node, invalid};
 
 /// The version that is read and written.
 const VERSION: &str = "1";
@@ -112,10 +112,6 @@ impl From<InvalidYaml> for InvalidSnapshot {
     }
 }
 
-fn wrong<T>(line: usize, why: impl fmt::Display) -> Result<T, InvalidYaml> {
-    Err(InvalidYaml { line, why: why.to_string() })
-}
-
 impl Snapshot {
     /// Parses a snapshot.
     ///
@@ -132,9 +128,9 @@ impl Snapshot {
             Some(VERSION) => {}
             other => return Err(InvalidSnapshot::Version(other.unwrap_or("0").to_owned())),
         }
-        let entries = fields.take("entries").filter(|node| node.kind != Kind::Nothing);
+        let entries = fields.take("entries").filter(|node| node.kind != Kind::Null);
         let entries = entries.ok_or(InvalidSnapshot::NoEntries)?;
-        let pinned = fields.take("pinned").filter(|node| node.kind != Kind::Nothing);
+        let pinned = fields.take("pinned").filter(|node| node.kind != Kind::Null);
         let global_time = moment(fields.need("global-time")?)?;
         Ok(Snapshot {
             entries: keyed(entries, entry)?,
@@ -155,8 +151,12 @@ impl<'a> Fields<'a> {
         let mut fields = BTreeMap::new();
         for (key, value) in map_of(node)? {
             let word = text_of(key)?;
+            // Never quote arbitrary text: the user may have named a secret file by mistake.
+            if !word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+                return invalid(key.line, "expected a field name");
+            }
             if !known.contains(&word) {
-                return wrong(
+                return invalid(
                     key.line,
                     format!(
                         "unknown field {}; expected one of {}",
@@ -166,7 +166,7 @@ impl<'a> Fields<'a> {
                 );
             }
             if fields.insert(word, value).is_some() {
-                return wrong(key.line, format!("{word} appears twice"));
+                return invalid(key.line, format!("{word} appears twice"));
             }
         }
         Ok(Fields { line: node.line, fields })
@@ -177,7 +177,7 @@ impl<'a> Fields<'a> {
     }
 
     fn need(&mut self, word: &str) -> Result<&'a Node, InvalidYaml> {
-        self.take(word).map_or_else(|| wrong(self.line, format!("{word} is missing")), Ok)
+        self.take(word).map_or_else(|| invalid(self.line, format!("{word} is missing")), Ok)
     }
 }
 
@@ -191,7 +191,7 @@ fn keyed<T>(
         let at = key.line;
         let key = read_key(key)?;
         if all.contains_key(&key) {
-            return wrong(at, format!("the lease {} appears twice", key.lease));
+            return invalid(at, format!("the lease {} appears twice", key.lease));
         }
         all.insert(key, read(value)?);
     }
@@ -204,10 +204,10 @@ fn read_key(node: &Node) -> Result<Key, InvalidYaml> {
     let model = text_of(fields.need("model-uuid")?)?;
     let lease = text_of(fields.need("lease")?)?;
     if JujuNamespace::parse(namespace).is_none() {
-        return wrong(node.line, format!("namespace {} not valid", api::rules::Quoted(namespace)));
+        return invalid(node.line, format!("namespace {} not valid", api::rules::Quoted(namespace)));
     }
     if !api::is_model_uuid(model) {
-        return wrong(node.line, format!("model-uuid {} is not a UUID", api::rules::Quoted(model)));
+        return invalid(node.line, format!("model-uuid {} is not a UUID", api::rules::Quoted(model)));
     }
     Ok(Key { namespace: namespace.to_owned(), model: model.to_owned(), lease: lease.to_owned() })
 }
@@ -223,12 +223,12 @@ fn entry(node: &Node) -> Result<Entry, InvalidYaml> {
     let read = nanos.map_or_else(|| GoDuration::parse(text), Ok);
     match read {
         Ok(duration) => Ok(Entry { holder, start, duration }),
-        Err(why) => wrong(duration.line, format!("duration {}: {why}", api::rules::Quoted(text))),
+        Err(why) => invalid(duration.line, format!("duration {}: {why}", api::rules::Quoted(text))),
     }
 }
 
 fn entities(node: &Node) -> Result<BTreeSet<String>, InvalidYaml> {
-    let Kind::List(items) = &node.kind else { return wrong(node.line, "expected a list of entities") };
+    let Kind::List(items) = &node.kind else { return invalid(node.line, "expected a list of entities") };
     items.iter().map(|item| text_of(item).map(str::to_owned)).collect()
 }
 
@@ -236,7 +236,7 @@ fn moment(node: &Node) -> Result<Moment, InvalidYaml> {
     let text = text_of(node)?;
     Moment::parse(text).map_or_else(
         || {
-            wrong(
+            invalid(
                 node.line,
                 format!("{} is not a time such as 0001-01-01T00:00:30Z", api::rules::Quoted(text)),
             )
@@ -248,14 +248,14 @@ fn moment(node: &Node) -> Result<Moment, InvalidYaml> {
 fn map_of(node: &Node) -> Result<&[(Node, Node)], InvalidYaml> {
     match &node.kind {
         Kind::Map(entries) => Ok(entries),
-        _ => wrong(node.line, "expected a mapping"),
+        _ => invalid(node.line, "expected a mapping"),
     }
 }
 
 fn text_of(node: &Node) -> Result<&str, InvalidYaml> {
     match &node.kind {
         Kind::Scalar(text) => Ok(text),
-        _ => wrong(node.line, "expected a single value"),
+        _ => invalid(node.line, "expected a single value"),
     }
 }
 

@@ -105,6 +105,8 @@ fn errors_name_the_line_and_cause() {
             9,
             "twice",
         ),
+        ("pinned:", "a+b/c:", 21, "expected a field name"),
+        ("  : - machine-0\n    - machine-1\n", "", 22, "a list of entities"),
         ("duration: 30s", "duration: soon", 14, "duration \"soon\""),
         ("start: 0001-01-01T00:00:00Z", "start: now", 19, "not a time"),
         (": - machine-0\n    - machine-1", ": machine-0", 25, "a list of entities"),

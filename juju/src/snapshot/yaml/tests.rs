@@ -1,4 +1,4 @@
-//! What is read, and what is refused with its line.
+//! Tests the accepted subset of YAML, the limits, and the line numbers of errors.
 
 use super::{Kind, Node, read, read_within};
 
@@ -6,7 +6,7 @@ use super::{Kind, Node, read, read_within};
 fn shown(node: &Node) -> String {
     let all = |nodes: &[Node]| nodes.iter().map(shown).collect::<Vec<_>>().join(", ");
     match &node.kind {
-        Kind::Nothing => "nothing".to_owned(),
+        Kind::Null => "nothing".to_owned(),
         Kind::Scalar(text) => text.clone(),
         Kind::List(items) => format!("[{}]", all(items)),
         Kind::Map(entries) => {
@@ -17,7 +17,7 @@ fn shown(node: &Node) -> String {
 }
 
 #[test]
-fn blocks_are_read_as_they_stand() {
+fn valid_documents_are_parsed() {
     let table = [
         ("a: b", "{a: b}"),
         ("---\n# of it\na: b # so\n\nc: d\n", "{a: b, c: d}"),
@@ -35,6 +35,8 @@ fn blocks_are_read_as_they_stand() {
         ("a: 0001-01-01T00:00:00Z\nb: 127.0.0.1:7401", "{a: 0001-01-01T00:00:00Z, b: 127.0.0.1:7401}"),
         ("", "nothing"),
         ("word", "word"),
+        ("a: {b: c}", "{a: {b: c}}"),
+        ("a: b\r\nc: 'd'\r\n", "{a: b, c: d}"),
     ];
     for (text, expected) in table {
         assert_eq!(read(text).map(|node| shown(&node)), Ok(expected.to_owned()), "{text}");
@@ -42,42 +44,46 @@ fn blocks_are_read_as_they_stand() {
 }
 
 #[test]
-fn what_is_not_read_is_refused_with_its_line() {
+fn errors_name_the_line_and_cause() {
     let table = [
-        ("a: b\n\tc: d", 2, "with a tab"),
-        ("a: b\nc", 2, "neither a key"),
-        ("a: b\n  c: d", 2, "behind the end"),
-        ("a:\n    b: c\n  d: e", 3, "behind the end"),
-        ("a: &b c", 1, "begins with &"),
-        ("a: *b", 1, "begins with *"),
-        ("a: |\n  b", 1, "begins with |"),
-        ("a: {b: c}", 1, "begins with {"),
-        ("a: b: c", 1, "second colon"),
-        ("a: 'b", 1, "not closed"),
-        ("a: \"b\\", 1, "not read here"),
-        ("a: \"\\ud800\"", 1, "no character"),
-        ("a: \"\\u+123\"", 1, "no character"),
-        ("a: 'b' c", 1, "behind the closing quote"),
-        ("x:\n  ? a: b\n  c: d", 2, "has no value"),
-        ("a: b\n---\nc: d", 2, "neither a key"),
-        ("- - - - - - - - - - a", 1, "blocks deep"),
+        ("a: b\n\tc: d", 2, "tab"),
+        ("a: b\nc", 2, "colon"),
+        ("a: b\nc\n\n# d\ne: f", 2, "colon"),
+        ("a: b\n  c: d", 2, "indentation"),
+        ("a:\n    b: c\n  d: e", 3, "expected key"),
+        ("a: &b c", 1, "anchors"),
+        ("a: !b c", 1, "tags"),
+        ("a: *b", 1, "anchor"),
+        ("a: |\n  b", 1, "one line"),
+        ("- a\n  - b", 2, "one line"),
+        ("a: b: c", 1, "not allowed"),
+        ("a: 'b", 1, "quoted"),
+        ("a: \"b\\", 1, "escape"),
+        ("a: \"\\ud800\"", 1, "Unicode"),
+        ("a: \"\\u+123\"", 1, "hexadecimal"),
+        ("a: 'b' c", 1, "trailing"),
+        ("a: b\n\0c: d", 2, "NUL"),
+        ("a: b\n---\nc: d", 2, "one document"),
+        ("- - - - - - - - - - a", 1, "levels deep"),
     ];
-    for (text, line, why) in table {
-        let error = read(text).unwrap_err();
-        assert_eq!(error.line, line, "{text}: {error}");
-        assert!(error.why.contains(why), "{text}: {error}");
-    }
+    let results = table.map(|(text, line, why)| (text, line, why, read(text).unwrap_err()));
+    let wrong: Vec<_> = results
+        .iter()
+        .filter(|(_, line, why, error)| error.line != *line || !error.why.contains(why))
+        .collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
-fn a_text_of_too_many_lines_is_refused_before_it_is_read() {
+fn oversized_documents_are_rejected() {
     let text = "a:\n\n# no line\n- b\n- c\n";
-    assert!(read_within(text, 3).is_ok());
-    let error = read_within(text, 2).unwrap_err();
-    assert_eq!(
-        error.to_string(),
-        "line 5: there are more than 2 lines that are not blank, the limit: split the snapshot"
-    );
+    assert!(read_within(text, 11).is_ok());
+    let error = read_within(text, 6).unwrap_err();
+    assert!(error.line == 5 && error.why.contains("more than 6"), "{error}");
+    for start in ["[", "a: ", "a: b\n#"] {
+        let error = read(&format!("{start}{}", "aaaaaaa,".repeat(1 << 18))).unwrap_err();
+        assert!(error.why.contains("1048576"), "{error}");
+    }
 }
 
 proptest::proptest! {
