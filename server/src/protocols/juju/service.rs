@@ -20,7 +20,7 @@ use crate::protocols::{Registry, RouterState};
 use crate::service::{NamedClaim, Service, stopping, unanswered};
 
 /// Attempts per claim. A claim is retried if it was based on stale local state.
-const TRIES: usize = 3;
+const CLAIM_ATTEMPTS: usize = 3;
 
 /// The service, bound to one Juju connection.
 pub(super) struct JujuService {
@@ -28,7 +28,7 @@ pub(super) struct JujuService {
     sessions: Arc<Registry>,
     turnstile: Arc<Turnstile>,
     peer: Option<SocketAddr>,
-    pub(super) bell: Arc<Bell>,
+    pub(super) close_signal: Arc<CloseSignal>,
     /// The connection's entry in `sessions`. It is replaced at login, so that revoking the token
     /// closes the connection.
     registration: Mutex<SessionGuard>,
@@ -37,22 +37,22 @@ pub(super) struct JujuService {
 impl JujuService {
     pub(super) fn new(state: &RouterState, turnstile: Arc<Turnstile>, peer: Option<SocketAddr>) -> Self {
         let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
-        let bell = Arc::new(Bell::default());
+        let close_signal = Arc::new(CloseSignal::default());
         // Only the registry sees this caller. No operation is executed for it.
         let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
-        let registration = Mutex::new(sessions.join(Arc::clone(&bell) as _, &anonymous));
-        JujuService { service, sessions, turnstile, peer, bell, registration }
+        let registration = Mutex::new(sessions.join(Arc::clone(&close_signal) as _, &anonymous));
+        JujuService { service, sessions, turnstile, peer, close_signal, registration }
     }
 
     /// Registers the connection under the principal that logged in.
     fn register(&self, principal: Arc<Principal>) -> (Arc<Caller>, Role) {
         let role = principal.role;
         let caller = Arc::new(self.service.access_control.admit(principal, self.peer));
-        let registration = self.sessions.join(Arc::clone(&self.bell) as _, &caller);
+        let registration = self.sessions.join(Arc::clone(&self.close_signal) as _, &caller);
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
         if !self.service.access_control.knows(&caller) {
-            self.bell.go(&Going::NoMore);
+            self.close_signal.go(&Going::NoMore);
         }
         (caller, role)
     }
@@ -123,7 +123,7 @@ impl apiserver::Service for JujuService {
         ttl_ms: u64,
     ) -> Result<(), Problem> {
         let claim = NamedClaim { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
-        for attempt in 0..TRIES {
+        for attempt in 0..CLAIM_ATTEMPTS {
             // The change that overtook the previous attempt is visible only after a read barrier.
             if attempt > 0 && self.service.barrier().await.is_err() {
                 break;
@@ -146,7 +146,7 @@ impl apiserver::Service for JujuService {
         };
         let result = tokio::select! {
             result = result => result,
-            () = self.bell.rings() => return Reply::Error(stopping()),
+            () = self.close_signal.wait() => return Reply::Error(stopping()),
         };
         result.map_or_else(|_| Reply::Error(unanswered(false)), |done| done.reply(&mut rand::random))
     }
@@ -172,32 +172,32 @@ fn is_overtaken(problem: &Problem) -> bool {
 
 /// Asks a connection to close. It wakes the task and ends the pending waits.
 #[derive(Default)]
-pub(super) struct Bell {
-    rung: AtomicBool,
+pub(super) struct CloseSignal {
+    set: AtomicBool,
     pub(super) task: AtomicWaker,
     calls: Notify,
 }
 
-impl Bell {
-    pub(super) fn is_rung(&self) -> bool {
-        self.rung.load(Ordering::Acquire)
+impl CloseSignal {
+    pub(super) fn is_set(&self) -> bool {
+        self.set.load(Ordering::Acquire)
     }
 
     /// Completes when the signal is set.
-    pub(super) async fn rings(&self) {
+    pub(super) async fn wait(&self) {
         // Subscribe before checking, so that a signal in between is not missed.
-        let rings = self.calls.notified();
-        if !self.is_rung() {
-            rings.await;
+        let notified = self.calls.notified();
+        if !self.is_set() {
+            notified.await;
         }
     }
 }
 
-impl Disconnect for Bell {
+impl Disconnect for CloseSignal {
     fn go(&self, going: &Going) {
         // Juju's API has no advisory go-away notice, so that kind is ignored.
         if matches!(going, Going::Must(_) | Going::Now(_) | Going::NoMore) {
-            self.rung.store(true, Ordering::Release);
+            self.set.store(true, Ordering::Release);
             self.calls.notify_waiters();
             self.task.wake();
         }

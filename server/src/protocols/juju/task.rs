@@ -34,12 +34,12 @@ impl Protocol for Task {
     }
 
     fn register(&self, waker: &Waker) {
-        self.connection.service.bell.task.register(waker);
+        self.connection.service.close_signal.task.register(waker);
     }
 
     fn update(&mut self, cx: &mut Context<'_>, now: Instant) {
         match self.socket.phase {
-            Phase::Open if self.connection.service.bell.is_rung() => {
+            Phase::Open if self.connection.service.close_signal.is_set() => {
                 self.socket.phase = Phase::Draining { until: now + self.drain_for };
             }
             // No response may follow the close frame.
