@@ -36,13 +36,13 @@ use super::listen::Permit;
 use super::websocket;
 use crate::config::{Juju, Throttle};
 use service::JujuService;
-use throttle::Turnstile;
+use throttle::LoginLimiter;
 
 /// The state that all Juju connections share.
 #[derive(Debug)]
 pub(crate) struct JujuState {
     settings: Settings,
-    turnstile: Arc<Turnstile>,
+    limiter: Arc<LoginLimiter>,
 }
 
 impl JujuState {
@@ -51,26 +51,26 @@ impl JujuState {
         juju.enabled.then(|| {
             Arc::new(JujuState {
                 settings: Settings { any_holder: juju.load_test_any_holder, ping_timeout: juju.ping_timeout },
-                turnstile: Turnstile::new(juju.throttle.clone()),
+                limiter: LoginLimiter::new(juju.throttle.clone()),
             })
         })
     }
 
     /// The `api-server` section of the engine report.
     pub(super) fn report(&self) -> Vec<(&'static str, String)> {
-        let Throttle { ratelimit_max, ratelimit_rate, .. } = self.turnstile.settings();
+        let Throttle { ratelimit_max, ratelimit_rate, .. } = self.limiter.settings();
         let rate = api::Span(u64::try_from(ratelimit_rate.as_millis()).unwrap_or(u64::MAX));
         vec![("agent-ratelimit-max", ratelimit_max.to_string()), ("agent-ratelimit-rate", rate.to_string())]
     }
 
     /// The number of logins in progress.
     pub(super) fn logins(&self) -> u32 {
-        self.turnstile.under_way()
+        self.limiter.in_progress()
     }
 
     /// Changes the login limits.
     pub(crate) fn throttle(&self, throttle: &Throttle) {
-        self.turnstile.set(throttle.clone());
+        self.limiter.set(throttle.clone());
     }
 }
 
@@ -95,7 +95,7 @@ async fn open(
     }
     websocket::serve(upgrade, protocols.times.stall_after, move |socket| {
         let peer = connection.map(|Extension(connection)| connection.peer);
-        let service = JujuService::new(&protocols, Arc::clone(&shared.turnstile), peer);
+        let service = JujuService::new(&protocols, Arc::clone(&shared.limiter), peer);
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         let (cluster, _) = protocols.service.identity();
         let model = model.map(|Path(model)| model);

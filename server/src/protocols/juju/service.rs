@@ -11,7 +11,7 @@ use juju::apiserver::{self, Change, LoginError};
 use lease::Role;
 use tokio::sync::{Notify, oneshot};
 
-use super::throttle::{Passed, Turnstile};
+use super::throttle::{LoginLimiter, LoginPermit};
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, execute};
@@ -26,7 +26,7 @@ const CLAIM_ATTEMPTS: usize = 3;
 pub(super) struct JujuService {
     service: Arc<Service>,
     sessions: Arc<Registry>,
-    turnstile: Arc<Turnstile>,
+    limiter: Arc<LoginLimiter>,
     peer: Option<SocketAddr>,
     pub(super) close_signal: Arc<CloseSignal>,
     /// The connection's entry in `sessions`. It is replaced at login, so that revoking the token
@@ -35,13 +35,13 @@ pub(super) struct JujuService {
 }
 
 impl JujuService {
-    pub(super) fn new(state: &RouterState, turnstile: Arc<Turnstile>, peer: Option<SocketAddr>) -> Self {
+    pub(super) fn new(state: &RouterState, limiter: Arc<LoginLimiter>, peer: Option<SocketAddr>) -> Self {
         let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
         let close_signal = Arc::new(CloseSignal::default());
         // Only the registry sees this caller. No operation is executed for it.
         let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
         let registration = Mutex::new(sessions.join(Arc::clone(&close_signal) as _, &anonymous));
-        JujuService { service, sessions, turnstile, peer, close_signal, registration }
+        JujuService { service, sessions, limiter, peer, close_signal, registration }
     }
 
     /// Registers the connection under the principal that logged in.
@@ -60,10 +60,10 @@ impl JujuService {
 
 impl apiserver::Service for JujuService {
     type Caller = Arc<Caller>;
-    type LoginPermit = Passed;
+    type LoginPermit = LoginPermit;
 
-    async fn admit_login(&self) -> Option<Passed> {
-        let result = self.turnstile.pass(Instant::now(), rand::random());
+    async fn admit_login(&self) -> Option<LoginPermit> {
+        let result = self.limiter.try_admit(Instant::now(), rand::random());
         let pause = result.as_ref().map_or_else(|rejection| rejection.pause, |permit| permit.pause);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;

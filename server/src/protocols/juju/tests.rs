@@ -88,7 +88,7 @@ impl Agent {
     }
 
     /// The code that the connection is closed with.
-    fn goodbye(&mut self) -> u16 {
+    fn close_code(&mut self) -> u16 {
         match self.0.read().unwrap() {
             Message::Close(Some(close)) => close.code.into(),
             other => panic!("expected a close frame: {other:?}"),
@@ -126,7 +126,7 @@ fn failure(reply: &Value) -> (String, String) {
     (of("message"), of("code"))
 }
 
-fn told(message: &str, code: &str) -> (String, String) {
+fn error(message: &str, code: &str) -> (String, String) {
     (message.to_owned(), code.to_owned())
 }
 
@@ -138,23 +138,23 @@ fn refused(refusal: Refusal) -> Answer {
 fn replica_errors_map_to_juju_errors() {
     let member = Member::start();
     let mut agent = member.unit("mysql/0");
-    let timed_out = told("lease operation timed out", "");
-    let denied = told("leadership claim denied", "leadership claim denied");
+    let timed_out = error("lease operation timed out", "");
+    let denied = error("leadership claim denied", "leadership claim denied");
     let cases = [
         (Answer::Unknown, &timed_out),
         (Answer::Unavailable(Unavailable::NoLeader), &timed_out),
         (Answer::Unavailable(Unavailable::Behind), &timed_out),
-        (Answer::Unavailable(Unavailable::Stopping), &told("lease manager stopped", "")),
+        (Answer::Unavailable(Unavailable::Stopping), &error("lease manager stopped", "")),
         (
             Answer::Unavailable(Unavailable::Overloaded { retry_after: lease::Ttl::from_millis(9) }),
-            &told("try again", "try again"),
+            &error("try again", "try again"),
         ),
         (Answer::Queued { at: Reading::default() }, &denied),
         (refused(Refusal::Cooldown { holder: None, remaining: lease::Ttl::from_millis(9) }), &denied),
         (refused(Refusal::Ending { deadline: lease::Time::from_nanos(1) }), &denied),
         (
             refused(Refusal::Ttl { ttl: lease::TTL_MAX, min: lease::TTL_MIN, max: lease::TTL_MIN }),
-            &told("invalid duration", ""),
+            &error("invalid duration", ""),
         ),
     ];
     for (answer, expected) in cases {
@@ -170,7 +170,7 @@ fn replica_errors_map_to_juju_errors() {
             assert_eq!(&agent.claim("mysql/0"), expected);
         }
     }
-    assert_eq!(agent.claim("mysql/0"), told("", ""));
+    assert_eq!(agent.claim("mysql/0"), error("", ""));
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn overtaken_claim_is_retried() {
     let mut agent = member.unit("mysql/0");
     for refusal in [Refusal::Late, Refusal::Lost { end: None }] {
         member.fake.answer_next(refused(refusal));
-        assert_eq!(agent.claim("mysql/0"), told("", ""), "the second try is granted");
+        assert_eq!(agent.claim("mysql/0"), error("", ""), "the second try is granted");
     }
 }
 
@@ -198,7 +198,7 @@ fn slow_claim_times_out_without_delaying_other_calls() {
         let reply = agent.next();
         assert_eq!(
             (&reply["request-id"], failure(&reply)),
-            (&json!(7), told("lease operation timed out", ""))
+            (&json!(7), error("lease operation timed out", ""))
         );
         agent.send(9, "Pinger", 1, "Ping", &json!({}));
         assert_eq!(agent.next(), json!({"request-id": 9, "response": {}}));
@@ -220,8 +220,8 @@ fn stopping_member_answers_calls_before_closing() {
     };
     let going = Going::Must("the test ends".into());
     member.sessions.go(&going, going.clone());
-    assert_eq!(idle.goodbye(), 1001, "an idle connection closes immediately");
+    assert_eq!(idle.close_code(), 1001, "an idle connection closes immediately");
     (asked.reply)(Answer::Unknown);
-    assert_eq!(failure(&claims.next()), told("lease operation timed out", ""));
-    assert_eq!(claims.goodbye(), 1001);
+    assert_eq!(failure(&claims.next()), error("lease operation timed out", ""));
+    assert_eq!(claims.close_code(), 1001);
 }

@@ -18,30 +18,30 @@ use crate::rate_limit::{Rate, TokenBucket};
 
 /// The login limiter of one member.
 #[derive(Debug)]
-pub(super) struct Turnstile(Mutex<State>);
+pub(super) struct LoginLimiter(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
     set: Throttle,
     bucket: TokenBucket,
-    under_way: u32,
+    in_progress: u32,
 }
 
 /// Lets a login proceed after `pause`. The login counts as in progress until this is dropped.
-pub(super) struct Passed {
+pub(super) struct LoginPermit {
     pub(super) pause: Duration,
-    turnstile: Arc<Turnstile>,
+    limiter: Arc<LoginLimiter>,
 }
 
 /// The login must be rejected with `try again` after `pause`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct TryAgain {
+pub(super) struct LoginRejection {
     pub(super) pause: Duration,
 }
 
-impl Turnstile {
-    pub(super) fn new(set: Throttle) -> Arc<Turnstile> {
-        Arc::new(Turnstile(Mutex::new(State { set, bucket: TokenBucket::FULL, under_way: 0 })))
+impl LoginLimiter {
+    pub(super) fn new(set: Throttle) -> Arc<LoginLimiter> {
+        Arc::new(LoginLimiter(Mutex::new(State { set, bucket: TokenBucket::FULL, in_progress: 0 })))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -53,8 +53,8 @@ impl Turnstile {
     }
 
     /// The number of logins in progress.
-    pub(super) fn under_way(&self) -> u32 {
-        self.state().under_way
+    pub(super) fn in_progress(&self) -> u32 {
+        self.state().in_progress
     }
 
     /// Changes the limits. The bucket is refilled if its size or rate changes. Logins in progress
@@ -68,39 +68,43 @@ impl Turnstile {
         state.set = set;
     }
 
-    /// Admits or rejects a login. `chance` selects the pause between its minimum and maximum.
-    pub(super) fn pass(self: &Arc<Self>, now: Instant, chance: u32) -> Result<Passed, TryAgain> {
+    /// Admits or rejects a login. `random` selects the pause between its minimum and maximum.
+    pub(super) fn try_admit(
+        self: &Arc<Self>,
+        now: Instant,
+        random: u32,
+    ) -> Result<LoginPermit, LoginRejection> {
         let mut state = self.state();
-        if !state.draw(now) {
-            return Err(TryAgain { pause: Duration::ZERO });
+        if !state.take_token(now) {
+            return Err(LoginRejection { pause: Duration::ZERO });
         }
         let bound = state.set.login_rate_limit;
-        if bound > 0 && state.under_way >= bound {
-            return Err(TryAgain { pause: state.set.login_retry_pause });
+        if bound > 0 && state.in_progress >= bound {
+            return Err(LoginRejection { pause: state.set.login_retry_pause });
         }
-        state.under_way += 1;
-        let pause = if bound > 0 { state.set.pause(chance) } else { Duration::ZERO };
-        Ok(Passed { pause, turnstile: Arc::clone(self) })
+        state.in_progress += 1;
+        let pause = if bound > 0 { state.set.pause(random) } else { Duration::ZERO };
+        Ok(LoginPermit { pause, limiter: Arc::clone(self) })
     }
 }
 
 impl State {
-    fn draw(&mut self, now: Instant) -> bool {
+    fn take_token(&mut self, now: Instant) -> bool {
         let rate = Rate { interval: self.set.ratelimit_rate, burst: self.set.ratelimit_max };
         rate.burst == 0 || self.bucket.take(rate, now).is_ok()
     }
 }
 
 impl Throttle {
-    fn pause(&self, chance: u32) -> Duration {
+    fn pause(&self, random: u32) -> Duration {
         let spread = self.login_max_pause.saturating_sub(self.login_min_pause);
-        self.login_min_pause + spread.mul_f64(f64::from(chance) / f64::from(u32::MAX))
+        self.login_min_pause + spread.mul_f64(f64::from(random) / f64::from(u32::MAX))
     }
 }
 
-impl Drop for Passed {
+impl Drop for LoginPermit {
     fn drop(&mut self) {
-        self.turnstile.state().under_way -= 1;
+        self.limiter.state().in_progress -= 1;
     }
 }
 
@@ -124,46 +128,49 @@ mod tests {
     #[test]
     fn empty_bucket_rejects_and_refills() {
         let start = Instant::now();
-        let turnstile = Turnstile::new(set(10, 0));
-        let pass = |after| turnstile.pass(start + Duration::from_millis(after), 0).map(|passed| passed.pause);
+        let limiter = LoginLimiter::new(set(10, 0));
+        let try_admit =
+            |after| limiter.try_admit(start + Duration::from_millis(after), 0).map(|passed| passed.pause);
         for _ in 0..10 {
-            assert_eq!(pass(0), Ok(NONE));
+            assert_eq!(try_admit(0), Ok(NONE));
         }
-        assert_eq!(pass(0), Err(TryAgain { pause: NONE }));
-        assert_eq!((pass(249), pass(250)), (Err(TryAgain { pause: NONE }), Ok(NONE)));
-        assert_eq!(pass(250), Err(TryAgain { pause: NONE }));
+        assert_eq!(try_admit(0), Err(LoginRejection { pause: NONE }));
+        assert_eq!((try_admit(249), try_admit(250)), (Err(LoginRejection { pause: NONE }), Ok(NONE)));
+        assert_eq!(try_admit(250), Err(LoginRejection { pause: NONE }));
         for _ in 0..10 {
-            assert_eq!(pass(60_000), Ok(NONE));
+            assert_eq!(try_admit(60_000), Ok(NONE));
         }
-        assert!(pass(60_000).is_err(), "the bucket is capped at its burst size");
+        assert!(try_admit(60_000).is_err(), "the bucket is capped at its burst size");
     }
 
     #[test]
     fn concurrent_logins_are_limited() {
         let now = Instant::now();
-        let turnstile = Turnstile::new(set(0, 10));
-        let mut under_way: Vec<Passed> = (0..10).map(|_| turnstile.pass(now, 0).ok().unwrap()).collect();
-        assert_eq!(under_way[0].pause, Duration::from_millis(100));
-        let audit_auth_failure = Some(TryAgain { pause: Duration::from_secs(5) });
-        assert_eq!(turnstile.pass(now, 0).err(), audit_auth_failure);
-        under_way.pop();
-        assert_eq!(turnstile.pass(now, u32::MAX).ok().unwrap().pause, Duration::from_secs(1));
-        assert!(turnstile.pass(now, 0).is_ok(), "the permit was released");
+        let limiter = LoginLimiter::new(set(0, 10));
+        let mut in_progress: Vec<LoginPermit> =
+            (0..10).map(|_| limiter.try_admit(now, 0).ok().unwrap()).collect();
+        assert_eq!(in_progress[0].pause, Duration::from_millis(100));
+        let audit_auth_failure = Some(LoginRejection { pause: Duration::from_secs(5) });
+        assert_eq!(limiter.try_admit(now, 0).err(), audit_auth_failure);
+        in_progress.pop();
+        assert_eq!(limiter.try_admit(now, u32::MAX).ok().unwrap().pause, Duration::from_secs(1));
+        assert!(limiter.try_admit(now, 0).is_ok(), "the permit was released");
     }
 
     #[test]
     fn zero_is_unlimited_and_changes_apply_immediately() {
         let now = Instant::now();
-        let turnstile = Turnstile::new(set(0, 0));
-        let under_way: Vec<Passed> = (0..1_000).map(|_| turnstile.pass(now, 7).ok().unwrap()).collect();
-        turnstile.set(set(1, 0));
-        assert!(turnstile.pass(now, 0).is_ok() && turnstile.pass(now, 0).is_err());
-        turnstile.set(set(1, 5));
-        assert!(turnstile.pass(now, 0).is_err(), "an unrelated change does not refill the bucket");
-        turnstile.set(set(0, 1_001));
-        let last = turnstile.pass(now, 0);
-        assert!(last.is_ok() && turnstile.pass(now, 0).is_err(), "logins in progress still count");
-        drop(under_way);
-        assert!(turnstile.pass(now, 0).is_ok());
+        let limiter = LoginLimiter::new(set(0, 0));
+        let in_progress: Vec<LoginPermit> =
+            (0..1_000).map(|_| limiter.try_admit(now, 7).ok().unwrap()).collect();
+        limiter.set(set(1, 0));
+        assert!(limiter.try_admit(now, 0).is_ok() && limiter.try_admit(now, 0).is_err());
+        limiter.set(set(1, 5));
+        assert!(limiter.try_admit(now, 0).is_err(), "an unrelated change does not refill the bucket");
+        limiter.set(set(0, 1_001));
+        let last = limiter.try_admit(now, 0);
+        assert!(last.is_ok() && limiter.try_admit(now, 0).is_err(), "logins in progress still count");
+        drop(in_progress);
+        assert!(limiter.try_admit(now, 0).is_ok());
     }
 }
