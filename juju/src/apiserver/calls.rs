@@ -11,9 +11,9 @@ use futures_util::FutureExt as _;
 use lease::{JUJU_CALLS_MAX, Quoted};
 use serde_json::json;
 
-use super::codec::{Malformed, Request, read, write};
-use super::connection::{Connection, Home, Known};
-use super::errors::{Answer, Error, NOT_IMPLEMENTED, no_model};
+use super::codec::{MalformedFrame, Request, read, write};
+use super::connection::{Connection, Identity, Target};
+use super::errors::{Error, MethodResult, NOT_IMPLEMENTED, no_model};
 use super::facades::{Method, facade_of, method_of};
 use super::service::Service;
 use super::{leadership, login, pins, singular};
@@ -35,43 +35,46 @@ pub enum Response {
 /// # Errors
 /// The frame is malformed, and the connection must be closed.
 pub fn respond<S: Service>(
-    line: &Arc<Connection<S>>,
+    connection: &Arc<Connection<S>>,
     text: &str,
     in_flight: usize,
-) -> Result<Option<Response>, Malformed> {
+) -> Result<Option<Response>, MalformedFrame> {
     let Some(mut request) = read(text)? else { return Ok(None) };
-    let response = match (&line.home, line.known()) {
-        (Home::Unknown(uuid), _) => Err(no_model(uuid)),
-        (_, None) => begin_admin(line, &mut request),
-        (_, Some(known)) => begin_known(line, known, &mut request),
+    let response = match (&connection.target, connection.identity()) {
+        (Target::Unknown(uuid), _) => Err(no_model(uuid)),
+        (_, None) => begin_admin(connection, &mut request),
+        (_, Some(identity)) => begin_authenticated(connection, identity, &mut request),
     };
     Ok(Some(match response {
         // The limit does not apply to immediate responses: an agent must always be able to ping.
         Ok(Response::Pending(_)) if in_flight >= JUJU_CALLS_MAX => {
-            not_begun(line, &request);
-            ready(&Err(crowded()), &request)
+            audit_overload(connection, &request);
+            ready(&Err(too_many_calls()), &request)
         }
         Ok(response) => response,
         Err(error) => ready(&Err(error), &request),
     }))
 }
 
-fn ready(answer: &Answer, request: &Request) -> Response {
+fn ready(answer: &MethodResult, request: &Request) -> Response {
     Response::Ready(write(request.id, request.spelling, answer))
 }
 
-fn pending(call: impl Future<Output = Answer> + Send + 'static, request: &Request) -> Response {
+fn pending(call: impl Future<Output = MethodResult> + Send + 'static, request: &Request) -> Response {
     let (id, spelling) = (request.id, request.spelling);
     // An async block would store the call twice.
     Response::Pending(Box::pin(call.map(move |answer| write(id, spelling, &answer))))
 }
 
-fn begin_admin<S: Service>(line: &Arc<Connection<S>>, request: &mut Request) -> Result<Response, Error> {
+fn begin_admin<S: Service>(
+    connection: &Arc<Connection<S>>,
+    request: &mut Request,
+) -> Result<Response, Error> {
     match (request.facade.as_str(), request.version, request.method.as_str()) {
         ("Admin", 3, "Login") => {
-            let asks = request.params()?;
-            line.begin_login()?;
-            Ok(pending(login::login(Arc::clone(line), asks), request))
+            let params = request.params()?;
+            connection.begin_login()?;
+            Ok(pending(login::login(Arc::clone(connection), params), request))
         }
         ("Admin", 3, "RedirectInfo") => Err(Error::plain("not redirected")),
         ("Admin", 3, _) => Err(no_method(request)),
@@ -80,40 +83,42 @@ fn begin_admin<S: Service>(line: &Arc<Connection<S>>, request: &mut Request) -> 
 }
 
 /// Audits a change that exceeded the limit of calls in flight. A bulk call gets one entry.
-fn not_begun<S: Service>(line: &Connection<S>, request: &Request) {
+fn audit_overload<S: Service>(connection: &Connection<S>, request: &Request) {
     let method = facade_of(request).and_then(|facade| method_of(facade, request));
-    let Some(((change, space), known)) = method.and_then(Method::change).zip(line.known()) else {
+    let Some(((change, kind), identity)) = method.and_then(Method::change).zip(connection.identity()) else {
         return;
     };
-    let namespace = line.namespace(space);
-    line.service.audit_overload(&known.caller, change, namespace.as_deref());
+    let namespace = connection.namespace(kind);
+    connection.service.audit_overload(&identity.caller, change, namespace.as_deref());
 }
 
-fn begin_known<S: Service>(
-    line: &Arc<Connection<S>>,
-    known: Arc<Known<S>>,
+fn begin_authenticated<S: Service>(
+    connection: &Arc<Connection<S>>,
+    identity: Arc<Identity<S>>,
     request: &mut Request,
 ) -> Result<Response, Error> {
     let facade = facade_of(request).ok_or_else(|| no_facade(request))?;
-    if !facade.everywhere && line.home == Home::Controller {
+    if !facade.everywhere && connection.target == Target::Controller {
         let message = format!("facade {} not supported for controller API connection", Quoted(facade.name));
         return Err(Error::new(message, "not supported"));
     }
     let method = method_of(facade, request).ok_or_else(|| no_method(request))?;
-    if !method.serves(&known.tag) {
+    if !method.serves(&identity.tag) {
         return Err(Error::permission_denied());
     }
-    let held = (Arc::clone(line), known);
+    let context = (Arc::clone(connection), identity);
     Ok(match method {
-        Method::ClaimLeadership => pending(leadership::claim(held, request.params()?), request),
-        Method::WaitLeadership => pending(leadership::block_until_released(held, request.params()?), request),
-        Method::ClaimSingular => pending(singular::claim(held, request.params()?), request),
-        Method::WaitSingular => pending(singular::wait(held, request.params()?), request),
-        Method::Pin => pending(pins::pin(held, request.params()?), request),
-        Method::Unpin => pending(pins::unpin(held, request.params()?), request),
-        Method::ListPins => pending(pins::pinned(held), request),
+        Method::ClaimLeadership => pending(leadership::claim(context, request.params()?), request),
+        Method::WaitLeadership => {
+            pending(leadership::block_until_released(context, request.params()?), request)
+        }
+        Method::ClaimSingular => pending(singular::claim(context, request.params()?), request),
+        Method::WaitSingular => pending(singular::wait(context, request.params()?), request),
+        Method::Pin => pending(pins::pin(context, request.params()?), request),
+        Method::Unpin => pending(pins::unpin(context, request.params()?), request),
+        Method::ListPins => pending(pins::pinned(context), request),
         Method::Ping => {
-            line.ping();
+            connection.ping();
             ready(&Ok(json!({})), request)
         }
     })
@@ -136,7 +141,7 @@ fn no_method(request: &Request) -> Error {
 }
 
 /// The error for a call that exceeds the limit of calls in flight.
-fn crowded() -> Error {
+fn too_many_calls() -> Error {
     let message =
         format!("there are {JUJU_CALLS_MAX} calls under way on this connection, the limit: await some first");
     Error::new(message, "try again")

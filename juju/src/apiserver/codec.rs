@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::errors::{Answer, Error};
+use super::errors::{Error, MethodResult};
 
 /// How a request's fields are spelt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,13 +41,13 @@ pub(super) struct Request {
 
 /// The frame is neither a request nor a response. Later frames on the connection cannot be trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Malformed;
+pub struct MalformedFrame;
 
 /// Parses a frame. Returns `None` for a response, because the server sends no requests.
-pub(super) fn read(text: &str) -> Result<Option<Request>, Malformed> {
-    let mut value: Value = serde_json::from_str(text).map_err(|_| Malformed)?;
+pub(super) fn read(text: &str) -> Result<Option<Request>, MalformedFrame> {
+    let mut value: Value = serde_json::from_str(text).map_err(|_| MalformedFrame)?;
     lower(&mut value);
-    let Value::Object(mut fields) = value else { return Err(Malformed) };
+    let Value::Object(mut fields) = value else { return Err(MalformedFrame) };
     let dashed = number(&mut fields, "request-id")?;
     let spelling = if dashed > 0 { Spelling::Dashes } else { Spelling::Camels };
     let id = if dashed > 0 { dashed } else { number(&mut fields, "requestid")? };
@@ -76,18 +76,18 @@ fn lower(value: &mut Value) {
     }
 }
 
-fn number(fields: &mut Map<String, Value>, name: &str) -> Result<u64, Malformed> {
+fn number(fields: &mut Map<String, Value>, name: &str) -> Result<u64, MalformedFrame> {
     match fields.remove(name) {
         None => Ok(0),
-        Some(value) => value.as_u64().ok_or(Malformed),
+        Some(value) => value.as_u64().ok_or(MalformedFrame),
     }
 }
 
-fn word(fields: &mut Map<String, Value>, name: &str) -> Result<String, Malformed> {
+fn word(fields: &mut Map<String, Value>, name: &str) -> Result<String, MalformedFrame> {
     match fields.remove(name) {
         None => Ok(String::new()),
         Some(Value::String(word)) => Ok(word),
-        Some(_) => Err(Malformed),
+        Some(_) => Err(MalformedFrame),
     }
 }
 
@@ -104,7 +104,7 @@ impl Request {
 }
 
 #[derive(Serialize)]
-struct Dashed<'a> {
+struct DashedResponse<'a> {
     #[serde(rename = "request-id")]
     id: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,7 +116,7 @@ struct Dashed<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Camel<'a> {
+struct CamelResponse<'a> {
     request_id: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
@@ -146,7 +146,7 @@ pub fn check(text: &str) -> bool {
 }
 
 /// Writes the reply to request `id`.
-pub(super) fn write(id: u64, spelling: Spelling, answer: &Answer) -> String {
+pub(super) fn write(id: u64, spelling: Spelling, answer: &MethodResult) -> String {
     let nothing = Value::Object(Map::new());
     let (response, error) = match answer {
         Ok(response) => (response, None),
@@ -155,10 +155,13 @@ pub(super) fn write(id: u64, spelling: Spelling, answer: &Answer) -> String {
     let (message, code) = (error.map(|error| error.message.as_str()), error.map(|error| error.code));
     let code = code.filter(|code| !code.is_empty());
     let written = match spelling {
-        Spelling::Dashes => serde_json::to_string(&Dashed { id, error: message, code, response }),
-        Spelling::Camels => {
-            serde_json::to_string(&Camel { request_id: id, error: message, error_code: code, response })
-        }
+        Spelling::Dashes => serde_json::to_string(&DashedResponse { id, error: message, code, response }),
+        Spelling::Camels => serde_json::to_string(&CamelResponse {
+            request_id: id,
+            error: message,
+            error_code: code,
+            response,
+        }),
     };
     written.unwrap_or_else(|error| {
         debug_assert!(false, "a reply is always JSON: {error}");
@@ -202,7 +205,7 @@ mod tests {
         for text in
             ["", "{", "[]", "7", r#"{"request-id":-1}"#, r#"{"request-id":"1"}"#, r#"{"type":1}"#, &deep]
         {
-            assert_eq!(read(text), Err(Malformed), "{}", &text[..text.len().min(40)]);
+            assert_eq!(read(text), Err(MalformedFrame), "{}", &text[..text.len().min(40)]);
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use lease::{Quoted, Role};
 
 use super::errors::Error;
-use super::secretary::{Space, Uuids};
+use super::secretary::{LeaseKind, Uuids};
 use super::service::Service;
 use super::tags::Tag;
 
@@ -24,7 +24,7 @@ pub struct Settings {
 
 /// What the URL's path selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Home {
+pub(super) enum Target {
     /// The controller, without a model.
     Controller,
     /// A model's UUID. There is no list of models: a model exists if a client can log in to it.
@@ -38,28 +38,28 @@ pub struct Connection<S: Service> {
     /// The service that executes this connection's calls.
     pub service: S,
     pub(super) settings: Settings,
-    pub(super) home: Home,
+    pub(super) target: Target,
     /// The controller's UUID, which is the cluster id.
     pub(super) controller: String,
     /// The host and port that the client used to reach this member.
     pub(super) host: Option<String>,
-    standing: Mutex<Standing<S>>,
+    state: Mutex<State<S>>,
 }
 
-struct Standing<S: Service> {
-    login: Login<S>,
+struct State<S: Service> {
+    login: LoginState<S>,
     /// The time of the last connect, successful or throttled login, or ping.
     pinged: Instant,
 }
 
-enum Login<S: Service> {
+enum LoginState<S: Service> {
     None,
-    UnderWay,
-    Done(Arc<Known<S>>),
+    InProgress,
+    Done(Arc<Identity<S>>),
 }
 
 /// The entity that logged in.
-pub(super) struct Known<S: Service> {
+pub(super) struct Identity<S: Service> {
     pub(super) tag: Tag,
     pub(super) caller: S::Caller,
     pub(super) role: Role,
@@ -75,76 +75,76 @@ impl<S: Service> Connection<S> {
         model: Option<String>,
         host: Option<&str>,
     ) -> Self {
-        let home = match model {
-            None => Home::Controller,
-            Some(uuid) if api::is_model_uuid(&uuid) => Home::Model(uuid),
-            Some(other) => Home::Unknown(Quoted(&other).to_string()),
+        let target = match model {
+            None => Target::Controller,
+            Some(uuid) if api::is_model_uuid(&uuid) => Target::Model(uuid),
+            Some(other) => Target::Unknown(Quoted(&other).to_string()),
         };
         Self {
             service,
             settings,
-            home,
+            target,
             controller: api::juju_uuid(cluster),
             host: host.filter(|host| host.len() <= HOST_BYTES_MAX).map(str::to_owned),
-            standing: Mutex::new(Standing { login: Login::None, pinged: Instant::now() }),
+            state: Mutex::new(State { login: LoginState::None, pinged: Instant::now() }),
         }
     }
 
-    fn standing(&self) -> MutexGuard<'_, Standing<S>> {
-        self.standing.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State<S>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The entity that logged in, if any.
-    pub(super) fn known(&self) -> Option<Arc<Known<S>>> {
-        match &self.standing().login {
-            Login::Done(known) => Some(Arc::clone(known)),
-            Login::None | Login::UnderWay => None,
+    pub(super) fn identity(&self) -> Option<Arc<Identity<S>>> {
+        match &self.state().login {
+            LoginState::Done(identity) => Some(Arc::clone(identity)),
+            LoginState::None | LoginState::InProgress => None,
         }
     }
 
     /// Starts a login. Fails if one is in progress or has succeeded.
     pub(super) fn begin_login(&self) -> Result<(), Error> {
-        let mut standing = self.standing();
-        match standing.login {
-            Login::None => {
-                standing.login = Login::UnderWay;
+        let mut state = self.state();
+        match state.login {
+            LoginState::None => {
+                state.login = LoginState::InProgress;
                 Ok(())
             }
-            Login::UnderWay | Login::Done(_) => Err(Error::plain("already logged in")),
+            LoginState::InProgress | LoginState::Done(_) => Err(Error::plain("already logged in")),
         }
     }
 
     /// Completes the login. After `None`, the client may try again.
-    pub(super) fn end_login(&self, known: Option<Known<S>>) {
-        let mut standing = self.standing();
-        standing.login = match known {
-            Some(known) => {
-                standing.pinged = Instant::now();
-                Login::Done(Arc::new(known))
+    pub(super) fn end_login(&self, identity: Option<Identity<S>>) {
+        let mut state = self.state();
+        state.login = match identity {
+            Some(identity) => {
+                state.pinged = Instant::now();
+                LoginState::Done(Arc::new(identity))
             }
-            None => Login::None,
+            None => LoginState::None,
         };
     }
 
     /// Restarts the ping timeout.
     pub(super) fn ping(&self) {
-        self.standing().pinged = Instant::now();
+        self.state().pinged = Instant::now();
     }
 
     /// When the ping timeout expires. Logged-in users have no timeout.
     pub fn deadline(&self) -> Option<Instant> {
-        let standing = self.standing();
-        match &standing.login {
-            Login::Done(known) if matches!(known.tag, Tag::User(_)) => None,
-            _ => Some(standing.pinged + self.settings.ping_timeout),
+        let state = self.state();
+        match &state.login {
+            LoginState::Done(identity) if matches!(identity.tag, Tag::User(_)) => None,
+            _ => Some(state.pinged + self.settings.ping_timeout),
         }
     }
 
     /// The UUID of the connection's model.
     pub(super) fn model(&self) -> Option<&str> {
-        match &self.home {
-            Home::Model(uuid) => Some(uuid),
-            Home::Controller | Home::Unknown(_) => None,
+        match &self.target {
+            Target::Model(uuid) => Some(uuid),
+            Target::Controller | Target::Unknown(_) => None,
         }
     }
 
@@ -154,7 +154,7 @@ impl<S: Service> Connection<S> {
     }
 
     /// The Tenure namespace for the connection's model, if it has one.
-    pub(super) fn namespace(&self, space: Space) -> Option<String> {
-        self.model().map(|uuid| space.of_model(uuid))
+    pub(super) fn namespace(&self, kind: LeaseKind) -> Option<String> {
+        self.model().map(|uuid| kind.of_model(uuid))
     }
 }

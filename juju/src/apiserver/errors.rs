@@ -14,7 +14,7 @@ pub(super) struct Error {
 }
 
 /// The result of a method.
-pub(super) type Answer = Result<Value, Error>;
+pub(super) type MethodResult = Result<Value, Error>;
 
 pub(super) const UNAUTHORIZED: &str = "unauthorized access";
 pub(super) const NOT_IMPLEMENTED: &str = "not implemented";

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::codec::Request;
-use super::connection::Home;
-use super::secretary::Space;
+use super::connection::Target;
+use super::secretary::LeaseKind;
 use super::service::Change;
 use super::tags::Tag;
 
@@ -57,7 +57,7 @@ impl Method {
             Method::ClaimLeadership | Method::WaitLeadership => {
                 matches!(tag, Tag::Application(_) | Tag::Unit(_))
             }
-            Method::ClaimSingular | Method::WaitSingular => tag.is_controllers(),
+            Method::ClaimSingular | Method::WaitSingular => tag.is_controller_agent(),
             Method::Pin | Method::Unpin => matches!(tag, Tag::Machine(_)),
             Method::ListPins => matches!(tag, Tag::Machine(_) | Tag::User(_)),
             Method::Ping => true,
@@ -65,20 +65,20 @@ impl Method {
     }
 
     /// The change that the method makes and its namespace, or `None` if it only reads.
-    pub(super) fn change(self) -> Option<(Change, Space)> {
+    pub(super) fn change(self) -> Option<(Change, LeaseKind)> {
         match self {
-            Method::ClaimLeadership => Some((Change::Claim, Space::Leadership)),
-            Method::ClaimSingular => Some((Change::Claim, Space::Singular)),
-            Method::Pin => Some((Change::Pin, Space::Leadership)),
-            Method::Unpin => Some((Change::Unpin, Space::Leadership)),
+            Method::ClaimLeadership => Some((Change::Claim, LeaseKind::Leadership)),
+            Method::ClaimSingular => Some((Change::Claim, LeaseKind::Singular)),
+            Method::Pin => Some((Change::Pin, LeaseKind::Leadership)),
+            Method::Unpin => Some((Change::Unpin, LeaseKind::Leadership)),
             Method::WaitLeadership | Method::WaitSingular | Method::ListPins | Method::Ping => None,
         }
     }
 }
 
 /// The list of facades in a login response.
-pub(super) fn offered(home: &Home) -> Value {
-    let here = FACADES.iter().filter(|facade| facade.everywhere || matches!(home, Home::Model(_)));
+pub(super) fn offered(target: &Target) -> Value {
+    let here = FACADES.iter().filter(|facade| facade.everywhere || matches!(target, Target::Model(_)));
     here.map(|facade| json!({"name": facade.name, "versions": [facade.version]})).collect()
 }
 

@@ -15,9 +15,9 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::errors::{Answer, Error, item, items};
-use super::leases::{self, Held, Unclaimed};
-use super::secretary::Space;
+use super::errors::{Error, MethodResult, item, items};
+use super::leases::{self, CallContext, ClaimError};
+use super::secretary::LeaseKind;
 use super::service::Service;
 use super::tags::{Tag, application_of, is_application};
 
@@ -27,12 +27,12 @@ const SECONDS: std::ops::RangeInclusive<f64> = 5.0..=300.0;
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Claims {
     #[serde(default)]
-    params: Option<Vec<Claim>>,
+    params: Option<Vec<LeadershipClaim>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
-struct Claim {
+struct LeadershipClaim {
     application_tag: String,
     unit_tag: String,
     /// In seconds.
@@ -41,22 +41,22 @@ struct Claim {
 
 /// Juju serializes an application tag as its bare name, without the prefix.
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Named {
+pub(super) struct ApplicationName {
     #[serde(default)]
     name: String,
 }
 
 /// Executes the claims in order. Each succeeds or fails independently.
-pub(super) async fn claim<S: Service>(held: Held<S>, claims: Claims) -> Answer {
+pub(super) async fn claim<S: Service>(context: CallContext<S>, claims: Claims) -> MethodResult {
     let mut results = Vec::new();
     for claim in items(claims.params)? {
-        results.push(item(claim_one(&held, &claim).await));
+        results.push(item(claim_one(&context, &claim).await));
     }
     Ok(json!({"results": results}))
 }
 
-async fn claim_one<S: Service>(held: &Held<S>, claim: &Claim) -> Result<(), Error> {
-    let (line, known) = held;
+async fn claim_one<S: Service>(context: &CallContext<S>, claim: &LeadershipClaim) -> Result<(), Error> {
+    let (connection, identity) = context;
     let (Some(Tag::Application(application)), Some(Tag::Unit(unit))) =
         (Tag::parse(&claim.application_tag), Tag::parse(&claim.unit_tag))
     else {
@@ -65,14 +65,16 @@ async fn claim_one<S: Service>(held: &Held<S>, claim: &Claim) -> Result<(), Erro
     if !SECONDS.contains(&claim.duration) {
         return Err(Error::plain("invalid duration"));
     }
-    if !line.settings.any_holder && !may_claim(&known.tag, &application, &unit) {
+    if !connection.settings.any_holder && !may_claim(&identity.tag, &application, &unit) {
         return Err(Error::permission_denied());
     }
     let ttl = Duration::from_secs_f64(claim.duration);
-    leases::claim(line, known, Space::Leadership, &application, &unit, ttl).await.map_err(|why| match why {
-        Unclaimed::Denied => Error::new("leadership claim denied", "leadership claim denied"),
-        Unclaimed::Failed(error) => error,
-    })
+    leases::claim(connection, identity, LeaseKind::Leadership, &application, &unit, ttl).await.map_err(
+        |why| match why {
+            ClaimError::Denied => Error::new("leadership claim denied", "leadership claim denied"),
+            ClaimError::Failed(error) => error,
+        },
+    )
 }
 
 fn may_claim(who: &Tag, application: &str, unit: &str) -> bool {
@@ -85,16 +87,19 @@ fn may_claim(who: &Tag, application: &str, unit: &str) -> bool {
 }
 
 /// Responds when the application has no leader.
-pub(super) async fn block_until_released<S: Service>(held: Held<S>, named: Named) -> Answer {
-    let (line, known) = &held;
-    let is_member = match &known.tag {
+pub(super) async fn block_until_released<S: Service>(
+    context: CallContext<S>,
+    named: ApplicationName,
+) -> MethodResult {
+    let (connection, identity) = &context;
+    let is_member = match &identity.tag {
         Tag::Unit(own) => application_of(own) == named.name,
         Tag::Application(own) => *own == named.name,
         _ => false,
     };
-    let may = is_application(&named.name) && (is_member || line.settings.any_holder);
+    let may = is_application(&named.name) && (is_member || connection.settings.any_holder);
     let waited = match may {
-        true => leases::wait(line, known, Space::Leadership, &named.name).await,
+        true => leases::wait(connection, identity, LeaseKind::Leadership, &named.name).await,
         false => Err(Error::permission_denied()),
     };
     Ok(waited.map_or_else(|error| json!({"error": error.item()}), |()| Value::Object(Default::default())))

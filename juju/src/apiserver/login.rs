@@ -21,10 +21,10 @@ use lease::{Quoted, Role};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::connection::{Connection, Known};
-use super::errors::{Answer, Error, no_model};
+use super::connection::{Connection, Identity};
+use super::errors::{Error, MethodResult, no_model};
 use super::facades::offered;
-use super::secretary::Space;
+use super::secretary::LeaseKind;
 use super::service::{LoginError, Principal, Service};
 use super::tags::{self, Tag};
 
@@ -33,39 +33,44 @@ const SERVER_VERSION: &str = "2.5.1";
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
-pub(super) struct Asks {
+pub(super) struct LoginParams {
     auth_tag: String,
     credentials: String,
 }
 
 /// Executes a login after `begin_login`, and calls `end_login` whatever the outcome.
-pub(super) async fn login<S: Service>(line: Arc<Connection<S>>, asks: Asks) -> Answer {
-    let known = known(&line, asks).await;
-    let result = known.as_ref().map(|known| welcome(&line, known)).map_err(Error::clone);
-    line.end_login(known.ok());
+pub(super) async fn login<S: Service>(connection: Arc<Connection<S>>, params: LoginParams) -> MethodResult {
+    let identity = identity(&connection, params).await;
+    let result =
+        identity.as_ref().map(|identity| login_response(&connection, identity)).map_err(Error::clone);
+    connection.end_login(identity.ok());
     // A throttled client gets more time to log in. A rejected client does not.
     if result == Err(Error::try_again()) {
-        line.ping();
+        connection.ping();
     }
     result
 }
 
-async fn known<S: Service>(line: &Connection<S>, asks: Asks) -> Result<Known<S>, Error> {
-    let tag = Tag::parse(&asks.auth_tag);
+async fn identity<S: Service>(connection: &Connection<S>, params: LoginParams) -> Result<Identity<S>, Error> {
+    let tag = Tag::parse(&params.auth_tag);
     // The login counts as in progress until this function returns.
     let _permit = match tag {
         Some(Tag::User(_)) => None,
-        _ => Some(line.service.admit_login().await.ok_or_else(Error::try_again)?),
+        _ => Some(connection.service.admit_login().await.ok_or_else(Error::try_again)?),
     };
-    let tag = tag.ok_or_else(|| tags::invalid(&asks.auth_tag))?;
+    let tag = tag.ok_or_else(|| tags::invalid(&params.auth_tag))?;
     // Models and controllers cannot log in, even with authentication turned off.
     if matches!(tag, Tag::Model(_) | Tag::Controller(_)) {
         return Err(Error::unknown_entity());
     }
-    match line.service.log_in(&asks.credentials, |principal| may_come(line, &tag, principal)).await {
-        Ok((caller, role)) => Ok(Known { tag, caller, role }),
+    match connection
+        .service
+        .log_in(&params.credentials, |principal| may_log_in(connection, &tag, principal))
+        .await
+    {
+        Ok((caller, role)) => Ok(Identity { tag, caller, role }),
         Err(LoginError::Unavailable) => Err(Error::try_again()),
-        Err(LoginError::Rejected) => match line.model().filter(|_| !is_model_known(line)) {
+        Err(LoginError::Rejected) => match connection.model().filter(|_| !is_model_known(connection)) {
             Some(uuid) => Err(no_model(&Quoted(uuid).to_string())),
             None => Err(Error::unknown_entity()),
         },
@@ -75,27 +80,27 @@ async fn known<S: Service>(line: &Connection<S>, asks: Asks) -> Result<Known<S>,
 /// Whether any token exists for the connection's model. If not, the login fails with
 /// `model not found`, and a machine agent retries. After `unauthorized access`, it would assume
 /// that its machine was removed, and uninstall itself.
-fn is_model_known<S: Service>(line: &Connection<S>) -> bool {
-    let namespaces = [Space::Leadership, Space::Singular].map(|space| line.namespace(space));
-    namespaces.iter().flatten().any(|namespace| line.service.has_tokens(namespace))
+fn is_model_known<S: Service>(connection: &Connection<S>) -> bool {
+    let namespaces = [LeaseKind::Leadership, LeaseKind::Singular].map(|kind| connection.namespace(kind));
+    namespaces.iter().flatten().any(|namespace| connection.service.has_tokens(namespace))
 }
 
 /// Whether the principal may log in with this tag on this connection.
-fn may_come<S: Service>(line: &Connection<S>, tag: &Tag, principal: Principal<'_>) -> bool {
+fn may_log_in<S: Service>(connection: &Connection<S>, tag: &Tag, principal: Principal<'_>) -> bool {
     let own = principal.namespace;
-    let is_of = |space| own.is_some() && own == line.namespace(space).as_deref();
-    let is_within = |space| own.is_none() || is_of(space);
+    let is_of = |kind| own.is_some() && own == connection.namespace(kind).as_deref();
+    let is_within = |kind| own.is_none() || is_of(kind);
     let is_named = |name: &str| principal.name == name;
     match (tag, principal.role) {
-        (_, Role::Operator) => is_within(Space::Leadership) || is_within(Space::Singular),
-        (Tag::Unit(name), Role::Unit) => is_named(name) && is_of(Space::Leadership),
+        (_, Role::Operator) => is_within(LeaseKind::Leadership) || is_within(LeaseKind::Singular),
+        (Tag::Unit(name), Role::Unit) => is_named(name) && is_of(LeaseKind::Leadership),
         (Tag::Machine(_) | Tag::ControllerAgent(_), Role::Unit) => {
-            is_named(&tag.to_string()) && is_of(Space::Singular)
+            is_named(&tag.to_string()) && is_of(LeaseKind::Singular)
         }
-        (Tag::Machine(_), Role::AppAdmin) => is_named(&tag.to_string()) && is_within(Space::Leadership),
-        (Tag::Application(name), Role::AppAdmin) => is_named(name) && is_within(Space::Leadership),
+        (Tag::Machine(_), Role::AppAdmin) => is_named(&tag.to_string()) && is_within(LeaseKind::Leadership),
+        (Tag::Application(name), Role::AppAdmin) => is_named(name) && is_within(LeaseKind::Leadership),
         (Tag::User(name), Role::Reader | Role::AppAdmin | Role::Auditor) => {
-            is_named(local(name)) && (is_within(Space::Leadership) || is_within(Space::Singular))
+            is_named(local(name)) && (is_within(LeaseKind::Leadership) || is_within(LeaseKind::Singular))
         }
         _ => false,
     }
@@ -106,31 +111,31 @@ fn local(user: &str) -> &str {
     user.strip_suffix("@local").unwrap_or(user)
 }
 
-fn welcome<S: Service>(line: &Connection<S>, known: &Known<S>) -> Value {
+fn login_response<S: Service>(connection: &Connection<S>, identity: &Identity<S>) -> Value {
     let mut result = json!({
-        "servers": servers(line.host.as_deref()),
-        "controller-tag": format!("controller-{}", line.controller),
+        "servers": servers(connection.host.as_deref()),
+        "controller-tag": format!("controller-{}", connection.controller),
         "server-version": SERVER_VERSION,
-        "facades": offered(&line.home),
+        "facades": offered(&connection.target),
     });
-    if let Some(uuid) = line.model() {
+    if let Some(uuid) = connection.model() {
         result["model-tag"] = json!(format!("model-{uuid}"));
     }
-    if let Tag::User(name) = &known.tag {
-        result["user-info"] = user_info(name, known, line.model().is_some());
+    if let Tag::User(name) = &identity.tag {
+        result["user-info"] = user_info(name, identity, connection.model().is_some());
     }
     result
 }
 
-fn user_info<S: Service>(name: &str, known: &Known<S>, in_model: bool) -> Value {
-    let (controller, model) = match known.role {
+fn user_info<S: Service>(name: &str, identity: &Identity<S>, in_model: bool) -> Value {
+    let (controller, model) = match identity.role {
         Role::Operator => ("superuser", "admin"),
         Role::AppAdmin => ("login", "write"),
         _ => ("login", "read"),
     };
     json!({
         "display-name": local(name),
-        "identity": known.tag.to_string(),
+        "identity": identity.tag.to_string(),
         "controller-access": controller,
         "model-access": if in_model { model } else { "" },
     })

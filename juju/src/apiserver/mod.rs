@@ -32,7 +32,7 @@ mod singular;
 mod tags;
 
 pub use calls::{PendingResponse, Response, respond};
-pub use codec::Malformed;
+pub use codec::MalformedFrame;
 #[doc(hidden)]
 pub use codec::check as check_request;
 pub use connection::{Connection, Settings};

@@ -14,80 +14,82 @@ use api::{Call, Lease, List, Pin, Reply, Unpin};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::errors::{Answer, Error, item, items};
-use super::leases::Held;
-use super::secretary::Space;
+use super::errors::{Error, MethodResult, item, items};
+use super::leases::CallContext;
+use super::secretary::LeaseKind;
 use super::service::Service;
 
 const WHY: &str = "pinned by a machine of Juju's";
 
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Which {
+pub(super) struct PinParams {
     #[serde(default)]
     applications: Option<Vec<String>>,
 }
 
-pub(super) async fn pin<S: Service>(held: Held<S>, which: Which) -> Answer {
-    let applications = chosen(&held, which, |lease, _| lease.held.is_some()).await?;
-    let uuids = held.0.uuids();
-    each(&held, applications, |namespace, name, entity| {
-        Space::Leadership.check_pin(uuids, &name)?;
+pub(super) async fn pin<S: Service>(context: CallContext<S>, params: PinParams) -> MethodResult {
+    let applications = select_applications(&context, params, |lease, _| lease.held.is_some()).await?;
+    let uuids = context.0.uuids();
+    each(&context, applications, |namespace, name, entity| {
+        LeaseKind::Leadership.check_pin(uuids, &name)?;
         Ok(Call::Pin(Pin { namespace, name, entity, why: WHY.to_owned(), deadline_ms: None }))
     })
     .await
 }
 
-pub(super) async fn unpin<S: Service>(held: Held<S>, which: Which) -> Answer {
-    let applications =
-        chosen(&held, which, |lease, entity| lease.pins.iter().any(|pin| pin.entity == entity)).await?;
-    each(&held, applications, |namespace, name, entity| {
+pub(super) async fn unpin<S: Service>(context: CallContext<S>, params: PinParams) -> MethodResult {
+    let applications = select_applications(&context, params, |lease, entity| {
+        lease.pins.iter().any(|pin| pin.entity == entity)
+    })
+    .await?;
+    each(&context, applications, |namespace, name, entity| {
         Ok(Call::Unpin(Unpin { namespace, name, entity, deadline_ms: None }))
     })
     .await
 }
 
 /// Lists the pins of the whole model.
-pub(super) async fn pinned<S: Service>(held: Held<S>) -> Answer {
+pub(super) async fn pinned<S: Service>(context: CallContext<S>) -> MethodResult {
     let mut pinned: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let note = |lease: Lease| {
         if !lease.pins.is_empty() {
             pinned.insert(lease.name, lease.pins.into_iter().map(|pin| pin.entity).collect());
         }
     };
-    look(&held, note).await?;
+    for_each_lease(&context, note).await?;
     Ok(json!({"result": pinned}))
 }
 
-/// The applications that the call lists, or else those for which `meant` returns true.
-async fn chosen<S: Service>(
-    held: &Held<S>,
-    which: Which,
-    meant: impl Fn(&Lease, &str) -> bool,
+/// The applications that the call lists, or else those for which `predicate` returns true.
+async fn select_applications<S: Service>(
+    context: &CallContext<S>,
+    params: PinParams,
+    predicate: impl Fn(&Lease, &str) -> bool,
 ) -> Result<Vec<String>, Error> {
-    if which.applications.is_some() {
-        return items(which.applications);
+    if params.applications.is_some() {
+        return items(params.applications);
     }
-    let (entity, mut found) = (held.1.tag.to_string(), Vec::new());
+    let (entity, mut found) = (context.1.tag.to_string(), Vec::new());
     let note = |lease: Lease| {
-        if meant(&lease, &entity) {
+        if predicate(&lease, &entity) {
             found.push(lease.name);
         }
     };
-    look(held, note).await?;
+    for_each_lease(context, note).await?;
     Ok(found)
 }
 
 async fn each<S: Service>(
-    held: &Held<S>,
+    context: &CallContext<S>,
     applications: Vec<String>,
     call: impl Fn(String, String, String) -> Result<Call, Error>,
-) -> Answer {
-    let (line, known) = held;
-    let namespace = line.namespace(Space::Leadership).ok_or_else(Error::permission_denied)?;
+) -> MethodResult {
+    let (connection, identity) = context;
+    let namespace = connection.namespace(LeaseKind::Leadership).ok_or_else(Error::permission_denied)?;
     let mut results = Vec::with_capacity(applications.len());
     for application in applications {
-        let done = match call(namespace.clone(), application.clone(), known.tag.to_string()) {
-            Ok(call) => match line.service.call(&known.caller, call).await {
+        let done = match call(namespace.clone(), application.clone(), identity.tag.to_string()) {
+            Ok(call) => match connection.service.call(&identity.caller, call).await {
                 Reply::Error(problem) => Err(Error::of(&problem)),
                 _ => Ok(()),
             },
@@ -101,14 +103,17 @@ async fn each<S: Service>(
 }
 
 /// Visits every leadership of the model, one page at a time.
-async fn look<S: Service>(held: &Held<S>, mut note: impl FnMut(Lease)) -> Result<(), Error> {
-    let (line, known) = held;
-    let namespace = Some(line.namespace(Space::Leadership).ok_or_else(Error::permission_denied)?);
+async fn for_each_lease<S: Service>(
+    context: &CallContext<S>,
+    mut note: impl FnMut(Lease),
+) -> Result<(), Error> {
+    let (connection, identity) = context;
+    let namespace = Some(connection.namespace(LeaseKind::Leadership).ok_or_else(Error::permission_denied)?);
     let mut after = None;
     loop {
         let limit = Some(lease::PAGE_LEASES_MAX as u64);
         let list = List { namespace: namespace.clone(), after, limit, ..List::default() };
-        match line.service.call(&known.caller, Call::List(list)).await {
+        match connection.service.call(&identity.caller, Call::List(list)).await {
             Reply::Page(page) => {
                 page.leases.into_iter().for_each(&mut note);
                 after = page.next;

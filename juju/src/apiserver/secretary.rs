@@ -15,14 +15,14 @@ use super::tags::{Tag, is_application, is_unit};
 
 /// One of Juju's namespaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Space {
+pub(super) enum LeaseKind {
     /// Which unit leads its application.
     Leadership,
     /// Which machine works for a model or the controller.
     Singular,
 }
 
-/// The valid lease names in [`Space::Singular`].
+/// The valid lease names in [`LeaseKind::Singular`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Uuids<'a> {
     pub(super) controller: &'a str,
@@ -46,23 +46,23 @@ const LEADERSHIP: Rule = Rule {
 const SINGULAR: Rule = Rule {
     is_lease: |lease, uuids| lease == uuids.controller || lease == uuids.model,
     no_lease: "expected controller or model UUID",
-    is_holder: |holder| Tag::parse(holder).is_some_and(|tag| tag.is_controllers()),
+    is_holder: |holder| Tag::parse(holder).is_some_and(|tag| tag.is_controller_agent()),
     no_holder: "expected machine tag",
 };
 
-impl Space {
+impl LeaseKind {
     fn rule(self) -> &'static Rule {
         match self {
-            Space::Leadership => &LEADERSHIP,
-            Space::Singular => &SINGULAR,
+            LeaseKind::Leadership => &LEADERSHIP,
+            LeaseKind::Singular => &SINGULAR,
         }
     }
 
     /// The Tenure namespace that holds these leases for a model.
     pub(super) fn of_model(self, uuid: &str) -> String {
         let juju = match self {
-            Space::Leadership => JujuNamespace::ApplicationLeadership,
-            Space::Singular => JujuNamespace::SingularController,
+            LeaseKind::Leadership => JujuNamespace::ApplicationLeadership,
+            LeaseKind::Singular => JujuNamespace::SingularController,
         };
         juju.of_model(uuid)
     }
@@ -117,51 +117,63 @@ mod tests {
     fn each_rule_has_jujus_message() {
         let (long, none) = (Duration::from_secs(60), Duration::ZERO);
         let claims = [
-            (Space::Leadership, "mysql", "mysql/0", long, None),
+            (LeaseKind::Leadership, "mysql", "mysql/0", long, None),
             (
-                Space::Leadership,
+                LeaseKind::Leadership,
                 "mysql/0",
                 "mysql/0",
                 long,
                 Some("lease \"mysql/0\": not an application name"),
             ),
-            (Space::Leadership, "mysql", "mysql", long, Some("lease for holder \"mysql\": not a unit name")),
-            (Space::Leadership, "mysql", "mysql/0", none, Some("lease for 0s: non-positive")),
-            (Space::Singular, UUIDS.controller, "machine-0", long, None),
-            (Space::Singular, UUIDS.model, "machine-0-lxd-1", long, None),
-            (Space::Singular, UUIDS.model, "controller-0", long, None),
             (
-                Space::Singular,
+                LeaseKind::Leadership,
+                "mysql",
+                "mysql",
+                long,
+                Some("lease for holder \"mysql\": not a unit name"),
+            ),
+            (LeaseKind::Leadership, "mysql", "mysql/0", none, Some("lease for 0s: non-positive")),
+            (LeaseKind::Singular, UUIDS.controller, "machine-0", long, None),
+            (LeaseKind::Singular, UUIDS.model, "machine-0-lxd-1", long, None),
+            (LeaseKind::Singular, UUIDS.model, "controller-0", long, None),
+            (
+                LeaseKind::Singular,
                 "mysql",
                 "machine-0",
                 long,
                 Some("lease \"mysql\": expected controller or model UUID"),
             ),
-            (Space::Singular, UUIDS.model, "0", long, Some("lease for holder \"0\": expected machine tag")),
             (
-                Space::Singular,
+                LeaseKind::Singular,
+                UUIDS.model,
+                "0",
+                long,
+                Some("lease for holder \"0\": expected machine tag"),
+            ),
+            (
+                LeaseKind::Singular,
                 UUIDS.model,
                 "unit-mysql-0",
                 long,
                 Some("lease for holder \"unit-mysql-0\": expected machine tag"),
             ),
-            (Space::Singular, UUIDS.model, "machine-0", none, Some("lease for 0s: non-positive")),
+            (LeaseKind::Singular, UUIDS.model, "machine-0", none, Some("lease for 0s: non-positive")),
         ];
-        for (space, lease, holder, ttl, expected) in claims {
-            let refused = space.check_claim(UUIDS, lease, holder, ttl).err();
+        for (kind, lease, holder, ttl, expected) in claims {
+            let refused = kind.check_claim(UUIDS, lease, holder, ttl).err();
             assert_eq!(refused, expected.map(|why| Error::plain(format!("cannot claim {why}"))));
         }
-        let refused = Space::Leadership.check_wait(UUIDS, "x/0").unwrap_err();
+        let refused = LeaseKind::Leadership.check_wait(UUIDS, "x/0").unwrap_err();
         assert_eq!(refused, Error::plain("cannot wait for lease \"x/0\" expiry: not an application name"));
-        assert_eq!(Space::Singular.check_wait(UUIDS, UUIDS.model), Ok(()));
-        let refused = Space::Leadership.check_pin(UUIDS, "a b").unwrap_err();
+        assert_eq!(LeaseKind::Singular.check_wait(UUIDS, UUIDS.model), Ok(()));
+        let refused = LeaseKind::Leadership.check_pin(UUIDS, "a b").unwrap_err();
         assert_eq!(refused, Error::plain("cannot pin lease \"a b\": not an application name"));
-        assert_eq!(Space::Leadership.check_pin(UUIDS, "mysql"), Ok(()));
+        assert_eq!(LeaseKind::Leadership.check_pin(UUIDS, "mysql"), Ok(()));
     }
 
     #[test]
     fn model_namespaces_fit_the_length_limit() {
-        let names = [Space::Leadership, Space::Singular].map(|space| space.of_model(UUIDS.model));
+        let names = [LeaseKind::Leadership, LeaseKind::Singular].map(|kind| kind.of_model(UUIDS.model));
         assert_eq!(names[0], format!("application-leadership:{}", UUIDS.model));
         assert!(names.iter().all(|name| name.len() <= lease::NAMESPACE_BYTES_MAX));
     }

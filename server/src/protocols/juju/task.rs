@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::ws::{Message, close_code};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use juju::apiserver::{Connection, Malformed, PendingResponse, Response, respond};
+use juju::apiserver::{Connection, MalformedFrame, PendingResponse, Response, respond};
 use tokio_tungstenite::tungstenite::Error;
 
 use super::service::JujuService;
@@ -68,7 +68,7 @@ impl Protocol for Task {
                 Ok(Some(Response::Ready(response))) => self.socket.queue.push_back(Message::text(response)),
                 Ok(Some(Response::Pending(call))) => self.calls.push(call),
                 Ok(None) => {}
-                Err(Malformed) => self.socket.close(close_code::PROTOCOL, "not a request in JSON"),
+                Err(MalformedFrame) => self.socket.close(close_code::PROTOCOL, "not a request in JSON"),
             },
             Message::Binary(_) => self.socket.close(close_code::PROTOCOL, "not a text frame"),
             Message::Ping(_) | Message::Pong(_) | Message::Close(_) => {}
