@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::Login;
-use super::tls::{Carrier, secure};
+use super::tls::{Transport, secure};
 use super::wire::{Failure, Fault, Frame, Request};
 
 /// The timeout for connecting.
@@ -33,17 +33,17 @@ const SENT_WITHIN: Duration = Duration::from_secs(30);
 const READ_BUFFER: usize = 2 * 1024;
 const WRITE_BUFFER: usize = 4 * 1024;
 
-type Socket = WebSocketStream<Box<dyn Carrier>>;
+type Socket = WebSocketStream<Box<dyn Transport>>;
 
 /// A connection to a model's API. Dropping it closes it.
 pub struct Connection {
-    asks: mpsc::Sender<Asked>,
+    requests: mpsc::Sender<PendingCall>,
     /// Why the connection was lost. Empty until then.
     cause: Rc<RefCell<String>>,
 }
 
-struct Asked {
-    ask: Request,
+struct PendingCall {
+    request: Request,
     answer: oneshot::Sender<Frame>,
 }
 
@@ -60,15 +60,15 @@ impl Connection {
     ) -> Result<Connection, String> {
         let socket = timeout(CONNECT_WITHIN, connect(host, port, tls, model)).await;
         let socket = socket.map_err(|_| format!("timed out after {CONNECT_WITHIN:?}"))??;
-        let (asks, asked) = mpsc::channel(1);
+        let (requests, incoming) = mpsc::channel(1);
         let cause = Rc::new(RefCell::new(String::new()));
-        let told = Rc::clone(&cause);
+        let task_cause = Rc::clone(&cause);
         tokio::task::spawn_local(async move {
-            let mut line = Line { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
+            let mut task = ConnectionTask { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
             // Pending callers are woken only after this, so they see the cause.
-            *told.borrow_mut() = line.carry(asked).await;
+            *task_cause.borrow_mut() = task.run(incoming).await;
         });
-        Ok(Connection { asks, cause })
+        Ok(Connection { requests, cause })
     }
 
     /// Makes one login attempt, and returns the server's decision.
@@ -88,17 +88,17 @@ impl Connection {
     ///
     /// # Errors
     /// No response arrived. The request may have taken effect.
-    pub async fn call(&self, ask: Request, within: Option<Duration>) -> Result<Frame, Failure> {
+    pub async fn call(&self, request: Request, within: Option<Duration>) -> Result<Frame, Failure> {
         let (answer, answered) = oneshot::channel();
-        let asked = async {
-            self.asks.send(Asked { ask, answer }).await.ok()?;
+        let incoming = async {
+            self.requests.send(PendingCall { request, answer }).await.ok()?;
             answered.await.ok()
         };
         let frame = match within {
-            Some(within) => timeout(within, asked)
+            Some(within) => timeout(within, incoming)
                 .await
                 .map_err(|_| Failure::Unknown(format!("no answer within {within:?}")))?,
-            None => asked.await,
+            None => incoming.await,
         };
         frame.ok_or_else(|| Failure::Disconnected(self.cause.borrow().clone()))
     }
@@ -107,17 +107,17 @@ impl Connection {
 async fn connect(host: &str, port: u16, tls: Option<&TlsConnector>, model: &str) -> Result<Socket, String> {
     let tcp = TcpStream::connect((host, port)).await.map_err(|it| it.to_string())?;
     tcp.set_nodelay(true).map_err(|error| error.to_string())?;
-    let carrier = secure(tcp, host, tls).await?;
+    let transport = secure(tcp, host, tls).await?;
     let scheme = if tls.is_some() { "wss" } else { "ws" };
     let authority = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
     let url = format!("{scheme}://{authority}/model/{model}/api");
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER).write_buffer_size(WRITE_BUFFER);
-    let shaken = client_async_with_config(url, carrier, Some(config)).await;
-    Ok(shaken.map_err(|error| format!("{error}: does this port serve Juju's API?"))?.0)
+    let handshake = client_async_with_config(url, transport, Some(config)).await;
+    Ok(handshake.map_err(|error| format!("{error}: does this port serve Juju's API?"))?.0)
 }
 
 /// The state of the background task.
-struct Line {
+struct ConnectionTask {
     socket: Socket,
     waiting: BTreeMap<u64, oneshot::Sender<Frame>>,
     next: u64,
@@ -125,16 +125,16 @@ struct Line {
     pinged: Option<(u64, Instant)>,
 }
 
-impl Line {
+impl ConnectionTask {
     /// Runs until the connection is lost or its handle is dropped, and returns the cause.
-    async fn carry(&mut self, mut asked: mpsc::Receiver<Asked>) -> String {
+    async fn run(&mut self, mut incoming: mpsc::Receiver<PendingCall>) -> String {
         let mut ping_at = Instant::now() + PING_EVERY;
         loop {
             let pong_by = self.pinged.map(|(_, by)| by);
             let done = tokio::select! {
-                asked = asked.recv() => match asked {
-                    Some(Asked { ask, answer }) => {
-                        let id = self.send(&ask).await;
+                incoming = incoming.recv() => match incoming {
+                    Some(PendingCall { request, answer }) => {
+                        let id = self.send(&request).await;
                         // Forget requests whose callers have timed out.
                         self.waiting.retain(|_, answer| !answer.is_closed());
                         id.map(|id| drop(self.waiting.insert(id, answer)))
@@ -158,10 +158,10 @@ impl Line {
         }
     }
 
-    async fn send(&mut self, ask: &Request) -> Result<u64, String> {
+    async fn send(&mut self, request: &Request) -> Result<u64, String> {
         let id = self.next;
         self.next += 1;
-        let sent = timeout(SENT_WITHIN, self.socket.send(Message::text(ask.text(id)))).await;
+        let sent = timeout(SENT_WITHIN, self.socket.send(Message::text(request.text(id)))).await;
         sent.map_err(|_| format!("the server has read nothing for {SENT_WITHIN:?}"))?
             .map_err(|error| error.to_string())?;
         Ok(id)
@@ -211,15 +211,15 @@ mod tests {
     async fn blocked_write_times_out() {
         // A tiny pipe that is never read.
         let (ours, _theirs) = tokio::io::duplex(16);
-        let carrier: Box<dyn Carrier> = Box::new(ours);
+        let transport: Box<dyn Transport> = Box::new(ours);
         let config = WebSocketConfig::default().read_buffer_size(64).write_buffer_size(0);
-        let socket = WebSocketStream::from_raw_socket(carrier, Role::Client, Some(config)).await;
-        let (asks, asked) = mpsc::channel(1);
-        let mut line = Line { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
+        let socket = WebSocketStream::from_raw_socket(transport, Role::Client, Some(config)).await;
+        let (requests, incoming) = mpsc::channel(1);
+        let mut task = ConnectionTask { socket, waiting: BTreeMap::new(), next: 1, pinged: None };
         let (answer, answered) = oneshot::channel();
         let began = Instant::now();
-        let (why, ()) = tokio::join!(line.carry(asked), async {
-            assert!(asks.send(Asked { ask: Request::Ping, answer }).await.is_ok());
+        let (why, ()) = tokio::join!(task.run(incoming), async {
+            assert!(requests.send(PendingCall { request: Request::Ping, answer }).await.is_ok());
         });
         assert_eq!(why, "the server has read nothing for 30s");
         assert!((SENT_WITHIN..2 * SENT_WITHIN).contains(&began.elapsed()));

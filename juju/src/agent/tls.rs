@@ -16,9 +16,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// A stream with or without TLS.
-pub(crate) trait Carrier: AsyncRead + AsyncWrite + Unpin {}
+pub(crate) trait Transport: AsyncRead + AsyncWrite + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Carrier for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 
 /// Creates a TLS connector that trusts the CA in this file. Without a file, it trusts **any**
 /// server.
@@ -34,7 +34,7 @@ pub fn connector(ca: Option<&Path>) -> Result<TlsConnector, String> {
         Some(ca) => builder.with_root_certificates(roots(ca)?).with_no_client_auth(),
         None => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Anyone(provider)))
+            .with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
             .with_no_client_auth(),
     };
     Ok(TlsConnector::from(Arc::new(config)))
@@ -55,7 +55,7 @@ pub(crate) async fn secure(
     tcp: TcpStream,
     host: &str,
     tls: Option<&TlsConnector>,
-) -> Result<Box<dyn Carrier>, String> {
+) -> Result<Box<dyn Transport>, String> {
     let Some(connector) = tls else { return Ok(Box::new(tcp)) };
     let name = ServerName::try_from(host.to_owned())
         .map_err(|_| format!("{host} is not a valid TLS server name"))?;
@@ -65,9 +65,9 @@ pub(crate) async fn secure(
 
 /// Accepts any certificate. The server must still prove that it has the matching key.
 #[derive(Debug)]
-struct Anyone(Arc<CryptoProvider>);
+struct AcceptAnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Anyone {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

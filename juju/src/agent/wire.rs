@@ -23,10 +23,10 @@ const DENIED: &str = "leadership claim denied";
 /// The code of a retryable error.
 const TRY_AGAIN: &str = "try again";
 /// The codes of permanent errors.
-const WRONG: [&str; 5] =
+const PERMANENT: [&str; 5] =
     ["unauthorized access", "not implemented", "model not found", "not supported", "not provisioned"];
 /// The message of the only permanent error without a code.
-const WRONG_DURATION: &str = "invalid duration";
+const INVALID_DURATION: &str = "invalid duration";
 
 /// An agent's request.
 #[derive(Clone, Debug)]
@@ -109,14 +109,14 @@ pub struct Frame {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 struct Response {
-    results: Vec<Answer>,
+    results: Vec<ResultItem>,
     error: Option<Fault>,
     model_tag: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Answer {
+struct ResultItem {
     error: Option<Fault>,
 }
 
@@ -183,7 +183,7 @@ impl Frame {
             Some(tag) if tag == format!("model-{model}") => Ok(()),
             tag => Err(Fault {
                 message: format!("logged in to the wrong model: {}", tag.as_deref().unwrap_or("(no tag)")),
-                code: WRONG[2].to_owned(),
+                code: PERMANENT[2].to_owned(),
             }),
         }
     }
@@ -201,7 +201,9 @@ impl Fault {
         match () {
             () if self.message == DENIED => Failure::Denied,
             () if self.is_try_again() => Failure::TryAgain(why),
-            () if WRONG.contains(&&*self.code) || self.message == WRONG_DURATION => Failure::Invalid(why),
+            () if PERMANENT.contains(&&*self.code) || self.message == INVALID_DURATION => {
+                Failure::Invalid(why)
+            }
             // This includes `lease operation timed out`, which may still take effect.
             () => Failure::Unknown(why),
         }

@@ -68,8 +68,7 @@ impl Tag {
 /// Juju's error for an invalid tag. It names the kind if the prefix is known.
 pub(super) fn invalid(text: &str) -> Error {
     const KINDS: [&str; 6] = ["application", "unit", "machine", "user", "model", "controller"];
-    let kind =
-        text.split_once('-').and_then(|(kind, _)| KINDS.into_iter().find(|identity| *identity == kind));
+    let kind = text.split_once('-').and_then(|(kind, _)| KINDS.into_iter().find(|known| *known == kind));
     let kind = kind.map_or(String::new(), |kind| format!("{kind} "));
     Error::plain(format!("{} is not a valid {kind}tag", Quoted(text)))
 }

@@ -9,8 +9,8 @@ use crate::agent::Login;
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 
-fn written(ask: &Request) -> Value {
-    serde_json::from_str(&ask.text(7)).unwrap()
+fn written(request: &Request) -> Value {
+    serde_json::from_str(&request.text(7)).unwrap()
 }
 
 fn frame(text: &str) -> Frame {
