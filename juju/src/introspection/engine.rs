@@ -138,7 +138,7 @@ impl Engine {
         }
         writeln!(text, "index:\n  applied: {applied}\n  last: {last}")?;
         if let (false, Some(ago)) = (self.status.leads, self.heard_ago) {
-            writeln!(text, "last-contact: {}", Ago(ago))?;
+            writeln!(text, "last-contact: {}", Age(ago))?;
         }
         let address = self.members.iter().find(|member| Some(member.id) == leader).map(|it| &*it.address);
         writeln!(text, "leader: {}", YamlText(address.unwrap_or_default()))?;
@@ -206,9 +206,9 @@ impl fmt::Display for Worker<'_> {
 }
 
 /// Displays an age, such as `2 minutes ago`.
-struct Ago(Ttl);
+struct Age(Ttl);
 
-impl fmt::Display for Ago {
+impl fmt::Display for Age {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = self.0.as_millis() / 1_000;
         let (count, unit) = match seconds {

@@ -21,7 +21,7 @@ use lease::{Key, LeaseView, Name, Namespace, Time};
 
 /// Selects leases by substring, as Juju does.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct LeaseFilter {
     /// Only models whose UUID contains this text.
     pub model: String,
     /// Only applications whose name contains one of these texts. If any is given, controller leases
@@ -32,7 +32,7 @@ pub struct Wanted {
 /// The position of a report between two pages.
 #[derive(Clone, Debug)]
 pub struct LeasesPage {
-    wanted: Wanted,
+    lease_filter: LeaseFilter,
     section: JujuNamespace,
     /// The last key that was read.
     after: Option<Key>,
@@ -46,13 +46,13 @@ pub struct LeasesPage {
 
 impl LeasesPage {
     /// The position before the first page.
-    pub fn first(wanted: Wanted) -> LeasesPage {
-        let section = match wanted.apps.is_empty() {
+    pub fn first(lease_filter: LeaseFilter) -> LeasesPage {
+        let section = match lease_filter.apps.is_empty() {
             true => JujuNamespace::SingularController,
             false => JujuNamespace::ApplicationLeadership,
         };
         LeasesPage {
-            wanted,
+            lease_filter,
             section,
             after: None,
             titled: false,
@@ -145,7 +145,7 @@ impl LeasesPage {
     }
 
     fn wants(&self, model: &str, name: &str) -> bool {
-        let Wanted { model: part, apps } = &self.wanted;
+        let LeaseFilter { model: part, apps } = &self.lease_filter;
         match self.section {
             // A singular lease is named after its model or controller.
             JujuNamespace::SingularController => name.contains(part.as_str()),

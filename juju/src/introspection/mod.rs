@@ -14,5 +14,5 @@ mod leases;
 mod revoke;
 
 pub use engine::{Engine, History};
-pub use leases::{LeasesPage, Wanted};
+pub use leases::{LeaseFilter, LeasesPage};
 pub use revoke::RevokeForm;

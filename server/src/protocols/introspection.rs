@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
 use input::message::clean;
-use juju::introspection::{Engine, LeasesPage, RevokeForm, Wanted};
+use juju::introspection::{Engine, LeaseFilter, LeasesPage, RevokeForm};
 use lease::LEASES_APPS_MAX;
 
 use super::RouterState;
@@ -84,11 +84,11 @@ pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
     if let Err(error) = context.service.permit(&context.caller, Operation::List, Scope::Namespace(None)) {
         return problem(error);
     }
-    let wanted = match wanted(&uri) {
-        Ok(wanted) => wanted,
+    let lease_filter = match lease_filter(&uri) {
+        Ok(lease_filter) => lease_filter,
         Err(error) => return problem(error),
     };
-    let page = LeasesPage::first(wanted);
+    let page = LeasesPage::first(lease_filter);
     // Stream one page at a time, at the speed at which the client reads.
     let text = stream::unfold(page, move |mut page| {
         let text = (!page.is_done()).then(|| context.service.leases_page(&mut page));
@@ -97,19 +97,19 @@ pub(super) async fn leases(context: RequestContext, uri: Uri) -> Response {
     ([(header::CONTENT_TYPE, TEXT)], Body::from_stream(text)).into_response()
 }
 
-fn wanted(uri: &Uri) -> Result<Wanted, Problem> {
-    let mut wanted = Wanted::default();
+fn lease_filter(uri: &Uri) -> Result<LeaseFilter, Problem> {
+    let mut lease_filter = LeaseFilter::default();
     for (field, value) in pairs(uri)? {
         match field.as_str() {
-            "model" => wanted.model = value,
-            "app" if wanted.apps.len() == LEASES_APPS_MAX => {
+            "model" => lease_filter.model = value,
+            "app" if lease_filter.apps.len() == LEASES_APPS_MAX => {
                 let message = format!(
                     "invalid query: app appears more than {LEASES_APPS_MAX} times, the limit; send \
                      several requests, or use substrings that match more names"
                 );
                 return Err(Problem::new(Code::BadRequest, message).in_field("app"));
             }
-            "app" => wanted.apps.push(value),
+            "app" => lease_filter.apps.push(value),
             _ => {
                 let message =
                     format!("invalid query: unknown parameter `{}`; use model or app", clean(&field));
@@ -117,7 +117,7 @@ fn wanted(uri: &Uri) -> Result<Wanted, Problem> {
             }
         }
     }
-    Ok(wanted)
+    Ok(lease_filter)
 }
 
 fn pairs(uri: &Uri) -> Result<Vec<(String, String)>, Problem> {
@@ -152,11 +152,11 @@ pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap
     };
     let lease = match RevokeForm::of(&form) {
         Ok(lease) => lease,
-        Err(words) => return said(StatusCode::BAD_REQUEST, &words),
+        Err(words) => return text_response(StatusCode::BAD_REQUEST, &words),
     };
-    match take_away(&context, &lease).await {
-        Ok(true) => said(StatusCode::OK, &format!("{lease} revoked")),
-        Ok(false) => said(StatusCode::BAD_REQUEST, &format!("{lease} not found")),
+    match revoke_current(&context, &lease).await {
+        Ok(true) => text_response(StatusCode::OK, &format!("{lease} revoked")),
+        Ok(false) => text_response(StatusCode::BAD_REQUEST, &format!("{lease} not found")),
         Err(error) => problem(error),
     }
 }
@@ -164,11 +164,11 @@ pub(super) async fn revoke(context: RequestContext, uri: Uri, headers: HeaderMap
 /// Rejects methods other than POST with Juju's message.
 pub(super) async fn revoke_is_a_post(method: Method, _: Request) -> Response {
     let words = format!("revoking a lease requires a POST request, got \"{}\"", clean(method.as_str()));
-    said(StatusCode::METHOD_NOT_ALLOWED, &words)
+    text_response(StatusCode::METHOD_NOT_ALLOWED, &words)
 }
 
 /// A response with one line of plain text.
-fn said(status: StatusCode, words: &str) -> Response {
+fn text_response(status: StatusCode, words: &str) -> Response {
     (status, [(header::CONTENT_TYPE, TEXT)], format!("{words}\n")).into_response()
 }
 
@@ -195,7 +195,7 @@ fn form(uri: &Uri, headers: &HeaderMap, body: &Bytes) -> Result<Vec<(String, Str
 }
 
 /// Revokes the current grant, and never a later one. Returns false if the lease is not held.
-async fn take_away(context: &RequestContext, lease: &RevokeForm) -> Result<bool, Problem> {
+async fn revoke_current(context: &RequestContext, lease: &RevokeForm) -> Result<bool, Problem> {
     if !is_model_uuid(&lease.model) {
         return Ok(false);
     }

@@ -9,7 +9,7 @@ use super::Service;
 use crate::metrics::Metrics;
 
 /// Leases per page. The table is locked while a page is read.
-const LOOK: usize = 250;
+const PAGE_LEASES: usize = 250;
 
 impl Service {
     /// The cluster id and the member id.
@@ -65,8 +65,8 @@ impl Service {
     pub(crate) fn leases_page(&self, page: &mut LeasesPage) -> String {
         let (after, mut seen) = (page.after(), None);
         self.backend.look(&mut |table, at| {
-            seen = Some((table.list(&lease::Filter::default(), after.as_ref(), LOOK), at.now));
+            seen = Some((table.list(&lease::Filter::default(), after.as_ref(), PAGE_LEASES), at.now));
         });
-        seen.map(|(views, now)| page.take(&views, views.len() < LOOK, now)).unwrap_or_default()
+        seen.map(|(views, now)| page.take(&views, views.len() < PAGE_LEASES, now)).unwrap_or_default()
     }
 }

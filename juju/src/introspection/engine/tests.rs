@@ -5,7 +5,7 @@ use std::path::Path;
 use lease::Ttl;
 use replica::{MemberView, Status, Unavailable};
 
-use super::{Ago, Engine, History};
+use super::{Age, Engine, History};
 
 fn member(id: u64, is_voter: bool) -> MemberView {
     let address = format!("10.0.0.{id}:7401");
@@ -87,7 +87,7 @@ fn a_full_disk_is_rafts_error() {
 
 #[test]
 fn age_uses_the_largest_unit() {
-    let ago = |millis| Ago(Ttl::from_millis(millis)).to_string();
+    let ago = |millis| Age(Ttl::from_millis(millis)).to_string();
     let told = [0, 999, 1_000, 59_999, 60_000, 3_599_999, 7_200_000].map(ago);
     assert_eq!(
         told,

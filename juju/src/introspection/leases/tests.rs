@@ -3,7 +3,7 @@
 use lease::{GrantView, Holder, Instance, Key, LeaseView, Name, Namespace, Seq, Time, Token, Ttl};
 
 use super::super::engine::tests::assert_golden;
-use super::{LeasesPage, Wanted};
+use super::{LeaseFilter, LeasesPage};
 
 const A: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 const B: &str = "f00dcafe-0000-4000-8000-0123456789ab";
@@ -50,9 +50,9 @@ fn table() -> Vec<LeaseView> {
 }
 
 /// The whole text, `page` leases at a time.
-fn text(wanted: &Wanted, page: usize) -> String {
+fn text(lease_filter: &LeaseFilter, page: usize) -> String {
     let table = table();
-    let mut all = LeasesPage::first(wanted.clone());
+    let mut all = LeasesPage::first(lease_filter.clone());
     let mut text = String::new();
     for _ in 0..100 {
         if all.is_done() {
@@ -66,32 +66,32 @@ fn text(wanted: &Wanted, page: usize) -> String {
     panic!("the report does not end: {text}");
 }
 
-fn wanted(model: &str, apps: &[&str]) -> Wanted {
-    Wanted { model: model.to_owned(), apps: apps.iter().map(|app| (*app).to_owned()).collect() }
+fn lease_filter(model: &str, apps: &[&str]) -> LeaseFilter {
+    LeaseFilter { model: model.to_owned(), apps: apps.iter().map(|app| (*app).to_owned()).collect() }
 }
 
 #[test]
 fn report_matches_the_golden_file() {
-    assert_golden("leases.yaml", &text(&Wanted::default(), 250));
+    assert_golden("leases.yaml", &text(&LeaseFilter::default(), 250));
 }
 
 #[test]
 fn page_size_does_not_change_the_report() {
-    for wanted in [Wanted::default(), wanted("8e6e", &[]), wanted("", &["sql"])] {
-        let all = text(&wanted, 250);
+    for lease_filter in [LeaseFilter::default(), lease_filter("8e6e", &[]), lease_filter("", &["sql"])] {
+        let all = text(&lease_filter, 250);
         for page in 1..12 {
-            assert_eq!(text(&wanted, page), all, "{page} at a time, {wanted:?}");
+            assert_eq!(text(&lease_filter, page), all, "{page} at a time, {lease_filter:?}");
         }
     }
 }
 
 #[test]
 fn filters_match_substrings() {
-    let of_b = text(&wanted("cafe", &[]), 250);
+    let of_b = text(&lease_filter("cafe", &[]), 250);
     assert!(of_b.starts_with("model-leases:\n  f00dcafe"), "{of_b}");
     assert_eq!(of_b.matches("holder:").count(), 1, "{of_b}");
-    let of_sql = text(&wanted("", &["sql", "nothing"]), 250);
+    let of_sql = text(&lease_filter("", &["sql", "nothing"]), 250);
     assert!(!of_sql.contains("controller-leases") && !of_sql.contains("no/12"), "{of_sql}");
     assert_eq!(of_sql.matches("holder:").count(), 2, "{of_sql}");
-    assert_eq!(text(&wanted("", &["redis"]), 250), "{}\n", "an empty report is an empty mapping");
+    assert_eq!(text(&lease_filter("", &["redis"]), 250), "{}\n", "an empty report is an empty mapping");
 }
