@@ -22,7 +22,7 @@ const PAGE: u64 = api::rules::PAGE_LEASES_MAX as u64;
 
 /// The output of `--snapshots`.
 #[derive(Debug, Serialize)]
-struct Written {
+struct ExportResult {
     folder: String,
 }
 
@@ -49,7 +49,7 @@ pub(super) fn export(snapshots: Option<&Path>, reached: &Reached) -> Result<Exit
             let written = write(folder, &newest, state.as_bytes()).map_err(|error| {
                 Failure::unavailable(format!("no snapshot was made in {}: {error}", shown(folder)))
             })?;
-            let written = Written { folder: written.display().to_string() };
+            let written = ExportResult { folder: written.display().to_string() };
             print(reached.json.format(), &["FOLDER"], &[vec![written.folder.clone()]], &written)?;
         }
     }
@@ -72,7 +72,7 @@ fn newest(folder: &Path) -> Result<Meta, Failure> {
         let text = fs::read_to_string(entry.path().join("meta.json")).ok()?;
         Meta::read(&text).ok()
     });
-    metas.max_by_key(Meta::place).ok_or_else(|| {
+    metas.max_by_key(Meta::position).ok_or_else(|| {
         Failure::usage(format!(
             "{} holds no snapshot whose meta.json lists the controllers; give the raft/snapshots \
              folder of a controller that has taken a snapshot; nothing was written",

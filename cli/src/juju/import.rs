@@ -11,7 +11,7 @@ use std::path::Path;
 
 use api::{Call, Claim, Count, JUJU_INSTANCE, Pin, Reply, Step};
 use client::Session;
-use juju::snapshot::{Import, SNAPSHOT_BYTES_MAX, Snapshot, Wanted};
+use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
 
 use crate::connect::{Reached, misfit, runtime};
@@ -26,7 +26,7 @@ const TITLES: &[&str] = &["CLAIMED", "PINS", "OVER", "REFUSED"];
 
 /// The counts that an import prints.
 #[derive(Debug, Default, Serialize)]
-struct Done {
+struct ImportCounts {
     claimed: usize,
     pins: usize,
     over: usize,
@@ -37,7 +37,7 @@ pub(super) fn import(file: &Path, reached: &Reached) -> Result<Exit, Failure> {
     let import = read(file)?.import();
     let done = runtime()?.block_on(async {
         let session = reached.way.connect().await?;
-        ask(&session, reached, &import).await
+        execute(&session, reached, &import).await
     });
     let done = done.map_err(|mut failure| {
         failure
@@ -76,8 +76,8 @@ fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-async fn ask(session: &Session, reached: &Reached, import: &Import) -> Result<Done, Failure> {
-    let mut done = Done { over: import.over, ..Done::default() };
+async fn execute(session: &Session, reached: &Reached, import: &Import) -> Result<ImportCounts, Failure> {
+    let mut done = ImportCounts { over: import.over, ..ImportCounts::default() };
     let patience = reached.way.patience;
     for wanted in &import.wanted {
         for entity in &wanted.pins {
@@ -89,7 +89,7 @@ async fn ask(session: &Session, reached: &Reached, import: &Import) -> Result<Do
         Reply::Counted(counted) => counted.revision,
         _ => return Err(misfit()),
     };
-    let held: Vec<&Wanted> = import.wanted.iter().filter(|wanted| wanted.held.is_some()).collect();
+    let held: Vec<&LeaseImport> = import.wanted.iter().filter(|wanted| wanted.held.is_some()).collect();
     for frame in held.chunks(FRAME) {
         let steps = frame.iter().filter_map(|wanted| claim(wanted, revision + 1)).map(Step::Claim).collect();
         let Reply::Bulk(replies) = session.call(Call::Bulk(steps), patience).await? else {
@@ -106,7 +106,7 @@ async fn ask(session: &Session, reached: &Reached, import: &Import) -> Result<Do
 }
 
 /// Returns whether a step succeeded. Counts and prints a refusal. Any other error ends the import.
-fn settle(wanted: &Wanted, reply: Result<Reply, Failure>, refused: &mut usize) -> Result<bool, Failure> {
+fn settle(wanted: &LeaseImport, reply: Result<Reply, Failure>, refused: &mut usize) -> Result<bool, Failure> {
     let failure = match reply {
         Ok(Reply::Error(problem)) => Failure::from(problem),
         Ok(_) => return Ok(true),
@@ -120,7 +120,7 @@ fn settle(wanted: &Wanted, reply: Result<Reply, Failure>, refused: &mut usize) -
     Ok(false)
 }
 
-fn pin(wanted: &Wanted, entity: &str) -> Pin {
+fn pin(wanted: &LeaseImport, entity: &str) -> Pin {
     Pin {
         namespace: wanted.namespace.clone(),
         name: wanted.name.clone(),
@@ -130,7 +130,7 @@ fn pin(wanted: &Wanted, entity: &str) -> Pin {
     }
 }
 
-fn claim(wanted: &Wanted, seq: u64) -> Option<Claim> {
+fn claim(wanted: &LeaseImport, seq: u64) -> Option<Claim> {
     let (holder, remaining) = wanted.held.clone()?;
     Some(Claim {
         namespace: wanted.namespace.clone(),

@@ -18,11 +18,11 @@ use crate::exit::{Exit, Failure};
 #[derive(Debug, Args)]
 pub(crate) struct Juju {
     #[command(subcommand)]
-    verb: Verb,
+    command: JujuCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum JujuCommand {
     /// Claim the leases of a Juju snapshot for their remaining time, and restore their pins.
     ///
     /// The file is the state.bin of a snapshot in Juju's raft folder (YAML, version 1). Nothing is
@@ -58,14 +58,14 @@ enum Verb {
 
 impl Juju {
     pub(crate) fn json(&self) -> bool {
-        let (Verb::Import { reached, .. } | Verb::Export { reached, .. }) = &self.verb;
+        let (JujuCommand::Import { reached, .. } | JujuCommand::Export { reached, .. }) = &self.command;
         reached.json.json
     }
 }
 
 pub(crate) fn juju(args: &Juju) -> Result<Exit, Failure> {
-    match &args.verb {
-        Verb::Import { file, reached } => import::import(file, reached),
-        Verb::Export { snapshots, reached } => export::export(snapshots.as_deref(), reached),
+    match &args.command {
+        JujuCommand::Import { file, reached } => import::import(file, reached),
+        JujuCommand::Export { snapshots, reached } => export::export(snapshots.as_deref(), reached),
     }
 }

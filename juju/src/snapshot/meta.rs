@@ -60,7 +60,7 @@ impl Meta {
     }
 
     /// The term and index, by which snapshots are ordered.
-    pub fn place(&self) -> (u64, u64) {
+    pub fn position(&self) -> (u64, u64) {
         (self.number("Term"), self.number("Index"))
     }
 
@@ -112,7 +112,7 @@ mod tests {
         let old = read(OLD);
         let new = old.after(b"123456789", 1_700_000_000_000);
         assert_eq!(new.id(), "2-1008193-1700000000000");
-        assert!(new.place() > old.place());
+        assert!(new.position() > old.position());
         let (before, after) = (&old.0, &new.0);
         // Go's crc64.ECMA is CRC-64/XZ, whose check value is 995dc9bbdf1939fa.
         assert_eq!((&after["CRC"], &after["Size"]), (&json!("mV3Ju98ZOfo="), &json!(9)));

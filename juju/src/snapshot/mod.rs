@@ -29,7 +29,7 @@ use api::{JujuNamespace, YamlText};
 
 pub use meta::{InvalidMeta, Meta};
 pub use moment::Moment;
-pub use plan::{Import, Wanted};
+pub use plan::{Import, LeaseImport};
 
 use input::duration::GoDuration;
 pub use yaml::InvalidYaml;

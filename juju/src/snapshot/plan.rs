@@ -17,14 +17,14 @@ use input::duration::GoDuration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Import {
     /// The leases to import, in key order.
-    pub wanted: Vec<Wanted>,
+    pub wanted: Vec<LeaseImport>,
     /// The number of expired leases that were skipped.
     pub over: usize,
 }
 
 /// One lease: what to claim, and what to pin.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct LeaseImport {
     /// The Tenure namespace.
     pub namespace: String,
     /// The lease's name.
@@ -49,7 +49,7 @@ impl Snapshot {
             import.over += usize::from(entry.is_some() && held.is_none());
             if held.is_some() || !pins.is_empty() {
                 let namespace = namespace.of_model(&key.model);
-                import.wanted.push(Wanted { namespace, name: key.lease.clone(), held, pins });
+                import.wanted.push(LeaseImport { namespace, name: key.lease.clone(), held, pins });
             }
         }
         import

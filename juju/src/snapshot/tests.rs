@@ -6,7 +6,7 @@ use std::time::Duration;
 use proptest::collection::{btree_map, btree_set};
 use proptest::prelude::*;
 
-use super::{Entry, InvalidSnapshot, Key, Moment, Snapshot, Wanted};
+use super::{Entry, InvalidSnapshot, Key, LeaseImport, Moment, Snapshot};
 use input::duration::GoDuration;
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
@@ -127,7 +127,7 @@ fn errors_name_the_line_and_cause() {
 #[test]
 fn import_keeps_remaining_time_and_skips_expired_leases() {
     let import = Snapshot::read(TEXT).unwrap().import();
-    let wanted = |model: &str, holder: &str, millis, of: &[&str]| Wanted {
+    let wanted = |model: &str, holder: &str, millis, of: &[&str]| LeaseImport {
         namespace: format!("application-leadership:{model}"),
         name: "mysql".to_owned(),
         held: Some((holder.to_owned(), Duration::from_millis(millis))),
