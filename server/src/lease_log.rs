@@ -29,28 +29,28 @@ use crate::rotating_file::{Bounds, RotatingFile, STOP_WITHIN};
 pub(crate) const BOUNDS: Bounds = Bounds { bytes_max: 30 << 20, kept: 10 };
 
 /// Events per read of the ledger. The replica's state is locked during a read.
-const LOOK: usize = 256;
+const BATCH_EVENTS: usize = 256;
 /// How long events accumulate, so that a busy leader does not wake the writer for each one.
-const GATHERS: Duration = Duration::from_millis(10);
+const BATCH_DELAY: Duration = Duration::from_millis(10);
 
 /// An open lease log. Dropping it flushes the remaining lines, or logs their number if the file
 /// hangs.
 pub(crate) struct LeaseLog {
     path: PathBuf,
-    words: Sender<Word>,
-    pull: Pull,
+    sender: Sender<WriterMessage>,
+    pull: LedgerReader,
     /// The number of lines that the writer has read but not written.
-    owed: Arc<AtomicU64>,
+    unwritten: Arc<AtomicU64>,
     writer: Option<JoinHandle<()>>,
 }
 
 /// Reads the next events from the ledger.
-type Pull = Arc<dyn Fn() -> Led + Send + Sync>;
+type LedgerReader = Arc<dyn Fn() -> Led + Send + Sync>;
 
 /// A message to the writer. The channel stays short, because the ledger notifies only once between
 /// reads.
-enum Word {
-    News,
+enum WriterMessage {
+    Events,
     Reopen,
     End,
 }
@@ -62,42 +62,42 @@ impl LeaseLog {
     /// The file cannot be opened, or the thread cannot be started.
     pub(crate) fn open(path: &Path, bounds: Bounds, replica: Handle) -> io::Result<LeaseLog> {
         let file = RotatingFile::open(path, bounds)?;
-        let (words, told) = channel();
-        let news = words.clone();
+        let (sender, receiver) = channel();
+        let news = sender.clone();
         // Sending fails harmlessly after the writer has stopped.
-        replica.keep_ledger(Arc::new(move || drop(news.send(Word::News))));
-        LeaseLog::start(path, file, (words, told), Arc::new(move || replica.pull_ledger(LOOK)))
+        replica.keep_ledger(Arc::new(move || drop(news.send(WriterMessage::Events))));
+        LeaseLog::start(path, file, (sender, receiver), Arc::new(move || replica.pull_ledger(BATCH_EVENTS)))
     }
 
     fn start(
         path: &Path,
         file: RotatingFile,
-        (words, told): (Sender<Word>, Receiver<Word>),
-        pull: Pull,
+        (sender, receiver): (Sender<WriterMessage>, Receiver<WriterMessage>),
+        pull: LedgerReader,
     ) -> io::Result<LeaseLog> {
-        let owed = Arc::new(AtomicU64::new(0));
-        let mut writer = Writer { file, lost: 0, owed: Arc::clone(&owed) };
+        let unwritten = Arc::new(AtomicU64::new(0));
+        let mut writer = Writer { file, lost: 0, unwritten: Arc::clone(&unwritten) };
         let pulls = Arc::clone(&pull);
-        let run = move || writer.run(&told, &*pulls);
+        let run = move || writer.run(&receiver, &*pulls);
         let writer = std::thread::Builder::new().name("lease-log".to_owned()).spawn(run)?;
-        Ok(LeaseLog { path: path.to_owned(), words, pull, owed, writer: Some(writer) })
+        Ok(LeaseLog { path: path.to_owned(), sender, pull, unwritten, writer: Some(writer) })
     }
 
     /// Reopens the file after an external rotation.
     pub(crate) fn reopen(&self) {
-        drop(self.words.send(Word::Reopen));
+        drop(self.sender.send(WriterMessage::Reopen));
     }
 
     /// Drains the ledger and stops the writer. If that times out, returns the number of unwritten
     /// lines.
     fn end(&mut self, within: Duration) -> u64 {
-        drop(self.words.send(Word::End));
+        drop(self.sender.send(WriterMessage::End));
         let Some(writer) = self.writer.take() else { return 0 };
         if ends_within(&writer, within) {
             let _ = writer.join();
             return 0;
         }
-        let mut unwritten = self.owed.load(Ordering::Relaxed);
+        let mut unwritten = self.unwritten.load(Ordering::Relaxed);
         loop {
             let led = (self.pull)();
             unwritten += led.missed + led.events.iter().filter(|event| has_line(event)).count() as u64;
@@ -123,19 +123,19 @@ struct Writer {
     /// Lost lines that the log has not yet reported.
     lost: u64,
     /// `lost`, plus the lines that are being written.
-    owed: Arc<AtomicU64>,
+    unwritten: Arc<AtomicU64>,
 }
 
 impl Writer {
-    fn run(&mut self, told: &Receiver<Word>, pull: &dyn Fn() -> Led) {
+    fn run(&mut self, receiver: &Receiver<WriterMessage>, pull: &dyn Fn() -> Led) {
         loop {
-            match told.recv() {
-                Ok(Word::News) => {
-                    std::thread::sleep(GATHERS);
+            match receiver.recv() {
+                Ok(WriterMessage::Events) => {
+                    std::thread::sleep(BATCH_DELAY);
                     self.write_all(pull);
                 }
-                Ok(Word::Reopen) => self.file.reopen(),
-                Ok(Word::End) | Err(_) => return self.write_all(pull),
+                Ok(WriterMessage::Reopen) => self.file.reopen(),
+                Ok(WriterMessage::End) | Err(_) => return self.write_all(pull),
             }
         }
     }
@@ -165,13 +165,13 @@ impl Writer {
         if lines.is_empty() {
             return;
         }
-        let told = std::mem::take(&mut self.lost);
-        let owed = told + lines.len() as u64 - u64::from(told > 0);
-        self.owed.store(owed, Ordering::Relaxed);
+        let missing = std::mem::take(&mut self.lost);
+        let unwritten = missing + lines.len() as u64 - u64::from(missing > 0);
+        self.unwritten.store(unwritten, Ordering::Relaxed);
         if !self.file.write(lines.join("\n")) {
-            self.lost = owed;
+            self.lost = unwritten;
         }
-        self.owed.store(self.lost, Ordering::Relaxed);
+        self.unwritten.store(self.lost, Ordering::Relaxed);
     }
 }
 
@@ -203,7 +203,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lease.log");
         let mut writer =
-            Writer { file: RotatingFile::open(&path, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
+            Writer { file: RotatingFile::open(&path, BOUNDS).unwrap(), lost: 0, unwritten: Arc::default() };
         writer.write(&led(&["a"], 0), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&[], 3), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&["b", "c"], 2), OffsetDateTime::UNIX_EPOCH);
@@ -216,7 +216,7 @@ mod tests {
         // If writes fail, the count of lost lines accumulates.
         let full = Path::new("/dev/full");
         let mut writer =
-            Writer { file: RotatingFile::open(full, BOUNDS).unwrap(), lost: 0, owed: Arc::default() };
+            Writer { file: RotatingFile::open(full, BOUNDS).unwrap(), lost: 0, unwritten: Arc::default() };
         writer.write(&led(&["a", "b"], 0), OffsetDateTime::UNIX_EPOCH);
         writer.write(&led(&["c"], 4), OffsetDateTime::UNIX_EPOCH);
         assert_eq!(writer.lost, 7);
@@ -231,11 +231,11 @@ mod tests {
         let reader = std::fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
         // One batch is larger than the pipe's buffer.
         let many = vec!["a"; 20_000];
-        let looks = Mutex::new(vec![led(&["z", "z"], 5), led(&many, 0)]);
+        let batches = Mutex::new(vec![led(&["z", "z"], 5), led(&many, 0)]);
         let pull = move || {
-            let mut looks = looks.lock().unwrap();
-            let next = looks.pop().unwrap_or_else(|| led(&[], 0));
-            Led { more: !looks.is_empty(), ..next }
+            let mut batches = batches.lock().unwrap();
+            let next = batches.pop().unwrap_or_else(|| led(&[], 0));
+            Led { more: !batches.is_empty(), ..next }
         };
         let file = RotatingFile::open(&path, BOUNDS).unwrap();
         let mut log = LeaseLog::start(&path, file, channel(), Arc::new(pull)).unwrap();
@@ -251,16 +251,16 @@ mod tests {
         let path = folder.path().join("lease.log");
         let bounds = Bounds { bytes_max: 100, kept: 10 };
         let mut writer =
-            Writer { file: RotatingFile::open(&path, bounds).unwrap(), lost: 0, owed: Arc::default() };
+            Writer { file: RotatingFile::open(&path, bounds).unwrap(), lost: 0, unwritten: Arc::default() };
         let left = RefCell::new((0..13).collect::<Vec<u64>>());
         let pull = || {
             let mut left = left.borrow_mut();
             let next = left.remove(0);
             Led { more: !left.is_empty(), ..led(&[&format!("lease-{next}"), "x"], 0) }
         };
-        let (words, told) = channel();
-        words.send(Word::End).unwrap();
-        writer.run(&told, &pull);
+        let (sender, receiver) = channel();
+        sender.send(WriterMessage::End).unwrap();
+        writer.run(&receiver, &pull);
         let read = |age: usize| {
             let aside = if age > 1 { format!("lease.log.older.{age}") } else { "lease.log.older".to_owned() };
             std::fs::read_to_string(folder.path().join(aside)).unwrap()

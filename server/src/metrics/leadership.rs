@@ -19,7 +19,7 @@ impl LeadershipTracker {
     }
 
     /// Records whether this member leads, and returns the history.
-    pub(crate) fn look(&self, is_leading: bool) -> History {
+    pub(crate) fn observe(&self, is_leading: bool) -> History {
         let mut history = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if history.is_leading != is_leading {
             history.is_leading = is_leading;
@@ -44,11 +44,11 @@ mod tests {
     #[test]
     fn each_leadership_change_is_counted_once() {
         let workers = LeadershipTracker::new();
-        assert_eq!((workers.look(false).changes, workers.look(false).leads), (0, 0));
-        workers.look(true);
-        let leading = workers.look(true);
+        assert_eq!((workers.observe(false).changes, workers.observe(false).leads), (0, 0));
+        workers.observe(true);
+        let leading = workers.observe(true);
         assert_eq!((leading.changes, leading.leads, leading.is_leading), (1, 1, true));
-        let after = workers.look(false);
+        let after = workers.observe(false);
         assert_eq!((after.changes, after.leads, after.is_leading), (2, 1, false));
         assert_eq!(after.began.len(), "2026-11-26 22:31:09".len(), "{}", after.began);
     }

@@ -118,9 +118,9 @@ mod tests {
     #[test]
     fn metrics_match_the_golden_file() {
         let workers = LeadershipTracker::new();
-        workers.look(true);
-        workers.look(false);
-        let history = workers.look(true);
+        workers.observe(true);
+        workers.observe(false);
+        let history = workers.observe(true);
         let status = Status {
             term: 3,
             applied: 1_000_000,

@@ -36,7 +36,7 @@ impl Service {
     pub(crate) fn engine(&self) -> Engine {
         let status = self.status();
         Engine {
-            history: self.workers.look(status.leads),
+            history: self.workers.observe(status.leads),
             is_stopping: self.is_stopping(),
             members: self.backend.members(),
             heard_ago: self.backend.age().heard_ago,
@@ -49,7 +49,7 @@ impl Service {
     /// The member's metrics. `logins` comes from the Juju front end.
     pub(crate) fn metrics(&self, logins: Option<u32>) -> Metrics {
         let status = self.status();
-        Metrics { history: self.workers.look(status.leads), status, logins }
+        Metrics { history: self.workers.observe(status.leads), status, logins }
     }
 
     /// Records leadership changes, and refreshes the cache of names stored in older spellings.
@@ -57,7 +57,7 @@ impl Service {
     pub(crate) fn look_at_lead(&self, status: &Status) {
         self.load_legacy_keys();
         self.copy_namespaces();
-        self.workers.look(status.leads);
+        self.workers.observe(status.leads);
     }
 
     /// Formats the next page of Juju's lease report. Filtering and formatting happen outside the
