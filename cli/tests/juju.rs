@@ -1,10 +1,5 @@
-//! Juju's leases from end to end: a snapshot of its raft comes in and goes out again, its agents' load tool runs against the Juju
-//! door, and its reports are printed.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "a test that cannot go on should stop, and say where"
-)]
+//! End-to-end tests of Juju support: snapshot import and export, the load tool, and reports.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a failing test should stop and show where")]
 
 mod node;
 mod secured;
@@ -20,7 +15,8 @@ use serde_json::Value;
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 
-/// As Juju writes it: one that has half an hour yet, one that is over, one that is over and pinned, and a pin without a holder.
+/// Has a lease with 30 minutes left, an expired lease, an expired but pinned lease, and a pin
+/// without a holder.
 const SNAPSHOT: &str = "\
 version: 1
 entries:
@@ -70,7 +66,7 @@ fn lease(node: &Node, name: &str) -> Value {
 }
 
 #[test]
-fn a_snapshot_comes_in_with_what_remained_and_goes_out_again() {
+fn import_and_export_keep_the_remaining_time() {
     let node = Node::start();
     let folder = tempfile::tempdir().unwrap();
     let snapshot = file(folder.path(), SNAPSHOT);
@@ -78,14 +74,18 @@ fn a_snapshot_comes_in_with_what_remained_and_goes_out_again() {
     let mysql = lease(&node, "mysql");
     assert_eq!(mysql["held"]["holder"], "mysql/0");
     let remaining = mysql["held"]["remaining_ms"].as_u64().unwrap();
-    assert!((1_700_000..=1_800_000).contains(&remaining), "half an hour of it remained: {mysql}");
+    assert!((1_700_000..=1_800_000).contains(&remaining), "30 minutes must remain: {mysql}");
     assert_eq!(lease(&node, "pinned")["held"]["holder"], "pinned/3", "its pin keeps it");
     assert_eq!(lease(&node, "redis")["pins"][0]["entity"], "machine-1");
     assert_eq!(lease(&node, "over")["held"], Value::Null);
 
     let again = node.done(&["juju", "import", &snapshot, "--json"]);
     assert_eq!(again, "{\"claimed\":2,\"pins\":2,\"over\":1,\"refused\":0}\n");
-    assert_eq!(lease(&node, "mysql")["held"]["token"], mysql["held"]["token"], "twice is no harm");
+    assert_eq!(
+        lease(&node, "mysql")["held"]["token"],
+        mysql["held"]["token"],
+        "a second import keeps the token"
+    );
 
     let exported = node.done(&["juju", "export"]);
     let other = Node::start();
@@ -96,7 +96,7 @@ fn a_snapshot_comes_in_with_what_remained_and_goes_out_again() {
     assert_eq!(other.done(&["count", "--all-namespaces"]), "2\n");
 }
 
-/// A controller passes a snapshot over whose checksum is not that of its state.
+/// A controller ignores a snapshot with a wrong checksum.
 #[test]
 fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
     let node = Node::start();
@@ -116,7 +116,11 @@ fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
     let made = node.done(&["juju", "export", "--snapshots", path]);
     let made = Path::new(made.trim_end());
     let meta: Value = serde_json::from_slice(&fs::read(made.join("meta.json")).unwrap()).unwrap();
-    assert_eq!((&meta["Term"], &meta["Configuration"]), (&2.into(), &servers), "of the newest one");
+    assert_eq!(
+        (&meta["Term"], &meta["Configuration"]),
+        (&2.into(), &servers),
+        "copied from the newest snapshot"
+    );
     assert!(
         meta["Index"].as_u64().unwrap() > 20 && meta["ID"] == made.file_name().unwrap().to_str().unwrap()
     );
@@ -125,11 +129,11 @@ fn exported_snapshot_has_a_meta_json_that_a_controller_accepts() {
     assert!(meta["CRC"].as_str().is_some_and(|crc| crc.len() == 12), "{meta}");
     let other = Node::start();
     assert_eq!(other.done(&["juju", "import", made.join("state.bin").to_str().unwrap()]), "2\t2\t0\t0\n");
-    assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 3, "nothing is left beside them");
+    assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 3, "no temporary folder remains");
 }
 
 #[test]
-fn what_another_has_is_refused_and_said_and_the_rest_comes_in() {
+fn import_reports_conflicts_and_continues() {
     let node = Node::start();
     let folder = tempfile::tempdir().unwrap();
     node.done(&["claim", "mysql", "--holder", "mysql/9", "--namespace", &namespace(), "--ttl", "1h"]);
@@ -141,14 +145,17 @@ fn what_another_has_is_refused_and_said_and_the_rest_comes_in() {
 }
 
 #[test]
-fn of_a_file_that_is_no_snapshot_nothing_comes_in_and_the_words_are_jujus() {
+fn invalid_snapshot_imports_nothing() {
     let node = Node::start();
     let folder = tempfile::tempdir().unwrap();
     let table = [
         (SNAPSHOT.replace("version: 1", "version: 2"), "snapshot version 2 not valid"),
-        (SNAPSHOT.replace("entries:", "entrees:"), "line 2: entrees is none of version, entries"),
+        (
+            SNAPSHOT.replace("entries:", "entrees:"),
+            "line 2: unknown field \"entrees\"; expected one of version, entries",
+        ),
         ("version: 1\nglobal-time: 0001-01-01T00:00:00Z\n".to_owned(), "nil entries not valid"),
-        (SNAPSHOT.replace("holder: over/0", "holder: [over/0]"), "line 12: it begins with ["),
+        (SNAPSHOT.replace("holder: over/0", "holder: [over/0]"), "line 12: expected a single value"),
     ];
     for (text, words) in table {
         let said = node.fails(&["juju", "import", &file(folder.path(), &text)], 2);
@@ -156,7 +163,7 @@ fn of_a_file_that_is_no_snapshot_nothing_comes_in_and_the_words_are_jujus() {
     }
     assert_eq!(node.done(&["count", "--all-namespaces"]), "0\n");
     let missing = node.fails(&["juju", "import", "/nowhere/state.bin"], 2);
-    assert!(missing.contains("name the state.bin of a snapshot"), "{missing}");
+    assert!(missing.contains("the state.bin of a snapshot"), "{missing}");
 }
 
 #[test]
@@ -167,8 +174,8 @@ fn the_report_is_jujus_engine_report() {
     assert!(report.contains("\n  raft-leader-flag:\n"), "{report}");
 }
 
-/// A node with a Juju door, where any agent may claim for any holder and as many log in as come.
-fn door() -> (Node, String) {
+/// Starts a node with Juju's API and no login limit, where any agent may claim for any holder.
+fn juju_node() -> (Node, String) {
     let node =
         Node::start_with(&["--juju", "--load-test-any-holder"], &[("TENURE_JUJU_AGENT_RATELIMIT_MAX", "0")]);
     let port = node.address.rsplit_once(':').unwrap().1.to_owned();
@@ -176,7 +183,7 @@ fn door() -> (Node, String) {
 }
 
 #[test]
-fn the_load_tool_speaks_jujus_wire_and_its_verdict_is_clean() {
+fn load_test_over_jujus_api_is_clean() {
     let output = tenure(&["claimer", "--embedded", "--target", "juju", "--uuid", MODEL])
         .args(["--leases", "5", "--units", "3", "--claimtime", "5s", "--renewtime", "1s", "--sleep", "0s"])
         .args(["--duration", "6s", "--json", "-"])
@@ -199,10 +206,11 @@ fn the_load_tool_speaks_jujus_wire_and_its_verdict_is_clean() {
 }
 
 #[test]
-fn the_articles_loop_runs_as_it_stands() {
-    let (node, port) = door();
+fn leadershipclaimer_script_runs_unchanged() {
+    let (node, port) = juju_node();
     let folder = tempfile::tempdir().unwrap();
-    // The program's name, and where this node is: the loop itself is the article's, of two processes for a hundred.
+    // A wrapper supplies the program name and the port. The loop is from the article on Juju's load
+    // test, with two processes instead of 100.
     let program = folder.path().join("leadershipclaimer");
     let (tenure, go_on) = (env!("CARGO_BIN_EXE_tenure"), "--duration 4s");
     let script =
@@ -245,14 +253,14 @@ wait
     let known = lease(&node, "a0101");
     assert!(
         known["held"].is_object() || known["last_end"].is_object(),
-        "held at the door as anywhere: {known}"
+        "the lease is visible to other protocols: {known}"
     );
 }
 
-/// Juju's acceptance case 14, of its tracker: it renews at half of its claim's time; it loses, blocks, and claims again.
+/// Juju's acceptance case 14, for its leadership tracker.
 #[test]
-fn who_leads_renews_at_half_of_the_time_and_who_lost_blocks_and_claims_again() {
-    let (node, port) = door();
+fn holder_renews_at_half_time_and_reclaims_after_loss() {
+    let (node, port) = juju_node();
     let mut claimer =
         tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
             .args(["--uuid", MODEL, "--claimtime", "6s", "--sleep", "0s", "--duration", "40s", "mysql/0"])
@@ -261,7 +269,7 @@ fn who_leads_renews_at_half_of_the_time_and_who_lost_blocks_and_claims_again() {
             .spawn()
             .unwrap();
     let mut lines = BufReader::new(claimer.stdout.take().unwrap()).lines();
-    // Its run has an end of its own, and with it these lines: nobody waits for ever.
+    // `--duration` ends the output, so this cannot hang.
     let mut next = |wanted: &str| {
         let line = lines.by_ref().map(Result::unwrap).find(|line| line.contains(wanted));
         let line = line.unwrap_or_else(|| panic!("never: {wanted}"));
@@ -284,9 +292,9 @@ fn who_leads_renews_at_half_of_the_time_and_who_lost_blocks_and_claims_again() {
     assert!(line.ends_with("renewing after 3s"), "{line}");
     let (extended, line) = next("extended leadership of");
     // The printed times are rounded to milliseconds.
-    assert!((2.99..6.0).contains(&(extended - claimed)), "at half of it, and before it is over: {line}");
+    assert!((2.99..6.0).contains(&(extended - claimed)), "must renew between half time and expiry: {line}");
 
-    // Another has it, who may come too late for it where the first renews just then.
+    // Give the lease to another holder. Retry, because the first may reclaim it in between.
     let other = [&["claim", "mysql", "--holder", "mysql/9", "--ttl", "1h"], &at[..]].concat();
     node::until("another has it", || {
         take_away();
@@ -304,8 +312,8 @@ fn who_leads_renews_at_half_of_the_time_and_who_lost_blocks_and_claims_again() {
 }
 
 #[test]
-fn a_node_killed_in_the_middle_ends_no_holder() {
-    let (mut node, port) = door();
+fn holders_survive_a_node_restart() {
+    let (mut node, port) = juju_node();
     let mut claimer =
         tenure(&["claimer", "--target", "juju", "--no-tls", "--hosts", "127.0.0.1", "--port", &port])
             .args([
@@ -335,11 +343,11 @@ fn a_node_killed_in_the_middle_ends_no_holder() {
 }
 
 /// A child's stdout, once it has ended.
-trait Within {
+trait ChildExt {
     fn wait_with_output_within(&mut self) -> Vec<u8>;
 }
 
-impl Within for std::process::Child {
+impl ChildExt for std::process::Child {
     fn wait_with_output_within(&mut self) -> Vec<u8> {
         let mut text = Vec::new();
         std::io::Read::read_to_end(self.stdout.as_mut().unwrap(), &mut text).unwrap();
@@ -349,8 +357,8 @@ impl Within for std::process::Child {
 }
 
 #[test]
-fn what_was_imported_is_the_holders_own_at_the_door() {
-    let (node, port) = door();
+fn agent_extends_its_imported_lease() {
+    let (node, port) = juju_node();
     let folder = tempfile::tempdir().unwrap();
     node.done(&["juju", "import", &file(folder.path(), SNAPSHOT)]);
     let token = lease(&node, "mysql")["held"]["token"].clone();
@@ -370,17 +378,17 @@ fn what_was_imported_is_the_holders_own_at_the_door() {
     ]);
     let (code, said) = said(claimer.arg("mysql/0"));
     assert_eq!(code, Some(0), "{said}");
-    assert_eq!(lease(&node, "mysql")["held"]["token"], token, "it was extended, and not won anew");
+    assert_eq!(lease(&node, "mysql")["held"]["token"], token, "an extend keeps the token");
 }
 
-/// A member with certificates and tokens, and a Juju door.
-fn secured_door() -> Member {
+/// Starts a member with TLS, authentication and Juju's API.
+fn secured_member() -> Member {
     Member::start_with(&[("TENURE_JUJU_ENABLED", "true")])
 }
 
 #[test]
 fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
-    let member = secured_door();
+    let member = secured_member();
     let token = member.path("mysql.token");
     let (code, words) = said(
         member
@@ -400,7 +408,7 @@ fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
     assert_eq!(code, Some(0), "{words}");
     assert!(!words.contains("not checked"), "{words}");
     let (code, words) = claim(&["--token-file", &token, "--ca", &member.path("ca/peer.crt")]);
-    assert_eq!(code, Some(3), "another CA's server is none: {words}");
+    assert_eq!(code, Some(3), "the wrong CA must fail: {words}");
     let (code, words) = claim(&["--token-file", &token, "redis/0"]);
     assert_eq!(code, Some(2), "{words}");
     assert!(words.contains("the claim of redis for redis/0: permission denied: log in as that"), "{words}");
@@ -410,13 +418,13 @@ fn a_unit_logs_in_by_tls_with_its_token_as_the_password() {
 }
 
 #[test]
-fn a_command_that_can_never_work_is_told_so_at_once() {
+fn invalid_load_test_flags_fail_immediately() {
     let fails = |args: &[&str]| {
         let (code, words) = said(tenure(&["claimer", "--target", "juju"]).args(args));
         assert_eq!(code, Some(2), "{words}");
         words
     };
-    assert!(fails(&["--uuid", "f00"]).contains("--uuid \"f00\" is no model's"));
+    assert!(fails(&["--uuid", "f00"]).contains("--uuid \"f00\""));
     assert!(fails(&["--uuid", MODEL, "--claimtime", "2s"]).contains("Juju takes claims of 5 s to 300 s"));
     assert!(fails(&["--uuid", MODEL, "--ca", "/nowhere"]).contains("/nowhere"));
 }

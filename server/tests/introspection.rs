@@ -1,5 +1,5 @@
-//! Juju's introspection over HTTP, at a real server: what its shell helpers ask for, and what they print.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Tests Juju's introspection endpoints on a real server.
+#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
 
 mod support;
 
@@ -9,12 +9,12 @@ use support::{Answer, Node, PATIENCE, http, until};
 
 const MODEL: &str = "8e6e52a5-6aca-4bd4-8e1f-3b0c6e9a7a11";
 
-/// A node that leads, for a moment later than it serves.
+/// Starts a node and waits until it leads.
 fn leading() -> Node {
     let node = Node::start();
     let by = std::time::Instant::now() + PATIENCE;
     while !node.server().status().leads {
-        assert!(std::time::Instant::now() < by, "it leads nothing");
+        assert!(std::time::Instant::now() < by, "the node did not become leader");
         std::thread::yield_now();
     }
     node
@@ -31,7 +31,7 @@ fn revoke(node: &Node, form: &str) -> Answer {
 }
 
 #[test]
-fn the_engine_report_is_a_title_and_yaml_and_the_leaders_workers_run() {
+fn engine_report_shows_the_leaders_workers() {
     let node = leading();
     let answer = node.get("/depengine");
     assert_eq!(answer.status, 200, "{answer:?}");
@@ -59,7 +59,7 @@ fn the_engine_report_is_a_title_and_yaml_and_the_leaders_workers_run() {
 }
 
 #[test]
-fn the_numbers_are_prometheus_text() {
+fn metrics_use_the_prometheus_format() {
     let node = leading();
     claim(&node, "default", "a", "x");
     let answer = node.get("/metrics");
@@ -76,7 +76,7 @@ fn the_numbers_are_prometheus_text() {
 }
 
 #[test]
-fn jujus_leases_are_listed_by_parts_of_their_names_and_no_others() {
+fn lease_report_filters_jujus_leases() {
     let node = leading();
     claim(&node, "default", "not-jujus", "x");
     claim(&node, &format!("application-leadership:{MODEL}"), "mysql", "mysql/0");
@@ -85,7 +85,7 @@ fn jujus_leases_are_listed_by_parts_of_their_names_and_no_others() {
     let all = node.get("/leases");
     assert_eq!(all.status, 200);
     let text = all.text.replace("59s", "1m0s").replace("1s ago", "0s ago");
-    // Chunks of a body of unknown length: the lines are what counts.
+    // The body is chunked, so compare single lines.
     for line in [
         "controller-leases:",
         &format!("  {MODEL}:"),
@@ -112,13 +112,13 @@ fn jujus_leases_are_listed_by_parts_of_their_names_and_no_others() {
     assert!(node.get(&apps(64)).text.contains("redis/3"));
     let (status, code, message) = node.get(&apps(65)).problem();
     assert_eq!((status, code.as_str()), (400, "bad_request"));
-    assert!(message.contains("more than 64 times, the limit: ask several times"), "{message}");
+    assert!(message.contains("more than 64 times, the limit; send several requests"), "{message}");
     let (status, code, message) = node.get("/leases?models=x").problem();
     assert_eq!((status, code.as_str()), (400, "bad_request"), "{message}");
 }
 
 #[test]
-fn a_lease_is_revoked_at_once_and_errors_are_in_jujus_words() {
+fn revoke_is_immediate_and_uses_jujus_messages() {
     let node = leading();
     claim(&node, &format!("application-leadership:{MODEL}"), "mysql", "mysql/0");
     let said = |answer: Answer| (answer.status, answer.text);
@@ -149,15 +149,15 @@ fn a_lease_is_revoked_at_once_and_errors_are_in_jujus_words() {
     );
 }
 
-/// A member that asks who comes, and a token of each kind.
-struct Guarded {
+/// A member that requires authentication, and its operator's token.
+struct AuthServer {
     server: Option<Server>,
     admin: String,
     _folder: tempfile::TempDir,
 }
 
-impl Guarded {
-    fn start() -> Guarded {
+impl AuthServer {
+    fn start() -> AuthServer {
         let folder = tempfile::tempdir().unwrap();
         let secret = Secret::draw();
         let file = folder.path().join("tenure.toml");
@@ -168,13 +168,15 @@ impl Guarded {
         );
         std::fs::write(&file, text).unwrap();
         let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
-        let guarded = Guarded {
+        let member = AuthServer {
             server: Some(Server::start(&config).unwrap()),
             admin: secret.reveal(),
             _folder: folder,
         };
-        until("the first token is good", || guarded.ask(&guarded.admin, "GET /v1/tokens", "").status == 200);
-        guarded
+        until("the first token is accepted", || {
+            member.ask(&member.admin, "GET /v1/tokens", "").status == 200
+        });
+        member
     }
 
     fn ask(&self, token: &str, line: &str, body: &str) -> Answer {
@@ -204,7 +206,7 @@ impl Guarded {
     }
 }
 
-impl Drop for Guarded {
+impl Drop for AuthServer {
     fn drop(&mut self) {
         if let Some(server) = self.server.take() {
             server.stop();
@@ -213,11 +215,12 @@ impl Drop for Guarded {
 }
 
 #[test]
-fn each_role_may_ask_for_what_the_one_rule_allows_it() {
-    let guarded = Guarded::start();
+fn endpoints_are_authorized_by_role() {
+    let member = AuthServer::start();
     let namespace = format!("application-leadership:{MODEL}");
     let revoke = format!("model={MODEL}&lease=mysql");
-    // depengine and metrics, leases, revoke: 400 is that nobody holds it, which only those are told who may take it away.
+    // The statuses are for depengine and metrics, leases, and revoke. 400 means that the lease is
+    // not held, which only an authorized caller may learn.
     let table = [
         ("operator", None, [200, 200, 400]),
         ("operator", Some(&*namespace), [403, 403, 400]),
@@ -229,11 +232,11 @@ fn each_role_may_ask_for_what_the_one_rule_allows_it() {
     ];
     for (role, namespace, [report, leases, revoked]) in table {
         let principal = if role == "unit" { "mysql/0" } else { "somebody" };
-        let token = guarded.token(principal, role, namespace);
+        let token = member.token(principal, role, namespace);
         for prefix in ["", "/introspection"] {
             let status = |line: &str, body: &str| {
                 let (method, path) = line.split_once(' ').unwrap();
-                guarded.ask(&token, &format!("{method} {prefix}{path}"), body).status
+                member.ask(&token, &format!("{method} {prefix}{path}"), body).status
             };
             assert_eq!(status("GET /depengine", ""), report, "{role} {namespace:?}");
             assert_eq!(status("GET /metrics", ""), report, "{role} {namespace:?}");
@@ -243,6 +246,6 @@ fn each_role_may_ask_for_what_the_one_rule_allows_it() {
     }
     for line in ["GET /depengine", "GET /metrics", "GET /leases", "POST /leases/revoke", "GET /leases/revoke"]
     {
-        assert_eq!(guarded.ask("", line, "").status, 401, "{line}");
+        assert_eq!(member.ask("", line, "").status, 401, "{line}");
     }
 }

@@ -1,21 +1,21 @@
-//! The Juju door as Juju's clients see it: transcripts of every call and every error, played against a real server.
+//! Replays transcripts of Juju's API calls and errors against a real server.
 //!
-//! A transcript is a file of `tests/juju`. Each line does something, and what came of it stands below, as it came:
+//! The transcripts are in `tests/juju`. Each command is followed by its indented output:
 //!
 //! ```text
-//! set NAME VALUE     a setting of the server, before anything else
-//! open A PATH        a connection, called A from here on
-//! A> JSON            A sends it, and the next reply stands below
-//! A! JSON            A sends it, and nobody awaits anything
-//! A?                 the next reply
-//! waiting N          N waits stand at the server
-//! revoke NS NAME     an operator takes the lease away at once, over HTTP
-//! get NS NAME        who holds it, over HTTP
+//! set NAME VALUE     configure the server before it starts
+//! open A PATH        open a connection named A
+//! A> JSON            send on A, and print the next response
+//! A! JSON            send on A without waiting
+//! A?                 print the next response
+//! waiting N          wait until the server has N pending waits
+//! revoke NS NAME     revoke the lease immediately, over HTTP
+//! get NS NAME        print the holder, over HTTP
 //! ```
 //!
-//! `$MODEL`, `$CONTROLLER` and `$PORT` stand for what differs. `UPDATE_GOLDENFILES=1` writes the files anew; read the diff as if somebody
-//! else had written it.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! `$MODEL`, `$CONTROLLER` and `$PORT` are placeholders. `UPDATE_GOLDENFILES=1` rewrites the files;
+//! review the diff.
+#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
 
 mod support;
 
@@ -40,14 +40,14 @@ fn set(config: &mut Config, name: &str, value: &str) {
     }
 }
 
-struct Played {
+struct Player {
     node: Node,
     controller: String,
     lines: BTreeMap<String, Juju>,
 }
 
-impl Played {
-    fn start(text: &str) -> Played {
+impl Player {
+    fn start(text: &str) -> Player {
         let settings: Vec<Vec<&str>> =
             text.lines().filter_map(|line| Some(line.strip_prefix("set ")?.split(' ').collect())).collect();
         let node = Node::start_with(|config| {
@@ -56,10 +56,10 @@ impl Played {
             settings.iter().for_each(|setting| set(config, setting[0], setting[1]));
         });
         let controller = controller(&node);
-        Played { node, controller, lines: BTreeMap::new() }
+        Player { node, controller, lines: BTreeMap::new() }
     }
 
-    /// Does what a line says, and gives what came of it.
+    /// Executes one command and returns its output.
     fn play(&mut self, line: &str) -> Option<String> {
         let line = line.replace("$MODEL", MODEL).replace("$CONTROLLER", &self.controller);
         if let Some((name, frame)) = line.split_once("> ") {
@@ -79,8 +79,8 @@ impl Played {
             }
             ["waiting", waits] => {
                 let waits: u64 = waits.parse().unwrap();
-                until("so many wait", || self.node.server().status().waits == waits);
-                // Behind this read's barrier, the waits are past their own.
+                until("the waits are registered", || self.node.server().status().waits == waits);
+                // After this read's barrier, the waits have passed theirs too.
                 assert_eq!(self.node.get("/v1/count").status, 200);
                 None
             }
@@ -90,12 +90,12 @@ impl Played {
             }
             ["get", namespace, name] => Some(self.held(namespace, name)["holder"].to_string()),
             [name] => Some(self.next(name.strip_suffix('?').unwrap())),
-            _ => panic!("what is {line:?}?"),
+            _ => panic!("unknown command {line:?}"),
         }
     }
 
     fn line(&mut self, name: &str) -> &mut Juju {
-        self.lines.get_mut(name).unwrap_or_else(|| panic!("nobody opened {name}"))
+        self.lines.get_mut(name).unwrap_or_else(|| panic!("connection {name} is not open"))
     }
 
     fn next(&mut self, name: &str) -> String {
@@ -117,16 +117,16 @@ impl Played {
     }
 }
 
-/// The transcript, with what came of each line this time.
+/// Returns the transcript with the actual outputs.
 fn replay(text: &str) -> String {
-    let (mut played, mut seen) = (Played::start(text), String::new());
+    let (mut player, mut seen) = (Player::start(text), String::new());
     for line in text.lines().filter(|line| !line.starts_with("    ")) {
         writeln!(seen, "{line}").unwrap();
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        if let Some(came) = played.play(line) {
-            writeln!(seen, "    {came}").unwrap();
+        if let Some(output) = player.play(line) {
+            writeln!(seen, "    {output}").unwrap();
         }
     }
     seen
@@ -143,10 +143,10 @@ fn check(name: &str) {
     for (number, (expected, seen)) in text.lines().zip(seen.lines()).enumerate() {
         assert_eq!(expected, seen, "{name}:{}", number + 1);
     }
-    assert_eq!(text.lines().count(), seen.lines().count(), "{name} has a line more or less");
+    assert_eq!(text.lines().count(), seen.lines().count(), "{name}: the number of lines differs");
 }
 
-/// A test for each file, so that each is told by its name; and that none is left out.
+/// Defines a test for each file, and one that checks that no file is missed.
 macro_rules! transcripts {
     ($($name:ident),*) => {
         $(#[test]
@@ -160,9 +160,9 @@ macro_rules! transcripts {
             let mut files: Vec<String> =
                 fs::read_dir(folder).unwrap().map(|it| it.unwrap().file_name().into_string().unwrap()).collect();
             files.sort();
-            let mut played = vec![$(concat!(stringify!($name), ".txt")),*];
-            played.sort_unstable();
-            assert_eq!(files, played);
+            let mut player = vec![$(concat!(stringify!($name), ".txt")),*];
+            player.sort_unstable();
+            assert_eq!(files, player);
         }
     };
 }
@@ -170,7 +170,7 @@ macro_rules! transcripts {
 transcripts!(any_holder, framing, leadership, login, pins, singular, throttle);
 
 #[test]
-fn without_the_switch_there_is_no_such_door() {
+fn juju_api_is_off_by_default() {
     let node = Node::start();
     for path in [CONTROLLER_PATH, "/", &format!("/model/{MODEL}/api")] {
         assert!(!Juju::is_served(&node, path), "{path}");

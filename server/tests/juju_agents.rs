@@ -1,5 +1,5 @@
-//! Who comes by the Juju door, and what they may do there: the password is a Tenure token, and the rule is that of every other door.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Authentication and authorization in Juju's API, where the password is a Tenure token.
+#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
 
 mod support;
 
@@ -11,15 +11,15 @@ use server::{Config, Flags, Secret, Server};
 use support::juju::{CONTROLLER_PATH, Juju, MODEL, OTHER_MODEL, claim_params, model_path};
 use support::{answer, connect, until};
 
-/// A member that asks who comes, with a Juju door.
-struct Guarded {
+/// A member with authentication and Juju's API.
+struct AuthServer {
     server: Option<Server>,
     folder: tempfile::TempDir,
     admin: String,
 }
 
-impl Guarded {
-    fn start() -> Guarded {
+impl AuthServer {
+    fn start() -> AuthServer {
         let folder = tempfile::tempdir().unwrap();
         let secret = Secret::draw();
         let first = format!("{}-{}-admin", secret.id(), secret.hash_hex());
@@ -32,12 +32,12 @@ impl Guarded {
         fs::write(&file, text).unwrap();
         let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
         let server = Some(Server::start(&config).unwrap());
-        let guarded = Guarded { server, folder, admin: secret.reveal() };
-        until("the first token is good", || guarded.ask("GET /v1/tokens", "").status == 200);
-        guarded
+        let member = AuthServer { server, folder, admin: secret.reveal() };
+        until("the first token is accepted", || member.ask("GET /v1/tokens", "").status == 200);
+        member
     }
 
-    /// As the first operator, over HTTP.
+    /// Sends an HTTP request as the first operator.
     fn ask(&self, line: &str, body: &str) -> support::Answer {
         let (token, length) = (&self.admin, body.len());
         let request = format!(
@@ -56,7 +56,7 @@ impl Guarded {
         assert_eq!(answer.status, 200, "{answer:?}");
     }
 
-    /// A new token: its id, and its text.
+    /// Creates a token, and returns its id and text.
     fn token(&self, principal: &str, role: &str, more: &Value) -> (String, String) {
         let secret = Secret::draw();
         let mut create = json!({
@@ -69,7 +69,7 @@ impl Guarded {
         (secret.id().to_string(), secret.reveal())
     }
 
-    /// The same, for leaderships of the model.
+    /// Creates a token for the model's leadership namespace.
     fn here(&self, principal: &str, role: &str) -> String {
         self.token(principal, role, &json!({"namespace": leadership(MODEL)})).1
     }
@@ -90,7 +90,7 @@ impl Guarded {
         if reply["error"].is_null() {
             return true;
         }
-        // Nobody has a token for the other model.
+        // The other model has no tokens.
         let code = if path == model_path(OTHER_MODEL) { "model not found" } else { "unauthorized access" };
         assert_eq!(reply["error-code"], code, "{reply}");
         false
@@ -104,7 +104,7 @@ impl Guarded {
     }
 }
 
-impl Drop for Guarded {
+impl Drop for AuthServer {
     fn drop(&mut self) {
         if let Some(server) = self.server.take() {
             server.stop();
@@ -120,20 +120,21 @@ fn permission_denied() -> Value {
     json!({"message": "permission denied", "code": "unauthorized access"})
 }
 
-/// Every kind of token, under every kind of tag, at the model, another model and the controller.
+/// Tries every kind of token with every kind of tag, at its model, another model and the
+/// controller.
 #[test]
-fn a_token_logs_in_as_what_it_is_and_as_nobody_else() {
-    let guarded = Guarded::start();
+fn token_logs_in_only_with_matching_tags() {
+    let member = AuthServer::start();
     let singular = json!({"namespace": format!("singular-controller:{MODEL}"), "lease": MODEL});
     let tokens = [
-        ("unit", guarded.here("mysql/0", "unit")),
-        ("machine", guarded.token("machine-0", "unit", &singular).1),
-        ("app-admin", guarded.here("mysql", "app-admin")),
-        ("machine's app-admin", guarded.here("machine-0", "app-admin")),
-        ("reader", guarded.here("bob", "reader")),
-        ("auditor", guarded.token("bob", "auditor", &json!({})).1),
-        ("model's operator", guarded.here("eve", "operator")),
-        ("operator", guarded.admin.clone()),
+        ("unit", member.here("mysql/0", "unit")),
+        ("machine", member.token("machine-0", "unit", &singular).1),
+        ("app-admin", member.here("mysql", "app-admin")),
+        ("machine's app-admin", member.here("machine-0", "app-admin")),
+        ("reader", member.here("bob", "reader")),
+        ("auditor", member.token("bob", "auditor", &json!({})).1),
+        ("model's operator", member.here("eve", "operator")),
+        ("operator", member.admin.clone()),
     ];
     let tags = [
         "unit-mysql-0",
@@ -146,7 +147,7 @@ fn a_token_logs_in_as_what_it_is_and_as_nobody_else() {
     ];
     let anybody: &[&str] = &tags;
     let expected: [(&str, &[&str], &[&str]); 8] = [
-        // Whose, at its model, and at another one and the controller.
+        // The token, the tags accepted at its model, and the tags accepted elsewhere.
         ("unit", &["unit-mysql-0"], &[]),
         ("machine", &["machine-0"], &[]),
         ("app-admin", &["application-mysql"], &[]),
@@ -160,13 +161,13 @@ fn a_token_logs_in_as_what_it_is_and_as_nobody_else() {
         assert_eq!(*name, of);
         for tag in tags {
             assert_eq!(
-                guarded.may_login(&model_path(MODEL), tag, token),
+                member.may_login(&model_path(MODEL), tag, token),
                 here.contains(&tag),
                 "{name} as {tag}"
             );
             for path in [&model_path(OTHER_MODEL), CONTROLLER_PATH] {
                 assert_eq!(
-                    guarded.may_login(path, tag, token),
+                    member.may_login(path, tag, token),
                     elsewhere.contains(&tag),
                     "{name} as {tag} at {path}"
                 );
@@ -175,15 +176,15 @@ fn a_token_logs_in_as_what_it_is_and_as_nobody_else() {
     }
 }
 
-/// An agent uninstalls itself where it is told `unauthorized access`.
+/// An agent would uninstall itself after `unauthorized access`.
 #[test]
 fn login_to_a_model_without_a_token_finds_no_model() {
-    let guarded = Guarded::start();
-    let mut juju = guarded.open(&model_path(MODEL));
+    let member = AuthServer::start();
+    let mut juju = member.open(&model_path(MODEL));
     let reply = juju.try_login("machine-0", "password");
     assert_eq!(reply["error-code"], "model not found", "{reply}");
     let singular = json!({"namespace": format!("singular-controller:{MODEL}")});
-    let (_, token) = guarded.token("machine-0", "unit", &singular);
+    let (_, token) = member.token("machine-0", "unit", &singular);
     until("the model is there", || {
         juju.try_login("machine-0", "password")["error-code"] == "unauthorized access"
     });
@@ -192,9 +193,9 @@ fn login_to_a_model_without_a_token_finds_no_model() {
 
 #[test]
 fn controller_agents_claim_singular_leases() {
-    let guarded = Guarded::start();
+    let member = AuthServer::start();
     let singular = json!({"namespace": format!("singular-controller:{MODEL}"), "lease": MODEL});
-    let mut controller = guarded.login("controller-0", &guarded.token("controller-0", "unit", &singular).1);
+    let mut controller = member.login("controller-0", &member.token("controller-0", "unit", &singular).1);
     let claim = json!({"claims": [{
         "entity-tag": format!("model-{MODEL}"), "claimant-tag": "controller-0", "duration": 60_000_000_000_u64,
     }]});
@@ -205,62 +206,66 @@ fn controller_agents_claim_singular_leases() {
 }
 
 #[test]
-fn what_is_no_token_is_nobodys_and_the_cause_is_in_the_audit_log_alone() {
-    let guarded = Guarded::start();
-    let token = guarded.here("mysql/0", "unit");
+fn only_the_audit_log_says_why_a_login_failed() {
+    let member = AuthServer::start();
+    let token = member.here("mysql/0", "unit");
     let stranger = Secret::draw().reveal();
     let cut = &token[..token.len() - 1];
     for (wrong, why) in [
-        ("", "it is no token"),
-        ("password", "it is no token"),
+        ("", "not a token"),
+        ("password", "not a token"),
         (cut, "cut or mistyped"),
         (&stranger, "there is no token"),
     ] {
-        assert!(!guarded.may_login(&model_path(MODEL), "unit-mysql-0", wrong), "{wrong}");
-        guarded.audited(why, |line| line["why"].as_str().is_some_and(|told| told.contains(why)));
+        assert!(!member.may_login(&model_path(MODEL), "unit-mysql-0", wrong), "{wrong}");
+        member.audited(why, |line| line["why"].as_str().is_some_and(|told| told.contains(why)));
     }
-    assert!(!guarded.may_login(&model_path(MODEL), "unit-mysql-1", &token));
-    guarded.audited("another's tag", |line| {
+    assert!(!member.may_login(&model_path(MODEL), "unit-mysql-1", &token));
+    member.audited("another's tag", |line| {
         line["why"].as_str().is_some_and(|why| why.contains("not for the tag"))
     });
-    // On one connection, until it is right.
-    let mut juju = guarded.open(&model_path(MODEL));
+    // A client may retry on the same connection.
+    let mut juju = member.open(&model_path(MODEL));
     assert!(juju.try_login("unit-mysql-0", &stranger)["error"].is_string());
     assert!(juju.try_login("unit-mysql-0", &token)["error"].is_null());
 }
 
 #[test]
-fn a_unit_claims_its_own_leadership_and_it_is_written_down() {
-    let guarded = Guarded::start();
-    let mut unit = guarded.login("unit-mysql-0", &guarded.here("mysql/0", "unit"));
+fn unit_claims_only_its_own_leadership_and_is_audited() {
+    let member = AuthServer::start();
+    let mut unit = member.login("unit-mysql-0", &member.here("mysql/0", "unit"));
     assert_eq!(unit.claim("mysql/0", 60.0), Value::Null);
     assert_eq!(unit.claim("mysql/0", 60.0), Value::Null, "and extends it");
     assert_eq!(unit.claim("mysql/1", 60.0), permission_denied());
     assert_eq!(unit.claim("wordpress/0", 60.0), permission_denied());
-    guarded.audited("its claim", |line| {
+    member.audited("its claim", |line| {
         line["who"] == "mysql/0"
             && line["verb"] == "claim"
             && line["outcome"] == "granted"
             && line["name"] == "mysql"
     });
-    // A token for another lease logs in, and the rule that all doors ask says no: alike whether anybody holds it or not.
+    // A token for another lease can log in, but is denied whether or not the lease is held.
     let other = json!({"namespace": leadership(MODEL), "lease": "wordpress"});
-    let mut other = guarded.login("unit-mysql-7", &guarded.token("mysql/7", "unit", &other).1);
+    let mut other = member.login("unit-mysql-7", &member.token("mysql/7", "unit", &other).1);
     assert_eq!(other.claim("mysql/7", 60.0), permission_denied());
     other.block("mysql");
     assert_eq!(other.next()["response"]["error"], permission_denied());
-    guarded.audited("its refusal", |line| line["who"] == "mysql/7" && line["outcome"] == "denied");
+    member.audited("its refusal", |line| line["who"] == "mysql/7" && line["outcome"] == "denied");
 }
 
 #[test]
-fn an_application_claims_for_its_units_by_an_operators_token_and_by_an_app_admins() {
-    let guarded = Guarded::start();
-    let mut operator = guarded.login("application-mysql", &guarded.here("eve", "operator"));
+fn application_claims_for_its_units() {
+    let member = AuthServer::start();
+    let mut operator = member.login("application-mysql", &member.here("eve", "operator"));
     assert_eq!(operator.claim("mysql/3", 60.0), Value::Null);
-    assert_eq!(operator.claim("wordpress/0", 60.0), permission_denied(), "the tag bounds an operator too");
-    let mut admin = guarded.login("application-gitlab", &guarded.here("gitlab", "app-admin"));
+    assert_eq!(
+        operator.claim("wordpress/0", 60.0),
+        permission_denied(),
+        "the tag also restricts an operator"
+    );
+    let mut admin = member.login("application-gitlab", &member.here("gitlab", "app-admin"));
     admin.block("gitlab");
-    assert_eq!(admin.next()["response"], json!({}), "nobody holds it");
+    assert_eq!(admin.next()["response"], json!({}), "the lease is free");
     assert_eq!(admin.claim("gitlab/0", 60.0), Value::Null);
     assert_eq!(admin.claim("gitlab/0", 60.0), Value::Null, "and extends it");
     let held = json!({"message": "leadership claim denied", "code": "leadership claim denied"});
@@ -275,20 +280,20 @@ fn an_application_claims_for_its_units_by_an_operators_token_and_by_an_app_admin
     }
     admin.block("mysql");
     assert_eq!(admin.next()["response"]["error"], permission_denied());
-    guarded.audited("its claim", |line| {
+    member.audited("its claim", |line| {
         line["who"] == "gitlab" && line["outcome"] == "granted" && line["holder"] == "gitlab/0"
     });
-    // Its unit holds the lease: the same one that it has by its own token.
-    let mut unit = guarded.login("unit-gitlab-0", &guarded.here("gitlab/0", "unit"));
+    // The unit can extend the same lease with its own token.
+    let mut unit = member.login("unit-gitlab-0", &member.here("gitlab/0", "unit"));
     assert_eq!(unit.claim("gitlab/0", 60.0), Value::Null);
 }
 
 #[test]
 fn machines_claim_by_one_token_and_pin_by_another() {
-    let guarded = Guarded::start();
+    let member = AuthServer::start();
     let singular = json!({"namespace": format!("singular-controller:{MODEL}"), "lease": MODEL});
-    let mut controller = guarded.login("machine-0", &guarded.token("machine-0", "unit", &singular).1);
-    let mut other = guarded.login("machine-0", &guarded.here("machine-0", "app-admin"));
+    let mut controller = member.login("machine-0", &member.token("machine-0", "unit", &singular).1);
+    let mut other = member.login("machine-0", &member.here("machine-0", "app-admin"));
     let claim = json!({"claims": [{
         "entity-tag": format!("model-{MODEL}"), "claimant-tag": "machine-0", "duration": 60_000_000_000_u64,
     }]});
@@ -299,13 +304,13 @@ fn machines_claim_by_one_token_and_pin_by_another() {
     assert_eq!(
         refused,
         json!({"error": "permission denied", "code": "unauthorized access"}),
-        "it is not the controller's"
+        "it is not a controller machine"
     );
     let entities = json!({"entities": [{"tag": format!("model-{MODEL}")}]});
     let reply = other.call("Singular", 2, "Wait", &entities);
     assert_eq!(reply["error"], "permission denied", "nor may it wait");
 
-    let mut unit = guarded.login("unit-mysql-0", &guarded.here("mysql/0", "unit"));
+    let mut unit = member.login("unit-mysql-0", &member.here("mysql/0", "unit"));
     assert_eq!(unit.claim("mysql/0", 60.0), Value::Null);
     let reply = controller.call("UpgradeSeries", 1, "PinMachineApplications", &json!({}));
     assert_eq!(
@@ -318,17 +323,17 @@ fn machines_claim_by_one_token_and_pin_by_another() {
     let reply = other.call("UpgradeSeries", 1, "PinMachineApplications", &json!({}));
     assert_eq!(reply["response"], json!({"results": [{"application-name": "mysql"}]}));
 
-    let mut reader = guarded.login("user-bob", &guarded.here("bob", "reader"));
+    let mut reader = member.login("user-bob", &member.here("bob", "reader"));
     let reply = reader.call("LeadershipPinning", 1, "PinnedLeadership", &json!({}));
     assert_eq!(reply["response"], json!({"result": {"mysql": ["machine-0"]}}));
 }
 
 #[test]
-fn a_claim_for_which_a_connection_has_no_room_is_written_down_and_a_wait_is_not() {
-    let guarded = Guarded::start();
-    let mut other = guarded.login("unit-mysql-1", &guarded.here("mysql/1", "unit"));
+fn call_limit_audits_claims_but_not_waits() {
+    let member = AuthServer::start();
+    let mut other = member.login("unit-mysql-1", &member.here("mysql/1", "unit"));
     assert_eq!(other.claim("mysql/1", 60.0), Value::Null);
-    let mut unit = guarded.login("unit-mysql-0", &guarded.here("mysql/0", "unit"));
+    let mut unit = member.login("unit-mysql-0", &member.here("mysql/0", "unit"));
     (0..lease::JUJU_CALLS_MAX).for_each(|_| _ = unit.block("mysql"));
     unit.block("mysql");
     assert_eq!(unit.next()["error-code"], "try again");
@@ -336,22 +341,22 @@ fn a_claim_for_which_a_connection_has_no_room_is_written_down_and_a_wait_is_not(
     let reply = unit.call("LeadershipService", 2, "ClaimLeadership", &claim);
     assert_eq!(reply["error-code"], "try again", "{reply}");
     let is_it = |line: &Value| line["who"] == "mysql/0" && line["outcome"] == "overloaded";
-    guarded.audited("the claim", |line| {
+    member.audited("the claim", |line| {
         is_it(line) && line["verb"] == "claim" && line["namespace"] == leadership(MODEL)
     });
-    let text = fs::read_to_string(guarded.folder.path().join("audit.jsonl")).unwrap();
+    let text = fs::read_to_string(member.folder.path().join("audit.jsonl")).unwrap();
     let lines = text.lines().filter(|line| is_it(&serde_json::from_str(line).unwrap_or_default()));
     assert_eq!(lines.count(), 1, "{text}");
 }
 
-/// Another door may have pinned for a machine what this one would not.
+/// Another protocol may have pinned a name that Juju's API rejects.
 #[test]
-fn a_machine_unpins_what_is_no_applications_name_too_and_pins_no_such_thing() {
-    let guarded = Guarded::start();
-    let mut machine = guarded.login("machine-0", &guarded.here("machine-0", "app-admin"));
+fn invalid_application_names_can_only_be_unpinned() {
+    let member = AuthServer::start();
+    let mut machine = member.login("machine-0", &member.here("machine-0", "app-admin"));
     let pin = |name: &str| {
         let pin = json!({"namespace": leadership(MODEL), "name": name, "entity": "machine-0", "why": "old"});
-        assert_eq!(guarded.ask("POST /v1/pin", &pin.to_string()).status, 204, "{name}");
+        assert_eq!(member.ask("POST /v1/pin", &pin.to_string()).status, 204, "{name}");
     };
     ["mysql", "Old One", "mysql/0"].into_iter().for_each(pin);
     let mut ask = |what: &str, params: Value| {
@@ -363,44 +368,44 @@ fn a_machine_unpins_what_is_no_applications_name_too_and_pins_no_such_thing() {
     let done = |name: &str| json!({"application-name": name});
     let named = ask("Unpin", json!({"applications": ["mysql/0", "no/such"]}));
     assert_eq!(named, json!({"results": [done("mysql/0"), done("no/such")]}));
-    // What is no name at all is no lease's, and is said so.
+    // An invalid lease name is an error.
     let wrong = ask("Unpin", json!({"applications": [""]}));
     assert_eq!(wrong["results"][0]["application-name"], "", "{wrong}");
     assert!(wrong["results"][0]["error"]["message"].is_string(), "{wrong}");
     let rest = ask("Unpin", json!({}));
     assert_eq!(rest, json!({"results": [done("Old One"), done("mysql")]}));
-    let mut reader = guarded.login("user-bob", &guarded.here("bob", "reader"));
+    let mut reader = member.login("user-bob", &member.here("bob", "reader"));
     let pinned = reader.call("LeadershipPinning", 1, "PinnedLeadership", &json!({}));
     assert_eq!(pinned["response"], json!({"result": {}}));
 }
 
 #[test]
-fn a_user_is_told_what_it_may() {
-    let guarded = Guarded::start();
+fn login_reports_a_users_access() {
+    let member = AuthServer::start();
     let access = |path: &str, tag: &str, token: &str| {
-        let reply = guarded.open(path).try_login(tag, token);
+        let reply = member.open(path).try_login(tag, token);
         let info = &reply["response"]["user-info"];
         [&info["controller-access"], &info["model-access"]].map(|it| it.as_str().unwrap().to_owned())
     };
     let model = model_path(MODEL);
-    assert_eq!(access(&model, "user-bob", &guarded.here("bob", "reader")), ["login", "read"]);
-    assert_eq!(access(&model, "user-eve", &guarded.here("eve", "app-admin")), ["login", "write"]);
-    assert_eq!(access(&model, "user-admin", &guarded.admin), ["superuser", "admin"]);
-    assert_eq!(access(CONTROLLER_PATH, "user-admin", &guarded.admin), ["superuser", ""]);
+    assert_eq!(access(&model, "user-bob", &member.here("bob", "reader")), ["login", "read"]);
+    assert_eq!(access(&model, "user-eve", &member.here("eve", "app-admin")), ["login", "write"]);
+    assert_eq!(access(&model, "user-admin", &member.admin), ["superuser", "admin"]);
+    assert_eq!(access(CONTROLLER_PATH, "user-admin", &member.admin), ["superuser", ""]);
 }
 
 #[test]
-fn a_token_that_is_revoked_ends_the_connection_that_it_opened() {
-    let guarded = Guarded::start();
-    let (id, token) = guarded.token("mysql/0", "unit", &json!({"namespace": leadership(MODEL)}));
-    let mut unit = guarded.login("unit-mysql-0", &token);
-    let mut other = guarded.login("unit-mysql-1", &guarded.here("mysql/1", "unit"));
+fn revoking_a_token_closes_its_connection() {
+    let member = AuthServer::start();
+    let (id, token) = member.token("mysql/0", "unit", &json!({"namespace": leadership(MODEL)}));
+    let mut unit = member.login("unit-mysql-0", &token);
+    let mut other = member.login("unit-mysql-1", &member.here("mysql/1", "unit"));
     assert_eq!(unit.claim("mysql/0", 60.0), Value::Null);
-    guarded.change(&json!({"revoke": {"id": id}}));
+    member.change(&json!({"revoke": {"id": id}}));
     assert_eq!(unit.rest(), (vec![], Some(1001)));
-    assert!(!guarded.may_login(&model_path(MODEL), "unit-mysql-0", &token));
+    assert!(!member.may_login(&model_path(MODEL), "unit-mysql-0", &token));
     other.ping();
     let reply = other.call("LeadershipService", 2, "ClaimLeadership", &claim_params("mysql/1", 60.0));
     let denied = &reply["response"]["results"][0]["error"]["message"];
-    assert_eq!(denied, "leadership claim denied", "what it held stays held until its time is over");
+    assert_eq!(denied, "leadership claim denied", "the lease stays held until it expires");
 }

@@ -1,5 +1,5 @@
-//! Connections of the Juju door: what ends them, what they wait for, and that their leases are everybody's.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! Juju connections: limits, timeouts, waits, and leases shared with other protocols.
+#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
 
 mod support;
 
@@ -12,7 +12,7 @@ use support::juju::{Juju, MODEL, OTHER_MODEL, controller, model_path};
 use support::{Node, PATIENCE, until};
 use tokio_tungstenite::tungstenite::Message;
 
-/// The instance of all who come by this door, as other doors have to name it.
+/// The instance of all Juju holders, in decimal.
 const BY_NAME: &str = "1786079861";
 
 fn start() -> Node {
@@ -46,8 +46,8 @@ fn revoke(node: &Node, namespace: &str, name: &str) {
 }
 
 fn wait_for_waits(node: &Node, waits: u64) {
-    until("so many wait", || node.server().status().waits == waits);
-    // Behind this read's barrier, the waits are past their own.
+    until("the waits are registered", || node.server().status().waits == waits);
+    // After this read's barrier, the waits have passed theirs too.
     assert_eq!(node.get("/v1/count").status, 200);
 }
 
@@ -56,7 +56,7 @@ fn denied() -> Value {
 }
 
 #[test]
-fn what_is_no_request_ends_the_connection() {
+fn invalid_frame_closes_the_connection() {
     let node = start();
     let long = format!("{{\"type\":\"{}\"}}", "x".repeat(JUJU_FRAME_BYTES_MAX));
     for (message, code) in [
@@ -73,7 +73,7 @@ fn what_is_no_request_ends_the_connection() {
 }
 
 #[test]
-fn a_request_may_stand_over_many_lines() {
+fn request_may_span_lines() {
     let node = start();
     let mut juju = unit(&node, "mysql/0");
     let request = json!({"type": "Pinger", "version": 1, "request": "Ping", "params": {}, "request-id": 9});
@@ -82,7 +82,7 @@ fn a_request_may_stand_over_many_lines() {
 }
 
 #[test]
-fn so_many_calls_may_be_under_way_and_a_ping_is_always_answered() {
+fn call_limit_does_not_apply_to_pings() {
     let node = start();
     let mut juju = unit(&node, "mysql/0");
     assert_eq!(juju.claim("mysql/0", 60.0), Value::Null);
@@ -106,7 +106,7 @@ fn so_many_calls_may_be_under_way_and_a_ping_is_always_answered() {
 }
 
 #[test]
-fn all_who_wait_are_told_when_it_is_free_and_nobody_when_it_is_handed_on() {
+fn waits_end_on_revoke_but_not_on_transfer() {
     let node = start();
     let (mut holder, namespace) = (unit(&node, "mysql/0"), leadership(MODEL));
     assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
@@ -122,9 +122,9 @@ fn all_who_wait_are_told_when_it_is_free_and_nobody_when_it_is_handed_on() {
     });
     assert_eq!(node.post("/v1/transfer", &transfer.to_string()).status, 200);
     let mut heir = unit(&node, "mysql/4");
-    assert_eq!(heir.claim("mysql/4", 60.0), Value::Null, "what was handed to it is its own");
+    assert_eq!(heir.claim("mysql/4", 60.0), Value::Null, "the successor holds the lease");
     assert_eq!(holder.claim("mysql/0", 60.0), denied());
-    assert_eq!(node.server().status().waits, 3, "extended and handed on, it was never free");
+    assert_eq!(node.server().status().waits, 3, "the lease was never free");
     revoke(&node, &namespace, "mysql");
     for (id, juju) in &mut waiting {
         assert_eq!(juju.next(), json!({"request-id": id, "response": {}}));
@@ -151,12 +151,12 @@ fn a_pin_keeps_a_wait_waiting_past_the_deadline() {
     let unpin = json!({"namespace": namespace, "name": MODEL, "entity": "machine-9"});
     assert_eq!(node.post("/v1/unpin", &unpin.to_string()).status, 204);
     assert_eq!(machines[1].next(), json!({"request-id": id, "response": {"results": [{}]}}));
-    // It expired, and whoever had it may have it again.
+    // The previous holder may claim the expired lease again.
     assert_eq!(claim(&mut machines[0], "machine-0"), json!({}));
 }
 
 #[test]
-fn a_client_that_is_gone_waits_no_more() {
+fn disconnect_cancels_waits() {
     let node = start();
     let mut holder = unit(&node, "mysql/0");
     assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
@@ -176,7 +176,7 @@ fn a_client_that_is_gone_waits_no_more() {
 }
 
 #[test]
-fn a_member_that_stops_ends_what_waits_and_says_goodbye() {
+fn stopping_member_ends_waits_and_closes() {
     let node = start();
     let mut holder = unit(&node, "mysql/0");
     assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
@@ -190,7 +190,7 @@ fn a_member_that_stops_ends_what_waits_and_says_goodbye() {
 }
 
 #[test]
-fn models_have_nothing_to_do_with_each_other() {
+fn models_are_isolated() {
     let node = start();
     let mut here = unit(&node, "mysql/0");
     let mut there = Juju::login(&node, OTHER_MODEL, "unit-mysql-1", "");
@@ -206,7 +206,7 @@ fn models_have_nothing_to_do_with_each_other() {
 }
 
 #[test]
-fn a_lease_is_the_same_by_every_door() {
+fn protocols_share_leases() {
     let node = start();
     let (mut juju, namespace) = (unit(&node, "mysql/0"), leadership(MODEL));
     let claim = json!({"namespace": namespace, "name": "mysql", "holder": "mysql/1"}).to_string();
@@ -228,7 +228,7 @@ fn a_lease_is_the_same_by_every_door() {
     assert_eq!(held(&node, &namespace, "mysql")["ttl_ms"], 61_213, "it believes for 60 s by its own clock");
 }
 
-// So long that a machine that is busy does not keep the one that pings from it.
+// The timeout is long enough for pings to arrive on a busy machine.
 #[test]
 fn an_agent_that_does_not_ping_is_closed_and_a_user_is_not() {
     let node = start_with(|config| config.juju.ping_timeout = Duration::from_secs(4));
@@ -245,9 +245,8 @@ fn an_agent_that_does_not_ping_is_closed_and_a_user_is_not() {
     user.ping();
 }
 
-// To fail to log in is no sign of life: whoever tries on and on keeps a connection for no longer than who says nothing.
 #[test]
-fn a_client_whose_logins_fail_is_closed_however_often_it_tries() {
+fn failed_logins_do_not_extend_the_timeout() {
     let node = start_with(|config| config.juju.ping_timeout = Duration::from_secs(1));
     let mut fails = Juju::open(&node, &model_path(MODEL));
     let (began, mut tries) = (Instant::now(), 0);
@@ -271,7 +270,7 @@ fn a_client_whose_logins_fail_is_closed_however_often_it_tries() {
 }
 
 #[test]
-fn one_login_too_many_at_a_time_is_to_try_again_and_a_change_counts_at_once() {
+fn concurrent_login_limit_applies_until_changed() {
     let node = start_with(|config| {
         let throttle = &mut config.juju.throttle;
         throttle.login_rate_limit = 1;
@@ -281,7 +280,7 @@ fn one_login_too_many_at_a_time_is_to_try_again_and_a_change_counts_at_once() {
     });
     let mut first = Juju::open(&node, &model_path(MODEL));
     first.begin("Admin", 3, "Login", &json!({"auth-tag": "unit-mysql-0"}));
-    // What comes behind it on its connection is begun after it.
+    // Requests on one connection start in order.
     let racing = first.try_login("unit-mysql-0", "");
     assert_eq!(racing["error"], "already logged in");
     let mut second = Juju::open(&node, &model_path(MODEL));
@@ -294,7 +293,7 @@ fn one_login_too_many_at_a_time_is_to_try_again_and_a_change_counts_at_once() {
     let mut config = support::config(&node.folder.path().join("other"));
     config.juju.throttle.ratelimit_max = 0;
     node.server().throttle_juju(&config.juju.throttle);
-    assert!(second.try_login("unit-mysql-1", "")["error"].is_null(), "0 is any number");
+    assert!(second.try_login("unit-mysql-1", "")["error"].is_null(), "0 means unlimited");
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! The lease log: a line of each grant and of each end, by whichever door, in the log of the member that led.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop, and say where")]
+//! The leader's lease log records the start and end of every grant, for all protocols.
+#![allow(clippy::unwrap_used, reason = "a failing test should stop and show where")]
 
 mod support;
 #[path = "support/three.rs"]
@@ -17,7 +17,7 @@ use support::juju::{Juju, MODEL};
 use support::{Node, ask, token, until};
 use three::three_with;
 
-/// Beside the data.
+/// Enables the lease log next to the data folder.
 fn log_it(config: &mut Config) {
     config.lease_log = Some(config.data.with_file_name("lease.log"));
 }
@@ -26,7 +26,7 @@ fn path(node: &Node) -> PathBuf {
     node.folder.path().join("lease.log")
 }
 
-/// Its lines, without their times.
+/// The log's lines, without timestamps.
 fn lines(node: &Node) -> Vec<String> {
     let text = fs::read_to_string(path(node)).unwrap();
     text.lines().map(|line| line["2019/02/06 09:00:00.123456 ".len()..].to_owned()).collect()
@@ -40,7 +40,7 @@ fn claim(node: &Node, name: &str, ttl_ms: u64) -> Value {
 }
 
 #[test]
-fn each_grant_and_each_end_has_a_line_whatever_door_it_came_by() {
+fn grants_and_ends_of_all_protocols_are_logged() {
     let node = Node::start_with(|config| {
         config.juju.enabled = true;
         log_it(config);
@@ -55,9 +55,9 @@ fn each_grant_and_each_end_has_a_line_whatever_door_it_came_by() {
     let mut juju = Juju::login(&node, MODEL, "unit-mysql-0", "x");
     assert_eq!([juju.claim("mysql/0", 60.0), juju.claim("mysql/0", 60.0)], [Value::Null, Value::Null]);
     ask(&mut session, 4, "release", of_a);
-    // One that nobody extends.
+    // This lease expires.
     claim(&node, "short", 1_000);
-    until("it is over", || node.server().status().held == 1);
+    until("the lease expires", || node.server().status().held == 1);
     let form = format!("model={MODEL}&lease=mysql");
     assert_eq!(node.post_as("application/x-www-form-urlencoded", "/leases/revoke", &form).status, 200);
 
@@ -75,7 +75,7 @@ fn each_grant_and_each_end_has_a_line_whatever_door_it_came_by() {
 }
 
 #[test]
-fn whoever_rotates_it_has_it_opened_anew_and_a_stop_writes_what_is_left() {
+fn log_is_reopened_after_rotation_and_flushed_on_stop() {
     let mut node = Node::start_with(log_it);
     claim(&node, "a", 60_000);
     until("it is written", || lines(&node).len() == 1);
@@ -88,15 +88,15 @@ fn whoever_rotates_it_has_it_opened_anew_and_a_stop_writes_what_is_left() {
     assert_eq!(fs::read_to_string(old).unwrap().lines().count(), 1);
 }
 
-/// As on a network's file system that answers nothing any more.
+/// Simulates an unresponsive network file system.
 #[test]
-fn a_stop_waits_for_logs_whose_files_hang_and_not_for_ever() {
+fn stop_times_out_on_hung_log_files() {
     let pipes = tempfile::tempdir().unwrap();
     let pipe = |name: &str| {
         let path = pipes.path().join(name);
         nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
         let nonblocking = nix::fcntl::OFlag::O_NONBLOCK.bits();
-        // There is somebody who could read, and does not; and little room.
+        // A small pipe with a reader that never reads.
         let reader = fs::OpenOptions::new().read(true).custom_flags(nonblocking).open(&path).unwrap();
         nix::fcntl::fcntl(&reader, nix::fcntl::FcntlArg::F_SETPIPE_SZ(4_096)).unwrap();
         (path, reader)
@@ -115,8 +115,8 @@ fn a_stop_waits_for_logs_whose_files_hang_and_not_for_ever() {
         tracing::subscriber::with_default(logs.finish(), || server.stop());
         let _ = told.send(());
     });
-    stopped.recv_timeout(Duration::from_secs(60)).expect("it waits for ever");
-    // For each of the two.
+    stopped.recv_timeout(Duration::from_secs(60)).expect("the stop hangs");
+    // The stop waits 3 s for each log.
     let took = began.elapsed();
     assert!((Duration::from_secs(6)..Duration::from_secs(20)).contains(&took), "{took:?}");
     let said = fs::read_to_string(said).unwrap();
@@ -125,7 +125,7 @@ fn a_stop_waits_for_logs_whose_files_hang_and_not_for_ever() {
         let line = said.lines().find(|line| line.contains(&hangs)).unwrap_or_else(|| panic!("{log}: {said}"));
         assert!(line.contains(file) && line.contains(" lines may never be written"), "{line}");
         let unwritten = line.rsplit("unwritten=").next().unwrap();
-        // Those that the pipe had room for are written.
+        // The lines that fit into the pipe were written.
         assert!((1..=100).contains(&unwritten.parse::<u64>().unwrap()), "{line}");
     }
     assert!(said.trim_end().ends_with("stopped"), "{said}");
@@ -158,7 +158,7 @@ fn only_the_leader_writes_and_each_grant_is_in_one_log() {
     until("the next one writes", || lines(&nodes[second]) == [line("after")]);
     until("all have it", || nodes.iter().all(|node| node.server().status().held == 4));
     assert_eq!(lines(&old).len(), 3);
-    // Whatever the other would write it writes at its end.
+    // Stopping flushes the follower's log, which must be empty.
     let mut other = nodes.remove(1 - second);
     other.server.take().unwrap().stop();
     assert_eq!(lines(&other), [""; 0]);

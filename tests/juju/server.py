@@ -1,4 +1,4 @@
-"""A server that `tenure init` secured, of the binary TENURE_BIN, with a Juju door, in a folder of its own; and its tokens."""
+"""Runs TENURE_BIN in a temporary folder, with TLS, tokens and Juju's API."""
 
 import os
 import pathlib
@@ -18,14 +18,14 @@ class Server:
         self.start()
 
     def path(self, name):
-        """A file that init made."""
+        """The path of a file that `tenure init` created."""
         return str(self.folder / "tenure" / name)
 
     def run(self, *words):
         return subprocess.run([TENURE, *words], check=True, capture_output=True, text=True).stdout
 
     def operate(self, *words):
-        """`tenure` as the first operator."""
+        """Runs `tenure` as the first operator."""
         reach = ["--endpoints", f"https://{self.listen}", "--ca", self.path("ca/client.crt")]
         return self.run(*words, *reach, "--token-file", self.path("operator/admin.token"))
 
@@ -35,7 +35,7 @@ class Server:
         ).strip()
 
     def start(self):
-        """Starts it, on the port that it had before if any, and waits until it serves."""
+        """Starts the server, on its previous port if any, and waits until it serves."""
         command = [
             TENURE,
             "serve",
@@ -55,7 +55,7 @@ class Server:
         self.listen = line.split()[-1]
 
     def kill(self):
-        """As kill -9 does."""
+        """Sends SIGKILL."""
         if self.process is not None:
             self.process.kill()
             self.process.wait()

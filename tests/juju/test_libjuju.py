@@ -1,4 +1,4 @@
-"""Juju's own Python client, juju==3.5.2.1, against a real server with TLS and tokens: what it does to Juju works here unchanged."""
+"""Tests Juju's Python client, juju==3.5.2.1, against a real server with TLS and tokens."""
 
 import asyncio
 import contextlib
@@ -18,7 +18,7 @@ PATIENCE = 20.0
 
 
 def agent(tag):
-    """The library logs in as users alone; an agent differs by its tag."""
+    """The library logs in only as a user, so this substitutes an agent's tag."""
 
     class Agent(Connection):
         async def login(self):
@@ -37,9 +37,9 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
             self.ca = file.read()
 
     async def asyncSetUp(self):
-        # It would tell that a server's start takes its time.
+        # Debug mode would warn about the server's slow start.
         asyncio.get_running_loop().set_debug(False)
-        # What it says of a connection that a test cuts is no news.
+        # Hide the errors about connections that the tests break on purpose.
         logging.getLogger("juju").setLevel(logging.CRITICAL)
         warnings.filterwarnings(
             "ignore", message="coroutine 'Connection.reconnect' was never awaited"
@@ -86,7 +86,7 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
         await self.claim(leader, 0)
         await self.denied(follower, 1)
         blocked = asyncio.ensure_future(self.released(follower))
-        # What waits holds up nothing else on its connection, and ends once the leader's time is over.
+        # A wait does not block its connection, and ends when the leader's lease expires.
         await client.PingerFacade.from_connection(follower).Ping()
         await self.denied(follower, 1)
         self.assertFalse(blocked.done())
@@ -131,14 +131,14 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
             await self.claim(user, 0)
         self.assertEqual(caught.exception.error_code, "unauthorized access")
 
-    async def test_it_comes_back_by_itself_and_leads_on(self):
+    async def test_client_reconnects_and_keeps_leadership(self):
         leader = await self.unit(0, retries=10, retry_backoff=0.2)
         await self.claim(leader, 0, 300.0)
         self.server.kill()
         self.server.start()
         async with asyncio.timeout(PATIENCE):
             while True:
-                # Until its connection is there again, and the member has a leader.
+                # Retry until the client has reconnected and the member has a leader.
                 with contextlib.suppress(Exception):
                     await self.claim(leader, 0, 300.0)
                     break

@@ -1,4 +1,5 @@
-//! The Juju door of a cluster: any member serves any agent, and a name is one holder whichever member it asks.
+//! Juju's API on a cluster: any member serves any agent, and a name is the same holder at every
+//! member.
 
 use std::fs;
 use std::path::Path;
@@ -29,7 +30,7 @@ fn held(member: &Member) -> Value {
     http(member.clients, &request).json()["held"].clone()
 }
 
-/// Takes the lease away at once, through this member.
+/// Revokes the lease immediately through this member.
 fn revoke(member: &Member) {
     let namespace = format!("application-leadership:{MODEL}");
     let token = held(member)["token"].clone();
@@ -47,7 +48,7 @@ fn units_lead_in_turn_through_any_member() {
     let cluster = start(folder.path());
     let mut units: Vec<Juju> =
         cluster.members.iter().map(|member| unit(member, &format!("mysql/{}", member.id))).collect();
-    // Each leads once: the others are denied and wait, wherever the leader of the cluster is.
+    // Each unit leads once while the others wait. This covers the Raft leader and both followers.
     for (turn, member) in cluster.members.iter().enumerate() {
         let name = |at: usize| format!("mysql/{}", cluster.members[at].id);
         assert_eq!(units[turn].claim(&name(turn), 60.0), Value::Null);
@@ -65,7 +66,7 @@ fn units_lead_in_turn_through_any_member() {
     cluster.end(Signal::SIGTERM);
 }
 
-// Each member has seen another end of it last, or none yet: what it asks of the leader may be overtaken, and is asked anew.
+// A member may not have seen the latest revoke yet, so its claim may need a retry.
 #[test]
 fn a_name_is_one_holder_at_every_member() {
     let folder = tempfile::tempdir().unwrap();
@@ -82,7 +83,7 @@ fn a_name_is_one_holder_at_every_member() {
 }
 
 #[test]
-fn a_unit_leads_on_when_the_clusters_leader_dies() {
+fn unit_keeps_leadership_when_the_raft_leader_dies() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = start(folder.path());
     let leader = cluster.leader();
@@ -91,7 +92,7 @@ fn a_unit_leads_on_when_the_clusters_leader_dies() {
     assert_eq!(holder.claim("mysql/0", 60.0), Value::Null);
     let id = waiting.block("mysql");
     cluster.kill(leader);
-    // Surely not done, or not known: either way the same claim is the same holder's.
+    // A retry is safe even if the outcome is unknown, because the holder is the same.
     until("the next leader extends it", || match holder.claim("mysql/0", 60.0) {
         Value::Null => true,
         error => {
@@ -108,11 +109,12 @@ fn a_unit_leads_on_when_the_clusters_leader_dies() {
     cluster.end(Signal::SIGTERM);
 }
 
-/// Juju's acceptance case 14, of its tracker's tickets, for a program that holds a lease by our own client among agents of Juju's: the
-/// ticket of a leader is `hold`, answered once it leads and not before; that of a minion is `lost`, answered once it surely leads no more;
-/// and who may not lead is told so at once by `claim`.
+/// Juju's acceptance case 14, with Tenure's client competing against a Juju agent. `hold`
+/// corresponds to the leader ticket of Juju's tracker, and completes only when the client leads.
+/// `lost` corresponds to the minion ticket, and completes when the lease is lost. `claim` is
+/// refused immediately.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn tickets_of_our_client_wait_for_the_lead_and_for_its_end_among_jujus_agents() {
+async fn tenure_client_competes_with_juju_agents() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = start(folder.path());
     let (member, namespace) = (&cluster.members[0], format!("application-leadership:{MODEL}"));
@@ -126,7 +128,7 @@ async fn tickets_of_our_client_wait_for_the_lead_and_for_its_end_among_jujus_age
     assert!(matches!(&refused, Outcome::Refused(problem) if problem.code == api::Code::Held), "{refused:?}");
     let hold = session.hold(acquire);
     tokio::pin!(hold);
-    // A third ticket, to see that the first is in line: it is answered while that waits.
+    // This claim completes while `hold` is still queued.
     let refused = tokio::select! {
         biased;
         guard = &mut hold => panic!("another leads: {guard:?}"),
@@ -153,7 +155,7 @@ async fn tickets_of_our_client_wait_for_the_lead_and_for_its_end_among_jujus_age
 }
 
 #[test]
-fn a_change_of_the_throttle_counts_at_the_next_hangup() {
+fn sighup_applies_new_login_limits() {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("tenure.toml");
     let throttle = |at_once: u32| {
@@ -168,5 +170,5 @@ fn a_change_of_the_throttle_counts_at_the_next_hangup() {
     assert_eq!(agents[1].try_login("unit-mysql-1", "")["error"], "try again");
     throttle(0);
     member.signal(Signal::SIGHUP);
-    until("any number may come", || agents[1].try_login("unit-mysql-1", "")["error"].is_null());
+    until("the limit is lifted", || agents[1].try_login("unit-mysql-1", "")["error"].is_null());
 }

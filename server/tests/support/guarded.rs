@@ -1,4 +1,4 @@
-//! A member that asks who comes.
+//! A test server that requires authentication.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -9,7 +9,7 @@ use server::{Config, Flags, Secret, Server};
 
 use super::{Answer, Session, answer, connect, until};
 
-/// A member that asks who comes, its first operator's token, and what it writes down.
+/// A member with an audit log, and its first operator's token.
 pub struct Guarded {
     pub server: Option<Server>,
     pub folder: tempfile::TempDir,
@@ -21,7 +21,7 @@ impl Guarded {
         Guarded::start_with("")
     }
 
-    /// The same, whose configuration says this too.
+    /// Starts the member with `more` appended to its configuration.
     pub fn start_with(more: &str) -> Guarded {
         let folder = tempfile::tempdir().unwrap();
         let secret = Secret::draw();
@@ -35,7 +35,9 @@ impl Guarded {
         let config = Config::load(&Flags { config: Some(file), ..Flags::default() }).unwrap();
         let server = Some(Server::start(&config).unwrap());
         let guarded = Guarded { server, folder, admin: secret.reveal() };
-        until("the first token is good", || guarded.get(Some(&guarded.admin), "/v1/tokens").status == 200);
+        until("the first token is accepted", || {
+            guarded.get(Some(&guarded.admin), "/v1/tokens").status == 200
+        });
         guarded
     }
 
@@ -54,7 +56,7 @@ impl Guarded {
         let mut stream = connect(self.server().address());
         stream.write_all(request.as_bytes()).unwrap();
         let mut bytes = Vec::new();
-        // A stream of events has no end: its head says whether it began.
+        // An event stream never ends, so stop reading at its header.
         while !bytes.windows(17).any(|word| word == b"text/event-stream") {
             let mut some = [0; 4_096];
             match stream.read(&mut some).unwrap() {
@@ -81,7 +83,7 @@ impl Guarded {
         Session(client(request, connect(address)).unwrap().0)
     }
 
-    /// A new token of this principal, made by the first operator.
+    /// Creates a token as the first operator, and returns its id and text.
     pub fn token(&self, principal: &str, role: &str, more: &Value) -> (String, String) {
         let secret = Secret::draw();
         let mut create = json!({
@@ -95,12 +97,12 @@ impl Guarded {
         (secret.id().to_string(), secret.reveal())
     }
 
-    /// A request whose answer is not read yet.
+    /// Sends a request without reading the response.
     pub fn begin(&self, token: &str, line: &str) -> TcpStream {
         self.begin_with(token, &format!("{line} HTTP/1.1"))
     }
 
-    /// The same, with more in its head, and perhaps with a body to come.
+    /// Like `begin`, with extra headers. The caller may send a body afterwards.
     pub fn begin_with(&self, token: &str, head: &str) -> TcpStream {
         let mut stream = connect(self.server().address());
         let more = format!("host: localhost\r\nconnection: close\r\nauthorization: Bearer {token}");

@@ -1,4 +1,4 @@
-//! A client of the Juju door: blocking, and no more than a WebSocket and JSON.
+//! A minimal blocking client for Juju's API.
 
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
@@ -48,7 +48,7 @@ impl Juju {
         self.call("Admin", 3, "Login", &json!({"auth-tag": tag, "credentials": password}))
     }
 
-    /// Whether a WebSocket is opened there.
+    /// Whether the path accepts a WebSocket.
     pub fn is_served(node: &Node, path: &str) -> bool {
         let url = format!("ws://{}{path}", node.address());
         tungstenite::client::client(url, connect(node.address())).is_ok()
@@ -73,7 +73,7 @@ impl Juju {
         serde_json::from_str(&self.next_text()).unwrap()
     }
 
-    /// Sends a request and gives its number.
+    /// Sends a request and returns its id.
     pub fn begin(&mut self, facade: &str, version: u64, method: &str, params: &Value) -> u64 {
         self.next += 1;
         let request = json!({
@@ -83,7 +83,7 @@ impl Juju {
         self.next
     }
 
-    /// Sends a request whose reply is the next.
+    /// Sends a request, and expects its response in the next frame.
     pub fn call(&mut self, facade: &str, version: u64, method: &str, params: &Value) -> Value {
         let id = self.begin(facade, version, method, params);
         let reply = self.next();
@@ -97,19 +97,19 @@ impl Juju {
         assert_eq!(reply["response"], json!({}), "{reply}");
     }
 
-    /// Claims the leadership of an application for a unit, and gives the item's error; null where it was granted.
+    /// Claims leadership for a unit. Returns the error, or null on success.
     pub fn claim(&mut self, unit: &str, seconds: f64) -> Value {
         let reply = self.call("LeadershipService", 2, "ClaimLeadership", &claim_params(unit, seconds));
         assert!(reply["error"].is_null(), "{reply}");
         reply["response"]["results"][0]["error"].clone()
     }
 
-    /// Waits until nobody leads the application; the reply comes later.
+    /// Sends a wait for the application's leadership, and returns the request id.
     pub fn block(&mut self, application: &str) -> u64 {
         self.begin("LeadershipService", 2, "BlockUntilLeadershipReleased", &json!({"Name": application}))
     }
 
-    /// Replies until the server closes, and its close code.
+    /// Reads until the server closes. Returns the responses and the close code.
     pub fn rest(mut self) -> (Vec<Value>, Option<u16>) {
         let mut replies = Vec::new();
         loop {

@@ -1,5 +1,5 @@
 #![allow(unreachable_pub, dead_code, reason = "each test binary uses a part of it")]
-//! A real server on a free port, and plain clients: blocking, each read bounded, so that a test fails rather than hangs.
+//! A real server on a free port, and blocking clients. Reads time out, so that tests cannot hang.
 
 pub mod guarded;
 pub mod juju;
@@ -14,7 +14,7 @@ use server::{Config, Flags, Server};
 use tokio_tungstenite::tungstenite::protocol::Role;
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
-/// The longest any test waits for what must come.
+/// The timeout for any expected event.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A server in this process, and its folder.
@@ -95,7 +95,7 @@ pub fn config(data: &Path) -> Config {
     Config::load(&flags).unwrap()
 }
 
-/// An HTTP answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: u16,
@@ -173,7 +173,7 @@ impl Session {
         self.next()
     }
 
-    /// Frames until the server closes, and its close code.
+    /// Reads until the server closes. Returns the frames and the close code.
     pub fn rest(mut self) -> (Vec<Value>, Option<u16>) {
         let mut frames = Vec::new();
         loop {
@@ -201,7 +201,7 @@ pub fn call(session: &mut Session, id: u64, verb: &str, body: Value) {
     session.send(&json!({"id": id, "call": {verb: body}}).to_string());
 }
 
-/// Sends a call whose reply is the next frame.
+/// Sends a call, and expects its reply in the next frame.
 pub fn ask(session: &mut Session, id: u64, verb: &str, body: Value) -> Value {
     call(session, id, verb, body);
     let frame = session.next();
@@ -209,7 +209,7 @@ pub fn ask(session: &mut Session, id: u64, verb: &str, body: Value) -> Value {
     frame["reply"].clone()
 }
 
-/// Looks until it is so.
+/// Polls until the condition holds. Panics after [`PATIENCE`].
 pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_so() {

@@ -8,7 +8,7 @@ use socket2::{Domain, Socket, Type};
 
 use crate::support::Node;
 
-/// A free port of this machine, and a socket that keeps it free for us: it does not listen.
+/// Reserves a free port with a socket that is bound but not listening.
 fn reserve() -> (Socket, SocketAddr) {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.set_reuse_address(true).unwrap();
@@ -17,7 +17,7 @@ fn reserve() -> (Socket, SocketAddr) {
     (socket, address)
 }
 
-/// Three members of one cluster, and what keeps their ports: a cluster begins once all its first voters are there.
+/// Starts all three voters, which bootstrap requires. Also returns their port reservations.
 pub(crate) fn three_with(change: impl Fn(&mut Config)) -> (Vec<Socket>, Vec<Node>) {
     let (reserved, ports): (Vec<_>, Vec<_>) = (0..3).map(|_| reserve()).unzip();
     let voters: BTreeMap<u64, String> =
