@@ -77,7 +77,7 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
         (None, Some(cooldown)) => {
             let admitted = match &cooldown.admitted {
                 Some(holder) => format!("only {}", quoted(holder)),
-                None => "nobody".to_owned(),
+                None => "no holder".to_owned(),
             };
             format!("expired; {admitted} may claim it for {}", seconds(cooldown.remaining_ms))
         }

@@ -183,7 +183,7 @@ fn invalid_backup_is_rejected_and_creates_no_folder() {
     let cases = [
         ("cut", bytes[..bytes.len() - 3].to_vec(), "is damaged at byte"),
         ("flipped", flipped, "is damaged at byte"),
-        ("notes", b"# notes of a meeting, long enough".to_vec(), "is no backup"),
+        ("notes", b"# notes of a meeting, long enough".to_vec(), "not a backup"),
     ];
     for (name, bytes, words) in cases {
         let (bad, data) = (path(&folder, name), path(&folder, "data"));
@@ -208,7 +208,7 @@ fn restore_leaves_a_non_empty_folder_unchanged() {
     assert!(stderr.contains("is not empty") && stderr.contains("nothing was changed"), "{stderr}");
     assert_eq!(files(Path::new(&data)), before);
     let stderr = refused(&restore(&file, &file, &[]), 2);
-    assert!(stderr.contains("is no folder"), "{stderr}");
+    assert!(stderr.contains("not a folder"), "{stderr}");
     // The folder of a running node is rejected too.
     let node = Node::start_in(TempDir::new().expect("a temporary folder"));
     assert!(refused(&restore(&file, &node.data(), &[]), 2).contains("is not empty"));

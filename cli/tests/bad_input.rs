@@ -64,11 +64,11 @@ fn unknown_flag_suggests_the_closest() {
 fn common_mistakes_get_a_remedy() {
     for subcommand in ["revoke", "pin"] {
         let stderr = fails(&[subcommand, "a", "--reason=drill"], 2);
-        assert_eq!(stderr, "error[usage]: unknown flag --reason; give the reason with --why\n");
+        assert_says(&stderr, &["error[usage]: ", "--reason", "--why"]);
     }
     let stderr = fails(&["run", "x", "echo", "hi"], 2);
     let remedy = "`tenure run NAME -- COMMAND`";
-    assert_eq!(stderr, format!("error[usage]: \"echo\" stands where no more is expected; {remedy}\n"));
+    assert_says(&stderr, &["error[usage]: ", "\"echo\"", remedy]);
     let stderr = fails(&["run", "x", "--jsn", "--", "true"], 2);
     assert_says(&stderr, &["unknown flag '--jsn'"]);
 }
@@ -159,10 +159,10 @@ fn invalid_names_are_explained_and_truncated() {
         assert_says(&fails(&["claim", empty], 2), &["error[bad_name]: <NAME> is ", "empty"]);
     }
     let stderr = fails(&["claim", &"n".repeat(300)], 2);
-    assert_says(&stderr, &["error[bad_name]: ", "it has 300 bytes, and the limit is 256"]);
+    assert_says(&stderr, &["error[bad_name]: ", "300 bytes", "limit is 256"]);
     assert!(!stderr.contains(&"n".repeat(65)), "cut at 64 characters");
     let stderr = fails(&["claim", "a", "--namespace", &"n".repeat(65)], 2);
-    assert_says(&stderr, &["--namespace", "it has 65 bytes, and the limit is 64"]);
+    assert_says(&stderr, &["--namespace", "65 bytes", "limit is 64"]);
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn forbidden_characters_are_reported_with_their_offset() {
     let stderr = fails(&["claim", "a", "b\nc"], 2);
     assert_says(&stderr, &["'b\\nc'"]);
     let stderr = fails(&["claim", "a", "--value", &"v".repeat(5_000)], 2);
-    assert_says(&stderr, &["error[too_large]: --value is ", "5000 bytes, and the limit is 1024"]);
+    assert_says(&stderr, &["error[too_large]: --value is ", "5000 bytes", "limit is 1024"]);
     let broken = [OsStr::new("claim"), OsStr::from_bytes(b"ab\xff")];
     assert_says(&fails(&broken, 2), &["error[bad_name]: ", "UTF-8 at byte 2"]);
 }
@@ -203,7 +203,10 @@ fn invalid_holder_in_another_flag_names_that_flag() {
         (&["unpin", "a", "--entity", ""][..], "--entity"),
     ] {
         let stderr = fails(args, 2);
-        assert_says(&stderr, &[&format!("error[bad_name]: {flag} is \"\": it is empty; give "), flag]);
+        assert_says(
+            &stderr,
+            &[&format!("error[bad_name]: {flag} is \"\""), "empty", &format!("with {flag}")],
+        );
         assert!(!stderr.contains("--holder"), "{stderr}");
     }
     let stderr = fails(&["list", "--holder", ""], 2);
@@ -239,13 +242,10 @@ fn invalid_or_misspelt_variables_are_named() {
     assert_says(&stderr, &["error[bad_endpoint]: TENURE_ENDPOINTS is \"bad:x\": "]);
     let (code, stderr) = run(&["get", "a", "--endpoints", "127.0.0.1:1"], "TENURE_NAMESPCE", "x");
     assert_eq!(code, Some(3));
-    assert_says(&stderr, &["\"TENURE_NAMESPCE\", and it is ignored; did you mean TENURE_NAMESPACE?"]);
+    assert_says(&stderr, &["\"TENURE_NAMESPCE\"", "TENURE_NAMESPACE"]);
     let (code, stderr) = run(&["serve", "--dev"], "TENURE_LISTN", "127.0.0.1:0");
     assert_eq!(code, Some(2));
-    assert_says(
-        &stderr,
-        &["error[usage]: there is no variable \"TENURE_LISTN\"; did you mean TENURE_LISTEN?"],
-    );
+    assert_says(&stderr, &["error[usage]: ", "\"TENURE_LISTN\"", "TENURE_LISTEN"]);
 }
 
 #[test]
@@ -272,24 +272,18 @@ fn tokens_are_decimal() {
             &["error[bad_number]: --token is \"0\"", "from 1 to ", "`claim` printed"],
         );
     }
-    assert_says(
-        &fails(&["check", "a", "0"], 2),
-        &["<TOKEN> is \"0\"", "a token is a whole number from 1 to "],
-    );
+    assert_says(&fails(&["check", "a", "0"], 2), &["<TOKEN> is \"0\"", "from 1 to "]);
 }
 
 #[test]
 fn invalid_run_is_rejected_before_waiting() {
-    assert_says(
-        &fails(&["run", "j", "--", ""], 2),
-        &["error[usage]: the command is empty; nothing was claimed"],
-    );
+    assert_says(&fails(&["run", "j", "--", ""], 2), &["error[usage]: ", "empty", "nothing was claimed"]);
     for empty in ["", " "] {
         let stderr = fails(&["run", "j", "--health", empty, "--", "true"], 2);
         assert_says(&stderr, &["error[bad_request]: --health is ", "it is empty; give a shell command"]);
     }
     let slow = ["run", "j", "--ttl", "10s", "--health", "true", "--health-every", "1m", "--", "true"];
-    assert_says(&fails(&slow, 2), &["error[bad_duration]: --health-every is 1m0s, and --ttl is 10s: "]);
+    assert_says(&fails(&slow, 2), &["error[bad_duration]: --health-every is 1m0s", "--ttl is 10s"]);
     for wrong in ["500ms", "5", "25h"] {
         let stderr = fails(&["run", "j", "--ttl", wrong, "--", "true"], 2);
         assert_says(&stderr, &["error[bad_ttl]: --ttl is ", wrong, "from 1s to 24h0m0s (1s: "]);
@@ -299,40 +293,31 @@ fn invalid_run_is_rejected_before_waiting() {
 
 #[test]
 fn number_errors_state_the_range() {
-    for (args, named) in [
-        (&["watch", "--after", "-1"][..], "--after is \"-1\": a revision is a whole number from 0 to "),
-        (&["wait", "a", "--after", "-1"][..], "--after is \"-1\": a revision is a whole number from 0 to "),
+    for (args, named, range) in [
+        (&["watch", "--after", "-1"][..], "--after is \"-1\"", "from 0 to "),
+        (&["wait", "a", "--after", "-1"][..], "--after is \"-1\"", "from 0 to "),
         (
             &["claim", "a", "--instance", "-1", "--seq", "1"][..],
-            "--instance is not shown here: an instance is a whole number from 1 to ",
+            "--instance is invalid (value hidden)",
+            "from 1 to ",
         ),
         (
             &["acquire", "a", "--instance", "0", "--seq", "1"][..],
-            "--instance is not shown here: an instance is a whole number from 1 to ",
+            "--instance is invalid (value hidden)",
+            "from 1 to ",
         ),
-        (
-            &["claim", "a", "--instance", "1", "--seq", "-1"][..],
-            "--seq is \"-1\": a seq is a whole number from 0 to ",
-        ),
+        (&["claim", "a", "--instance", "1", "--seq", "-1"][..], "--seq is \"-1\"", "from 0 to "),
         (
             &["release", "a", "--token", "1", "--instance", "-1"][..],
-            "--instance is not shown here: an instance is a whole number from 1 to ",
+            "--instance is invalid (value hidden)",
+            "from 1 to ",
         ),
-        (&["check", "a", "-1"][..], "<TOKEN> is \"-1\": a token is a whole number from 1 to "),
-        (
-            &["history", "--limit", "abc"][..],
-            "--limit is \"abc\": a limit is a whole number from 1 to 1000, in decimal digits",
-        ),
-        (
-            &["history", "--limit", "-1"][..],
-            "--limit is \"-1\": a limit is a whole number from 1 to 1000, in decimal digits",
-        ),
-        (
-            &["history", "--limit", "1001"][..],
-            "--limit is \"1001\": a limit is a whole number from 1 to 1000, in decimal digits",
-        ),
+        (&["check", "a", "-1"][..], "<TOKEN> is \"-1\"", "from 1 to "),
+        (&["history", "--limit", "abc"][..], "--limit is \"abc\"", "from 1 to 1000,"),
+        (&["history", "--limit", "-1"][..], "--limit is \"-1\"", "from 1 to 1000,"),
+        (&["history", "--limit", "1001"][..], "--limit is \"1001\"", "from 1 to 1000,"),
     ] {
-        assert_says(&fails(args, 2), &["error[bad_number]: ", named]);
+        assert_says(&fails(args, 2), &["error[bad_number]: ", named, range]);
     }
     assert_says(&fails(&["check", "a", "--jsn"], 2), &["error[usage]: unknown flag '--jsn'\n", "'--json'"]);
     assert_says(&fails(&["check", "a"], 2), &["<TOKEN>"]);

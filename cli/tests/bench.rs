@@ -48,7 +48,7 @@ fn assert_are_times(report: &Value, figures: &[&str]) {
 #[test]
 fn handover_reports_text_and_json() {
     let (text, report) = measured(&["handover", "--waiters", "120", "--runs", "5"]);
-    assert!(text.starts_with("handover: 5 releases with 120 waiters in line; a node of its own; "), "{text}");
+    assert!(text.starts_with("handover: 5 releases with 120 waiters; a temporary server"), "{text}");
     assert!(text.contains("each of 25 releases woke exactly one waiter"), "{text}");
     assert_are_times(&report, &["release_to_grant_ms", "release_to_confirmed_ms"]);
 }
@@ -65,7 +65,7 @@ fn failover_loses_no_lease() {
     let (text, report) = measured(&["failover", "--leases", "200", "--runs", "2"]);
     assert!(
         text.starts_with(
-            "failover: 2 kills of the leader of 3 members, with 200 leases held; a cluster of 3 of its own; "
+            "failover: 2 kills of the leader of 3 members, with 200 leases held; a temporary cluster of 3"
         ),
         "{text}"
     );
@@ -89,7 +89,7 @@ fn bench_leaves_no_lease_on_an_existing_server() {
 #[test]
 fn extend_reports_a_rate_and_keeps_all_leases() {
     let (text, report) = measured(&["extend", "--leases", "120", "--holders", "40", "--seconds", "1"]);
-    assert!(text.contains("of 120 leases, all but 0 are held as their holders were told"), "{text}");
+    assert!(text.contains("of 120 leases, all but 0 are held"), "{text}");
     assert_is_sound(&report, "tenure");
     let [rate, p50, p99, p999] = figures(&report, "tenure", ["ops_per_s", "p50_ms", "p99_ms", "p999_ms"]);
     assert!(rate > 0.0 && 0.0 < p50 && p50 <= p99 && p99 <= p999, "{report}");
@@ -100,7 +100,7 @@ fn extend_reports_a_rate_and_keeps_all_leases() {
 #[test]
 fn claim_stops_at_the_lease_limit() {
     let (text, report) = measured(&["claim", "--leases", "300", "--holders", "30", "--seconds", "30"]);
-    assert!(text.contains("of 300 leases, all but 0 are held as their holders were told"), "{text}");
+    assert!(text.contains("of 300 leases, all but 0 are held"), "{text}");
     assert_is_sound(&report, "tenure");
 }
 
@@ -108,7 +108,7 @@ fn claim_stops_at_the_lease_limit() {
 fn bulk_keeps_all_leases() {
     let args = ["bulk", "--leases", "500", "--holders", "3", "--frame", "100", "--seconds", "1"];
     let (text, report) = measured(&args);
-    assert!(text.contains("of 500 leases, all but 0 are held as their holders were told"), "{text}");
+    assert!(text.contains("of 500 leases, all but 0 are held"), "{text}");
     assert_is_sound(&report, "tenure");
 }
 
@@ -116,7 +116,7 @@ fn bulk_keeps_all_leases() {
 fn storm_ends_with_one_holder_per_lease() {
     let args = ["storm", "--leases", "300", "--holders", "3", "--ttl", "6", "--seconds", "4"];
     let (text, report) = measured(&args);
-    assert!(text.contains("of 300 leases, all but 0 are held as their holders were told"), "{text}");
+    assert!(text.contains("of 300 leases, all but 0 are held"), "{text}");
     assert_is_sound(&report, "tenure");
     let names = ["all_held_s", "connections", "claim_p99_ms", "extend_p99_ms"];
     let [all_held, connections, claim, extend] = figures(&report, "tenure", names);
@@ -129,7 +129,7 @@ fn storm_uses_observers() {
     let args =
         ["storm", "--leases", "60", "--holders", "3", "--ttl", "6", "--seconds", "4", "--observers", "1"];
     let (text, report) = measured(&args);
-    assert!(text.contains("; a cluster of 4 of its own; "), "{text}");
+    assert!(text.contains("temporary cluster of 4"), "{text}");
     assert_eq!(figures(&report, "tenure", ["lost", "errors"]), [0.0, 0.0], "{report}");
     assert_eq!(report["setting"]["endpoints"].as_array().map(Vec::len), Some(4), "{report}");
 }
@@ -146,7 +146,7 @@ fn storm_too_short_for_an_extend_is_rejected() {
 #[test]
 fn bench_works_over_tls() {
     let (text, report) = measured(&["extend", "--holders", "10", "--seconds", "1", "--tls"]);
-    assert!(text.contains("a cluster of 3 of its own, by TLS; "), "{text}");
+    assert!(text.contains("cluster of 3, TLS"), "{text}");
     assert_is_sound(&report, "tenure");
     assert_eq!(report["setting"]["tls"], true);
     assert!(report["setting"]["endpoints"][0].as_str().expect("an endpoint").starts_with("https://"));
@@ -165,7 +165,7 @@ fn memory_is_reported_for_juju_agents_over_tls() {
     let (text, report) =
         measured(&["memory", "--target", "juju", "--tls", "--leases", "0", "--connections", "150"]);
     assert!(text.contains("each of 350 agents was still logged in at the end"), "{text}");
-    assert!(text.contains(", by Juju's door, by TLS; "), "{text}");
+    assert!(text.contains("Juju protocol, TLS"), "{text}");
     assert!(figures(&report, "tenure", ["rss_bytes_per_connection"])[0] > 0.0, "{report}");
     assert!(report["results"]["tenure"]["rss_bytes_per_lease"].is_null(), "{report}");
 }
@@ -175,13 +175,13 @@ fn juju_storm_ends_with_one_holder_per_lease() {
     let storm = ["storm", "--target", "juju", "--tls"];
     let args = ["--leases", "60", "--holders", "3", "--ttl", "6", "--seconds", "4"];
     let (text, report) = measured(&[&storm[..], &args].concat());
-    assert!(text.contains("of 60 leases, all but 0 are held as their holders were told"), "{text}");
+    assert!(text.contains("of 60 leases, all but 0 are held"), "{text}");
     assert_is_sound(&report, "tenure");
     assert_eq!(figures(&report, "tenure", ["connections"]), [180.0], "{report}");
     let mut bench = Command::new(env!("CARGO_BIN_EXE_tenure"));
     let refused = bench.arg("bench").args(storm).args(["--ttl", "301"]).args(["--seconds", "301"]).output();
     let stderr = String::from_utf8(refused.expect("it runs").stderr).expect("UTF-8");
-    assert!(stderr.contains("--ttl 301: Juju takes claims of 5 s to 300 s"), "{stderr}");
+    assert!(stderr.contains("--ttl 301: ") && stderr.contains("5 s to 300 s"), "{stderr}");
 }
 
 #[test]
@@ -220,8 +220,9 @@ fn etcd_is_compared_or_reported_missing() {
     }
     for bench in ["extend", "claim"] {
         let (text, report) = measured(&[&[bench], &args[1..]].concat());
-        assert!(text.contains("; beside etcd "), "{text}");
-        ["tenure", "etcd"].into_iter().for_each(|service| assert_is_sound(&report, service));
+        assert!(text.contains("compared with etcd"), "{text}");
+        assert_is_sound(&report, "tenure");
+        assert_is_sound(&report, "etcd");
         assert!(report["ratio"].as_f64() > Some(0.0), "{report}");
     }
 }

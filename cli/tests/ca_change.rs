@@ -71,7 +71,7 @@ impl Cluster {
     /// Applies `change` to each member's folder, and waits for the member to reload.
     fn each_takes(&self, change: impl Fn(usize, &Path)) {
         for (id, member) in (1..).zip(self.members.iter().flatten()) {
-            const TAKEN: &str = "new certificates: new connections have them";
+            const TAKEN: &str = "loaded new certificates";
             let before = member.log().matches(TAKEN).count();
             change(id, &self.folder(id));
             member.hang_up();

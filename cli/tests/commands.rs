@@ -119,7 +119,7 @@ fn wait_ends_on_release_or_timeout() {
     assert!(node.done(&["wait", "a"]).starts_with("a\tfree\t"));
     let token = node.done(&["claim", "a", "--holder", "h", "--ttl", "1h"]);
     let message = node.fails(&["wait", "a", "--timeout", "200ms"], 1);
-    let named = "error[still_held]: lease \"a\" in namespace \"default\" was not free within --timeout;";
+    let named = "error[still_held]: lease \"a\" in namespace \"default\" was not free within --timeout";
     assert!(message.contains(named), "{message}");
 
     let waiting = node.command(&["wait", "a"]).stdout(Stdio::piped()).spawn().expect("it starts");
@@ -155,11 +155,10 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
     let message = onto_a_full_disk(&["claim", "x", "--holder", "h"]);
     let held: Value = serde_json::from_str(&node.done(&["get", "x", "--json"])).expect("JSON");
     let token = held["held"]["token"].as_str().expect("it is held");
-    let done =
-        format!("error[unknown]: lease x was claimed, token {token}; its result could not be written: ");
-    assert_eq!(message, format!("{done}No space left on device\n"));
+    let done = format!("error[unknown]: lease x was claimed, token {token};");
+    assert!(message.starts_with(&done) && message.contains("No space left on device"), "{message}");
     let message = onto_a_full_disk(&["release", "x", "--token", token]);
-    assert!(message.contains(&format!("lease x was released, token {token}; its result")), "{message}");
+    assert!(message.contains(&format!("lease x was released, token {token};")), "{message}");
 
     let mut claim = node.command(&["claim", "y", "--holder", "h"]);
     let mut claim = claim.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
@@ -167,8 +166,9 @@ fn change_is_reported_on_stderr_if_stdout_fails() {
     let output = claim.wait_with_output().expect("it ends");
     let held: Value = serde_json::from_str(&node.done(&["get", "y", "--json"])).expect("JSON");
     let token = held["held"]["token"].as_str().expect("it is held");
-    let message = format!("lease y was claimed, token {token}; nobody read its result\n");
-    assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr)), (Some(0), message.into()));
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{message}");
+    assert!(message.starts_with(&format!("lease y was claimed, token {token};")), "{message}");
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn is_refused(data: &str, step: u32) -> bool {
         }
         StartOutcome::Refused(code, stderr) => {
             assert_eq!(code, Some(1), "step {step}: {stderr}");
-            assert!(stderr.contains("is half made"), "step {step}: {stderr}");
+            assert!(stderr.contains("is incomplete"), "step {step}: {stderr}");
             true
         }
     }

@@ -67,7 +67,7 @@ fn tls_cluster_survives_the_loss_of_one_member() {
     assert_eq!(code, Some(0), "{said}");
     for log in [one.log(), three.log()] {
         assert!(
-            !log.contains("was refused") && !log.contains("refused the") && !log.contains("not let in"),
+            !log.contains("was refused") && !log.contains("refused the") && !log.contains("was rejected"),
             "{log}"
         );
     }
@@ -109,7 +109,7 @@ fn join_requires_a_token_and_a_matching_certificate() {
     let right = fs::read(four.join("ca/peer.crt")).unwrap();
     fs::copy(theirs.folder(1).join("ca/peer.crt"), four.join("ca/peer.crt")).unwrap();
     let (code, said) = join(&four, &token);
-    assert!(code == Some(1) && said.contains("that is none of the cluster's"), "{said}");
+    assert!(code == Some(1) && said.contains("does not belong to the cluster"), "{said}");
     fs::write(four.join("ca/peer.crt"), right).unwrap();
     let (code, said) = join(&four, &token);
     assert_eq!(code, Some(0), "{said}");
@@ -170,6 +170,6 @@ fn forged_peer_certificate_is_rejected_and_logged() {
     assert_eq!(code, Some(0), "{said}");
     let refused = format!("refused the certificate of \"tenure://{}/member/3\"", folders.cluster());
     one.logged(&refused, 1);
-    one.logged("no CA of peer.tls.ca issued it", 1);
-    three.logged("it knows no CA that issued this member's certificate", 1);
+    one.logged("no CA in peer.tls.ca", 1);
+    three.logged("does not trust the CA", 1);
 }

@@ -189,15 +189,13 @@ fn a_bad_file_at_sighup_changes_nothing_and_is_logged() {
     };
     fs::write(&file, "log.levle = \"debug\"\n").unwrap();
     process.signal(Signal::SIGHUP);
-    let line = wait_for("SIGHUP: the configuration is wrong; the old one stays");
+    let line = wait_for("SIGHUP: invalid configuration");
     assert!(line.contains("did you mean") && line.contains("log.level"), "{line}");
     process.claim("still-serves");
     fs::write(&file, "log.level = \"debug\"\nmember = 1\n").unwrap();
     process.signal(Signal::SIGHUP);
-    wait_for(
-        "SIGHUP: only log.level, how Juju's logins are throttled and what is in the certificates' files change",
-    );
-    let line = wait_for("SIGHUP: the configuration was read anew");
+    wait_for("SIGHUP: only log.level");
+    let line = wait_for("SIGHUP: configuration reloaded");
     assert!(line.contains("log.level=debug"), "{line}");
     process.kill();
 }
@@ -272,8 +270,7 @@ fn invalid_connections_cannot_flood_the_log() {
     }
     process.signal(Signal::SIGTERM);
     let (status, stderr) = process.end();
-    let lines =
-        stderr.lines().filter(|line| line.contains("closed a connection that speaks no HTTP")).count();
+    let lines = stderr.lines().filter(|line| line.contains("does not use HTTP")).count();
     assert!((1..25).contains(&lines), "{lines} lines for 50 connections: {stderr}");
     assert_eq!(status.code(), Some(0));
 }

@@ -63,7 +63,7 @@ fn acquire_follows_a_release_and_watch_reports_both() {
     assert!(node.done(&["check", "db/a", token]).contains("\th2\t"));
     assert!(node.done(&["check", "db/a", "--token", token]).contains("\th2\t"));
     let stderr = node.fails(&["check", "db/a", &held], 1);
-    assert!(stderr.contains("error[stale_token]: ") && stderr.ends_with("refuse it\n"), "{stderr}");
+    assert!(stderr.contains("error[stale_token]: ") && stderr.ends_with("reject it\n"), "{stderr}");
     let mut seen: Vec<String> = Vec::new();
     while !seen.iter().any(|what| what == "ended") || seen.len() < 3 {
         let event: Value = serde_json::from_str(&watch.next()).expect("a line is an event");

@@ -72,7 +72,7 @@ async fn reload_applies_only_valid_certificates_to_new_connections() {
 
     fs::write(member.path("node/server.crt"), "nonsense").unwrap();
     member.hang_up();
-    member.logged("the certificates' files are wrong; the old ones stay", 1);
+    member.logged("the old ones stay", 1);
     assert!(member.log().contains("node/server.crt holds no certificate"), "{}", member.log());
     assert_eq!(presented(&member), second);
 

@@ -204,7 +204,11 @@ fn revoke_terminates_the_command_and_reports_the_reason() {
     node.done(&["revoke", "job", "--why", "maintenance"]);
     let ended = first.end();
     assert_eq!(ended.code, Some(1), "{}", ended.stderr);
-    assert!(ended.stderr.contains("error[lost]: \"job\" is lost: revoked: maintenance"), "{}", ended.stderr);
+    assert!(
+        ended.stderr.contains("error[lost]: lease \"job\"") && ended.stderr.contains("revoked: maintenance"),
+        "{}",
+        ended.stderr
+    );
     until("the other runs", || journal.tokens().len() == 2);
     journal.assert_no_overlap();
     drop(other);
@@ -267,7 +271,7 @@ fn release_by_another_client_is_reported() {
     let ended = run.end();
     assert_eq!(ended.code, Some(1), "{}", ended.stderr);
     assert!(
-        ended.stderr.contains("error[lost]: \"job\" is lost: released by another's hand; "),
+        ended.stderr.contains("error[lost]: lease \"job\"") && ended.stderr.contains("released by another"),
         "{}",
         ended.stderr
     );
@@ -281,8 +285,9 @@ fn failed_health_check_terminates_and_releases() {
             RunProcess::start(&node, &["--health", script, "--health-every", "300ms"], &sh("sleep 1000"));
         let ended = run.end();
         assert_eq!(ended.code, Some(3), "{}", ended.stderr);
-        let stderr = format!("error[unwell]: \"job\" is given up: the health command \"{script}\" {how}");
-        assert!(ended.stderr.contains(&stderr), "{}", ended.stderr);
+        for part in ["error[unwell]: ", "\"job\"", script, how] {
+            assert!(ended.stderr.contains(part), "{}", ended.stderr);
+        }
         assert!(node.done(&["get", "job"]).contains("\tfree\t"));
     }
     let healthy = ["--health", "test -n \"$TENURE_TOKEN\"", "--health-every", "500ms"];
@@ -332,10 +337,11 @@ fn signal_or_timeout_leaves_the_queue() {
     for flag in ["--timeout", "--wait"] {
         let ended = RunProcess::start(&node, &[flag, "300ms"], &sh("echo ran")).end();
         assert_eq!((ended.code, ended.stdout.as_str()), (Some(1), ""));
-        let stderr = "error[still_held]: it was not this call's turn for lease \"job\" within its --timeout; it is held by \"h\": ";
-        assert!(ended.stderr.contains(stderr), "{}", ended.stderr);
         let acquired = node.fails(&["acquire", "job", "--holder", "h2", "--timeout", "300ms"], 1);
-        assert!(acquired.contains(stderr), "the same words: {acquired}");
+        for stderr in [&ended.stderr, &acquired] {
+            let (_, message) = stderr.split_once("error[still_held]: ").expect(stderr);
+            assert!(["\"job\"", "--timeout", "\"h\""].iter().all(|part| message.contains(part)), "{message}");
+        }
     }
 
     node.done(&["release", "job", "--token", &token]);

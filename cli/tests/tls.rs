@@ -110,7 +110,7 @@ fn missing_or_untrusted_certificate_is_explained() {
     let get = ["get", "a", "--patience", "500ms"];
     let (code, said) = said(&mut member.anonymous(&get));
     assert_eq!(code, Some(1), "{said}");
-    has(&said, &["error[unauthenticated]", &member.endpoint(), "--token-file", "client's certificate"]);
+    has(&said, &["error[unauthenticated]", &member.endpoint(), "--token-file", "client certificate"]);
 
     let parent = tempfile::tempdir().unwrap();
     let other = init(&parent.path().join("other"), &[]);
@@ -120,7 +120,7 @@ fn missing_or_untrusted_certificate_is_explained() {
         member.anonymous(&get).env("TENURE_CERT", &stranger).env("TENURE_KEY", other("operator/admin.key")),
     );
     has(&said, &["does not know the CA that issued", &stranger]);
-    member.logged("no CA of tls.client_ca issued it", 1);
+    member.logged("no CA in tls.client_ca", 1);
 
     let said = unreachable(member.operator(&get).env("TENURE_CA", other("ca/client.crt")));
     has(&said, &["the CA in", &other("ca/client.crt"), "did not issue its certificate"]);
@@ -134,7 +134,7 @@ fn peer_certificate_is_rejected_on_the_client_port() {
     let said = unreachable(get.env("TENURE_CERT", &peer).env("TENURE_KEY", member.path("node/peer.key")));
     has(&said, &["does not know the CA that issued", &peer]);
     member.logged("/member/1", 1);
-    has(&member.log(), &["CN=ca/peer", "no CA of tls.client_ca issued it"]);
+    has(&member.log(), &["CN=ca/peer", "no CA in tls.client_ca"]);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn host_mismatch_lists_the_certificates_names() {
     let endpoint = format!("https://127.0.0.1:{}", member.port);
     let said =
         unreachable(member.operator(&["get", "a", "--patience", "500ms"]).env("TENURE_ENDPOINTS", endpoint));
-    has(&said, &["not for 127.0.0.1, but for lease1.example, 10.0.0.7", "tenure init --host"]);
+    has(&said, &["for 127.0.0.1", "lease1.example, 10.0.0.7", "tenure init --host"]);
 }
 
 /// Issues a certificate from the folder's client CA, valid between the given years.
@@ -171,8 +171,8 @@ fn expired_or_future_client_certificate_is_explained() {
     };
     dated(&member.folder, 2901, 2902);
     let stderr = unreachable(&mut get());
-    has(&stderr, &["dated.crt has expired, or is not yet valid", "clock"]);
-    member.logged("it is valid from 2901-01-01", 1);
+    has(&stderr, &["dated.crt has expired", "not yet valid", "clock"]);
+    member.logged("2901-01-01", 1);
     dated(&member.folder, 2001, 2002);
     let (code, stderr) = said(&mut get());
     assert_eq!(code, Some(1), "{stderr}");
@@ -226,13 +226,13 @@ fn invalid_tls_files_prevent_startup() {
     dated(&folder, 2001, 2002);
     let toml = fs::read_to_string(folder.join("tenure.toml")).unwrap();
     fs::write(folder.join("tenure.toml"), toml.replace("node/server", "dated")).unwrap();
-    refused(&["dated.crt was valid until 2002-01-01 00:00 UTC", "by this machine's clock"]);
+    refused(&["dated.crt", "2002-01-01 00:00 UTC", "by this machine's clock"]);
     fs::write(folder.join("tenure.toml"), &toml).unwrap();
     fs::set_permissions(folder.join("node/server.key"), fs::Permissions::from_mode(0o644)).unwrap();
     refused(&["node/server.key has mode 0644", "chmod 600"]);
     fs::copy(folder.join("ca/client.key"), folder.join("node/server.key")).unwrap();
     fs::set_permissions(folder.join("node/server.key"), fs::Permissions::from_mode(0o600)).unwrap();
-    refused(&["node/server.key is not that of the certificate", "node/server.crt"]);
+    refused(&["node/server.key", "does not match", "node/server.crt"]);
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn init_never_overwrites() {
     let key = fs::read(folder.join("ca/client.key")).unwrap();
     let (code, said) = said(tenure(&["init"]).arg(&folder));
     assert_eq!(code, Some(1), "{said}");
-    has(&said, &["was made before, and nothing in it was changed", "tenure serve --config"]);
+    has(&said, &["nothing was changed", "tenure serve --config"]);
     assert_eq!(fs::read(folder.join("ca/client.key")).unwrap(), key);
 }
 
@@ -331,5 +331,5 @@ fn invalid_or_stalled_handshakes_are_closed() {
     for stream in [&mut mute, &mut slow] {
         assert_eq!(stream.read(&mut [0]).unwrap_or(0), 0);
     }
-    member.logged("no TLS hello came in time", 1);
+    member.logged("waiting for the TLS hello", 1);
 }

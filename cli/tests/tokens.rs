@@ -119,7 +119,7 @@ fn invalid_token_is_a_usage_error_and_is_not_quoted() {
     };
     let cases = [
         (text[..text.len() - 3].to_owned(), 0o600, "cut or mistyped"),
-        ("41".to_owned(), 0o600, "it is no token"),
+        ("41".to_owned(), 0o600, "not a token"),
         (text.clone(), 0o644, "chmod 600"),
     ];
     for (text, mode, words) in &cases {
@@ -223,7 +223,7 @@ fn session_closes_when_its_certificate_expires() {
     };
     // The member drops the acquire without a response, and audits it as unanswered.
     let begun = Instant::now();
-    while !(has_line(&["the certificate's time is over"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])) {
+    while !(has_line(&["certificate has expired"]) && has_line(&["\"mysql/0\"", "\"unanswered\""])) {
         assert!(begun.elapsed() < secured::PATIENCE, "the session outlived its certificate");
         std::thread::sleep(Duration::from_millis(20));
     }
@@ -251,8 +251,8 @@ fn certificate_uri_determines_the_identity() {
     assert_eq!(by_certificate(&reader, &["list"]).0, Some(0));
     assert_eq!(by_certificate(&reader, &claim("mysql/0")), (Some(1), "forbidden".to_owned()));
     let elsewhere = format!("tenure://{}/operator/admin", "0".repeat(32));
-    for nobody in ["https://example.org/me", &format!("tenure://{cluster}/member/1"), &elsewhere] {
-        let came = by_certificate(nobody, &["count", "--patience", "500ms"]);
-        assert_eq!(came, (Some(1), "unauthenticated".to_owned()), "{nobody}");
+    for uri in ["https://example.org/me", &format!("tenure://{cluster}/member/1"), &elsewhere] {
+        let outcome = by_certificate(uri, &["count", "--patience", "500ms"]);
+        assert_eq!(outcome, (Some(1), "unauthenticated".to_owned()), "{uri}");
     }
 }

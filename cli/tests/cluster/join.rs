@@ -94,7 +94,7 @@ fn join_token_admits_one_member_once() {
     // A retry with the same folder succeeds, as it must after a lost response.
     assert_eq!(new.join(&token, &[]).0, Some(0));
     let other = Newcomer::new(folder.path(), "other");
-    other.refused(&token, 1, &["the token is used: member 4 is here already", "members invite 5"]);
+    other.refused(&token, 1, &["token is used", "member 4", "members invite 5"]);
     assert!(!other.data.exists(), "a refused join leaves no folder");
 
     let clients = new.serve().to_string();
@@ -134,7 +134,7 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
     let data = new.data.to_str().unwrap();
     let nowhere = ["join", "--dev", "--data", data, "--address", "nowhere", "--token", &token];
     let stderr = String::from_utf8(tenure(&nowhere, &[]).output().unwrap().stderr).unwrap();
-    assert!(stderr.contains("\"nowhere\" is no address: give --address HOST:PORT"), "{stderr}");
+    assert!(stderr.contains("\"nowhere\"") && stderr.contains("--address"), "{stderr}");
     assert!(!new.data.exists(), "nothing was created");
 
     // A folder of another cluster, then a folder with unrelated content.
@@ -142,20 +142,16 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
     let others = DevCluster::start_with(elsewhere.path(), 1, 0);
     let theirs = invite(&others, "2");
     assert_eq!(new.join(&theirs, &[]).0, Some(0));
-    new.refused(&token, 1, &["says that this is member 2 of cluster ", "name the right folder"]);
+    new.refused(&token, 1, &["member 2 of cluster ", "name the right folder"]);
     let strange = Newcomer::new(folder.path(), "strange");
     std::fs::create_dir(&strange.data).unwrap();
     std::fs::write(strange.data.join("notes"), "x").unwrap();
-    strange.refused(&token, 2, &["is not empty: there is \"notes\"; nothing was changed"]);
+    strange.refused(&token, 2, &["not empty", "\"notes\"", "nothing was changed"]);
 
     // The token's cluster is unreachable.
     others.end(nix::sys::signal::Signal::SIGTERM);
     let late = Newcomer::new(folder.path(), "late");
-    late.refused(
-        &theirs,
-        3,
-        &["member 1 at 127.0.0.1:", "nothing was changed: see whether the cluster serves"],
-    );
+    late.refused(&theirs, 3, &["member 1 at 127.0.0.1:", "nothing was changed", "try again"]);
     assert!(!late.data.exists());
 
     let brief = cluster.done(&["members", "invite", "2", "--expires", "1s"]);
@@ -166,7 +162,7 @@ fn invalid_foreign_or_expired_token_changes_nothing() {
     support::until("the token has expired", || {
         tenure(&words, &[]).output().unwrap().status.code() == Some(1)
     });
-    late.refused(brief, 1, &["the token ended ", "ago by this machine's clock", "members invite"]);
+    late.refused(brief, 1, &["expired", "clock", "members invite"]);
     assert!(!late.data.exists());
 }
 

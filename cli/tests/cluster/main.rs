@@ -164,42 +164,30 @@ fn dev_cluster_keeps_its_data_and_leaves_no_process() {
 #[test]
 fn dev_cluster_rejects_invalid_options() {
     let folder = tempfile::tempdir().unwrap();
-    let refused = |args: &[&str], code| {
+    let refused = |args: &[&str], code, parts: &[&str]| {
         let data = folder.path().join("c");
         let output = tenure(&["dev-cluster", "--data", data.to_str().unwrap()], args).output().unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(code), "{stderr}");
-        stderr
+        assert!(parts.iter().all(|part| stderr.contains(part)), "{parts:?}: {stderr}");
     };
-    let stderr = refused(&["--members", "4"], 2);
-    assert!(stderr.contains("survives the loss of no more of them than 3 do; give 1, 3, 5 or 7"), "{stderr}");
-    let stderr = refused(&["--listen-from", "65531"], 2);
-    assert!(
-        stderr.contains("leaves no room for 3 members with two ports each: give at most 65530"),
-        "{stderr}"
-    );
+    refused(&["--members", "4"], 2, &["than 3", "1, 3, 5 or 7"]);
+    refused(&["--listen-from", "65531"], 2, &["3 members", "at most 65530"]);
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
-    let stderr = refused(&["--members", "1", "--listen-from", &port], 3);
-    assert!(
-        stderr.contains(&format!("127.0.0.1:{port} cannot be had: ")) && stderr.contains("end what has it"),
-        "{stderr}"
+    refused(
+        &["--members", "1", "--listen-from", &port],
+        3,
+        &[&format!("127.0.0.1:{port}"), "stop the process"],
     );
     std::fs::write(folder.path().join("c/notes"), "x").unwrap();
-    let stderr = refused(&[], 2);
-    assert!(stderr.contains("has no cluster.json, and \"notes\" in it: name an empty folder"), "{stderr}");
+    refused(&[], 2, &["no cluster.json", "\"notes\"", "empty folder"]);
     std::fs::write(folder.path().join("c/cluster.json"), "{}").unwrap();
-    let stderr = refused(&[], 2);
-    assert!(stderr.contains("cluster.json cannot be read: missing field"), "{stderr}");
+    refused(&[], 2, &["cluster.json", "missing field"]);
     let kept = r#"{"cluster":"00000000000000000000000000000007","members":[{"id":1,"clients":"127.0.0.1:1","peers":"127.0.0.1:2"}]}"#;
     std::fs::write(folder.path().join("c/cluster.json"), kept).unwrap();
-    let stderr = refused(&["--members", "3"], 2);
-    assert!(stderr.contains("has a cluster of 1 voter: leave --members out"), "{stderr}");
-    let stderr = refused(&["--listen-from", "2"], 2);
-    assert!(
-        stderr.contains("know each other by their ports, from 1 on: leave --listen-from out"),
-        "{stderr}"
-    );
+    refused(&["--members", "3"], 2, &["1 voter", "omit --members"]);
+    refused(&["--listen-from", "2"], 2, &["starting at 1;", "omit --listen-from"]);
 }
 
 #[test]

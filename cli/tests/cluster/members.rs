@@ -67,29 +67,29 @@ fn invalid_change_names_rule_and_remedy() {
     members(&cluster, &["members", "add", "6", "127.0.0.1:9"]);
     let unknown = "there is no member 9: the members are 1, 2, 3, 4, 6";
     let cases: &[(&[&str], &[&str])] = &[
-        (&["add", "1", "127.0.0.1:8"], &["member 1 is here already, at", "use set-address"]),
-        (&["add", "7", "nowhere"], &["\"nowhere\" is no address", "give HOST:PORT", "from 1 to 65535"]),
-        (&["add", "7", "10.0.0.300:7401"], &["\"10.0.0.300:7401\" is no address"]),
-        (&["add", "7", "127.0.0.1:70000"], &["\"127.0.0.1:70000\" is no address"]),
-        (&["add", "7", "0.0.0.0:7401"], &["\"0.0.0.0:7401\" is no address", "where one only listens"]),
-        (&["add", "7", &taken], &["is the address of member 1", "one of its own"]),
+        (&["add", "1", "127.0.0.1:8"], &["member 1 already exists", "set-address"]),
+        (&["add", "7", "nowhere"], &["\"nowhere\"", "not a valid", "give HOST:PORT", "from 1 to 65535"]),
+        (&["add", "7", "10.0.0.300:7401"], &["\"10.0.0.300:7401\"", "not a valid"]),
+        (&["add", "7", "127.0.0.1:70000"], &["\"127.0.0.1:70000\"", "not a valid"]),
+        (&["add", "7", "0.0.0.0:7401"], &["\"0.0.0.0:7401\"", "not a valid", "wildcard"]),
+        (&["add", "7", &taken], &["is the address of member 1", "own address"]),
         (&["promote", "9"], &[unknown]),
         (&["promote", "4"], &["the voters would be 1, 2, 3, 4", "stays odd", "two at a time"]),
         (&["promote", "4", "6"], &["member 6 at 127.0.0.1:9 has not been heard of", "start it"]),
         (&["remove", "9"], &[unknown]),
-        (&["remove", one], &["their number stays odd", "replace one by another"]),
-        (&["remove", one, two, &leader], &["no voter would be left, of 1, 2, 3:"]),
+        (&["remove", one], &["their number stays odd", "replace"]),
+        (&["remove", one, two, &leader], &["no voter", "1, 2, 3"]),
         (&["replace", "9", "4"], &[unknown]),
         (&["replace", one, "9"], &[unknown]),
-        (&["replace", "4", "6"], &["member 4 is no voter", "add the other"]),
+        (&["replace", "4", "6"], &["member 4 is not a voter", "add the new"]),
         (&["replace", one, two], &["is a voter already"]),
         (&["replace", one, "6"], &["member 6 at 127.0.0.1:9 has not been heard of"]),
         (&["replace", &leader, "4"], &["leads", "transfer-leadership"]),
         (&["set-address", "9", "127.0.0.1:8"], &[unknown]),
-        (&["set-address", "4", "[::1:7401"], &["\"[::1:7401\" is no address"]),
+        (&["set-address", "4", "[::1:7401"], &["\"[::1:7401\"", "not a valid"]),
         (&["set-address", "4", &taken], &["is the address of member 1"]),
         (&["transfer-leadership", "9"], &[unknown]),
-        (&["transfer-leadership", "4"], &["member 4 is an observer, and cannot lead", "promote it first"]),
+        (&["transfer-leadership", "4"], &["member 4 is an observer", "promote it first"]),
     ];
     for (words, parts) in cases {
         let said = cluster.refused(&[&["members"], *words].concat());
@@ -111,7 +111,7 @@ fn a_member_is_reached_at_its_new_address() {
     until_caught_up(&cluster);
 
     let said = cluster.refused(&["members", "remove", "1"]);
-    assert!(said.contains("no voter would be left, of 1:") && said.contains("stop its members"), "{said}");
+    assert!(said.contains("no voter would be left of 1,") && said.contains("stop its members"), "{said}");
 }
 
 #[test]
@@ -134,9 +134,9 @@ fn set_address_requires_the_member_to_respond() {
     let clients = cluster.member(leader).clients.to_string();
     let cases: &[(&str, &str)] = &[
         ("127.0.0.1:9", "127.0.0.1:9: no connection"),
-        (&leads, &format!("wrong member: member {leader} listens there, and member {member} was meant")),
-        (&strange, "wrong cluster: it is of"),
-        (&clients, "no peer listener of a member is there"),
+        (&leads, &format!("expected member {member}, but member {leader}")),
+        (&strange, "wrong cluster"),
+        (&clients, "not the peer port"),
     ];
     for (address, found) in cases {
         let said = cluster.refused(&["members", "set-address", &member.to_string(), address]);
@@ -151,9 +151,9 @@ fn set_address_requires_the_member_to_respond() {
 #[test]
 fn invalid_member_arguments_are_usage_errors() {
     for (words, part) in [
-        (&["add", "0", "a:1"][..], "a member is a whole number from 1"),
-        (&["add", "x", "a:1"], "a member is a whole number from 1"),
-        (&["remove", "1.5"], "a member is a whole number from 1"),
+        (&["add", "0", "a:1"][..], "number from 1"),
+        (&["add", "x", "a:1"], "number from 1"),
+        (&["remove", "1.5"], "number from 1"),
         (&["add", "4"], "<ADDRESS>"),
         (&["promote"], "<IDS>..."),
         (&["replace", "1"], "<NEW>"),

@@ -107,7 +107,7 @@ pub(super) struct Overload {
     /// Length of the overload in seconds.
     #[arg(long, value_name = "N", default_value = "120", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// Seconds after the overload at which extends are measured again.
+    /// Seconds to wait after the overload before measuring extends again.
     #[arg(long, value_name = "N", default_value = "30", value_parser = clap::value_parser!(u64).range(..=3_600))]
     settle: u64,
     /// Number of members in the temporary cluster.
