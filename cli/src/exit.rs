@@ -122,7 +122,7 @@ impl Failure {
     }
 
     /// Replaces the message, both on stderr and in JSON.
-    pub(crate) fn saying(mut self, message: impl Into<String>) -> Failure {
+    pub(crate) fn with_message(mut self, message: impl Into<String>) -> Failure {
         self.message = message.into();
         if let Some(problem) = &mut self.problem {
             problem.message.clone_from(&self.message);

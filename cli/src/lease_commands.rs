@@ -145,7 +145,7 @@ fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
             format!("{} holds it now, under token {}", crate::exit::quoted(&held.holder), held.token)
         });
         let message = format!("{}; {present}", failure.message);
-        failure = failure.saying(message);
+        failure = failure.with_message(message);
     }
     failure
 }

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use nix::sys::signal::{Signal, raise};
-use server::{Config, ConfigError, ExitKind, Flags, LISTEN_DEFAULT, ServeError, shell_quoted};
+use server::{Config, ConfigError, Flags, LISTEN_DEFAULT, ServeError};
 
 use crate::exit::{Exit, Failure};
 use crate::output::write_out;
+use crate::shell::quoted_path;
 
 /// Run a node. Prints "listening on ADDRESS:PORT" on stdout once it accepts clients.
 ///
@@ -86,7 +87,7 @@ pub(crate) struct Serve {
 pub(crate) fn serve(args: &Serve) -> Result<Exit, Failure> {
     let flags = flags(args);
     if args.print_config {
-        let text = server::print_set(&flags).map_err(|error| wrong(error, &flags))?;
+        let text = server::print_set(&flags).map_err(|error| config_failure(error, &flags))?;
         write_out(text.as_bytes())?;
         return Ok(Exit::Done);
     }
@@ -123,25 +124,25 @@ fn flags(args: &Serve) -> Flags {
 
 /// Loads the server's configuration. Errors include a remedy.
 pub(crate) fn load(flags: &Flags) -> Result<Config, Failure> {
-    Config::load(flags).map_err(|error| wrong(error, flags))
+    Config::load(flags).map_err(|error| config_failure(error, flags))
 }
 
 /// Converts a configuration error, and adds a remedy if one applies.
-fn wrong(error: ConfigError, flags: &Flags) -> Failure {
+fn config_failure(error: ConfigError, flags: &Flags) -> Failure {
     let remedy = match (&error, &flags.config) {
         (ConfigError::File { path, .. }, _) if std::fs::read(path).is_err() => {
             "; give --config a file that can be read; `tenure serve --print-config` prints one to start from"
                 .to_owned()
         }
         (ConfigError::Syntax { .. } | ConfigError::UnknownKey { .. }, Some(file)) => {
-            let file = shell_quoted(&file.display().to_string());
+            let file = quoted_path(file);
             format!("; `tenure config check {file}` lists every mistake")
         }
         _ => String::new(),
     };
     let failure = Failure::from(ServeError::from(error));
     let message = format!("{}{remedy}", failure.message);
-    failure.saying(message)
+    failure.with_message(message)
 }
 
 fn stop_when_stdin_ends() {
@@ -153,11 +154,6 @@ fn stop_when_stdin_ends() {
 
 impl From<ServeError> for Failure {
     fn from(error: ServeError) -> Failure {
-        let (exit, code) = match error.exit_kind() {
-            ExitKind::Refused => (Exit::Refused, "refused"),
-            ExitKind::Usage => (Exit::Usage, "usage"),
-            ExitKind::Unavailable => (Exit::Unavailable, "unavailable"),
-        };
-        Failure { exit, code: code.to_owned(), message: error.to_string(), problem: None }
+        Failure::of_kind(error.exit_kind(), error)
     }
 }

@@ -24,7 +24,7 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
          expire",
         failure.message
     );
-    failure.saying(message)
+    failure.with_message(message)
 }
 
 /// Rebuilds the message of a `still_held` failure from its fields, so that it names `--timeout`
@@ -45,5 +45,5 @@ pub(crate) async fn explain_timeout(
         quoted(namespace),
         held_by.unwrap_or_default()
     );
-    with_pins(failure.saying(message), session, namespace, name).await
+    with_pins(failure.with_message(message), session, namespace, name).await
 }

@@ -38,7 +38,7 @@ pub(crate) fn with_remedy(
         word(name),
         word(holder),
     );
-    failure.saying(message)
+    failure.with_message(message)
 }
 
 #[cfg(test)]
