@@ -87,9 +87,5 @@ fn check(file: &Path, json: JsonFlag) -> Result<Exit, Failure> {
 
 fn to_output(mistake: &Mistake) -> MistakeOutput {
     let line = mistake.at.as_ref().and_then(|origin| origin.line());
-    let message = mistake.error.to_string();
-    // The line number has its own column.
-    let place = mistake.at.as_ref().map(|origin| format!("{origin}: "));
-    let message = place.and_then(|place| message.strip_prefix(&place)).unwrap_or(&message);
-    MistakeOutput { line, message: escaped(&input::secret::hidden(message)) }
+    MistakeOutput { line, message: escaped(&input::secret::hidden(&mistake.message())) }
 }
