@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use api::{Call, Reply};
 use clap::Args;
-use client::Session;
 use nix::sys::signal::Signal;
+use tenure_client::Session;
 
 use crate::claim_args::ClaimArgs;
 use crate::connect::NamespaceArgs;
@@ -91,7 +91,7 @@ async fn confirm(
     session: &Session,
     identity: &ClaimIdentity,
     grant: &api::Grant,
-) -> Result<Reply, client::Failure> {
+) -> Result<Reply, tenure_client::Error> {
     let request = &args.request;
     let (namespace, name) = (grant.namespace.clone(), grant.name.clone());
     let call = match &request.value {

@@ -205,7 +205,7 @@ pub(crate) fn unpin(args: &Unpin) -> Result<Exit, Failure> {
     let (reply, before) = runtime()?.block_on(async {
         let session = args.cluster.connect().await?;
         // Read the pins first, because the reply to an unpin does not list them.
-        let before = session.get(&args.cluster.namespace, &args.name).await.into_result()?;
+        let before = session.get(&args.cluster.namespace, &args.name).await?;
         let unpin = api::Unpin {
             namespace: args.cluster.namespace.clone(),
             name: args.name.clone(),

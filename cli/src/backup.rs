@@ -120,7 +120,7 @@ fn save_to_stdout(args: &Backup) -> Result<Exit, Failure> {
 fn download(args: &Backup, into: &mut File) -> Result<(), Failure> {
     runtime()?.block_on(async {
         let mut fetched = args.cluster.fetch("/v1/backup").await?;
-        let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
+        let broken = |error: tenure_client::DownloadError| Failure::unavailable(error.to_string());
         while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {
             into.write_all(&piece).map_err(|error| write_error(&args.file, &error))?;
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use client::Session;
+use tenure_client::Session;
 
 use crate::connect::holder_default;
 use crate::output::say;

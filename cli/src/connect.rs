@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use api::{Call, Reply};
 use clap::Args;
-use client::{Belonging, LinkNews, OnForeign, OnLink, Options, Session, Unavailable, Unknown};
+use tenure_client::{
+    ClusterBinding, ConnectionEvent, OnForeign, OnLink, Options, Session, Unavailable, Unknown,
+};
 use tokio::runtime::Runtime;
 
 use crate::credentials::CredentialArgs;
@@ -90,10 +92,10 @@ impl ClusterArgs {
     }
 
     /// Starts an HTTP download from the first member that responds.
-    pub(crate) async fn fetch(&self, path: &str) -> Result<client::Fetched, Failure> {
+    pub(crate) async fn fetch(&self, path: &str) -> Result<tenure_client::Download, Failure> {
         let endpoints = &self.endpoints.0;
         let (tls, token) = (self.credentials.load(endpoints)?, self.credentials.token(endpoints)?);
-        Ok(client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
+        Ok(tenure_client::fetch(endpoints, (tls.as_ref(), token.as_ref()), path, self.patience).await?)
     }
 
     /// Opens a session.
@@ -104,13 +106,13 @@ impl ClusterArgs {
     /// Opens a session that reports the start and the end of each outage on stderr.
     pub(crate) async fn connect_reporting_outages(&self) -> Result<Session, Failure> {
         let state = AtomicU8::new(NEW);
-        self.connect_with(Some(Arc::new(move |news| match news {
-            LinkNews::Reached { endpoint } => {
+        self.connect_with(Some(Arc::new(move |event| match event {
+            ConnectionEvent::Reached { endpoint } => {
                 if state.swap(CONNECTED, Ordering::Relaxed) == LOST {
                     say(format!("reconnected to {endpoint}"));
                 }
             }
-            LinkNews::Lost { endpoint, cause } => {
+            ConnectionEvent::Lost { endpoint, cause } => {
                 // A failed first connection is reported by the returned error.
                 if state.compare_exchange(CONNECTED, LOST, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
                     say(format!("lost connection to {endpoint} ({}); retrying", escaped(cause)));
@@ -131,35 +133,27 @@ impl ClusterArgs {
             ..Options::new(self.endpoints.0.clone())
         };
         let on_foreign: OnForeign = Arc::new(|foreign| say(escaped(&foreign.to_string())));
-        let belonging = Belonging { on_foreign: Some(on_foreign), ..Belonging::default() };
-        Ok(Session::connect_in(options, belonging).await?)
+        let binding = ClusterBinding { on_foreign: Some(on_foreign), ..ClusterBinding::default() };
+        Ok(Session::connect_in(options, binding).await?)
     }
 }
 
-impl From<client::Failure> for Failure {
-    fn from(failure: client::Failure) -> Failure {
+impl From<tenure_client::Error> for Failure {
+    fn from(failure: tenure_client::Error) -> Failure {
         Failure::of_call(failure, UNKNOWN_REMEDY)
     }
 }
 
 impl Failure {
     /// Converts a client error, and appends `remedy` to the message if the outcome is unknown.
-    pub(crate) fn of_call(failure: client::Failure, remedy: &str) -> Failure {
+    pub(crate) fn of_call(failure: tenure_client::Error, remedy: &str) -> Failure {
         match failure {
-            client::Failure::Refused(problem) => problem.into(),
-            client::Failure::Unavailable(Unavailable::Answered(problem)) => problem.into(),
-            client::Failure::Unavailable(Unavailable::Unreachable(tries)) if are_strangers(&tries) => {
-                Failure::new(Exit::Refused, "unauthenticated", Unavailable::Unreachable(tries).to_string())
-            }
-            client::Failure::Unavailable(cause) => Failure::unavailable(cause.to_string()),
-            client::Failure::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
+            tenure_client::Error::Refused(problem) => problem.into(),
+            tenure_client::Error::Unavailable(Unavailable::Answered(problem)) => problem.into(),
+            tenure_client::Error::Unavailable(cause) => Failure::unavailable(cause.to_string()),
+            tenure_client::Error::Unknown(outcome) => Failure::unknown(unknown(&outcome) + remedy),
         }
     }
-}
-
-/// Whether every member rejected the credentials. A retry would not help.
-fn are_strangers(tries: &[client::Try]) -> bool {
-    !tries.is_empty() && tries.iter().all(|it| it.cause.starts_with("HTTP 401"))
 }
 
 /// Describes a call with an unknown outcome.

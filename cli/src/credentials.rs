@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use client::{BEARER_START, Bearer, Endpoint, OwnFiles, Tls, TlsFiles};
+use tenure_client::{BEARER_START, Bearer, ClientCertFiles, Endpoint, Tls, TlsFiles};
 
 use crate::exit::Failure;
 use crate::usage::is_given;
@@ -47,7 +47,7 @@ impl CredentialArgs {
             check_path(flag, path.as_ref())?;
         }
         let own = match (&self.cert, &self.key) {
-            (Some(cert), Some(key)) => Some(OwnFiles { cert: cert.clone(), key: key.clone() }),
+            (Some(cert), Some(key)) => Some(ClientCertFiles { cert: cert.clone(), key: key.clone() }),
             (None, None) => None,
             (Some(_), None) => return Err(missing_flag("--cert", "--key", "TENURE_KEY")),
             (None, Some(_)) => return Err(missing_flag("--key", "--cert", "TENURE_CERT")),

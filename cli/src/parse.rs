@@ -12,9 +12,9 @@ use api::rules::{
     TTL_MIN_DEFAULT, Value, WAIT_MAX,
 };
 use clap::builder::{OsStringValueParser, RangedU64ValueParser, TypedValueParser};
-use client::Endpoint;
 use input::duration::GoDuration;
 use server::{Host, InvalidHost, InvalidToken, JoinToken, parse_voters};
+use tenure_client::Endpoint;
 
 /// The maximum number of voters. Every change waits for a majority of them.
 const MEMBERS_MAX: u64 = 7;

@@ -2,7 +2,7 @@
 
 use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as ListCall, Page, Reply, Stale};
 use clap::Args;
-use client::Session;
+use tenure_client::Session;
 
 use crate::connect::{NamespaceArgs, misfit, runtime};
 use crate::exit::{Exit, Failure};
@@ -141,7 +141,7 @@ async fn page(session: &Session, args: &List, after: Option<String>) -> Result<P
         after,
         stale: args.consistency.stale,
     };
-    Ok(session.list(call).await.into_result()?)
+    Ok(session.list(call).await?)
 }
 
 pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {

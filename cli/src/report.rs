@@ -34,7 +34,7 @@ pub(crate) fn report(args: &Report) -> Result<Exit, Failure> {
 async fn download(args: &Report) -> Result<Vec<u8>, Failure> {
     let mut fetched = args.cluster.fetch("/depengine").await?;
     let mut text = Vec::new();
-    let broken = |error: client::BrokenOff| Failure::unavailable(error.to_string());
+    let broken = |error: tenure_client::DownloadError| Failure::unavailable(error.to_string());
     while let Some(piece) = fetched.piece(IDLE_TIMEOUT).await.map_err(broken)? {
         text.extend_from_slice(&piece);
         if text.len() > REPORT_BYTES_MAX {

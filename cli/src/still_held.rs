@@ -1,7 +1,7 @@
 //! Error messages for a lease that another holder still has. They name the flag that timed out, and
 //! any pins that prevent expiry.
 
-use client::Session;
+use tenure_client::Session;
 
 use crate::exit::{Failure, quoted};
 
@@ -14,7 +14,7 @@ pub(crate) async fn with_pins(failure: Failure, session: &Session, namespace: &s
     if !is_overdue {
         return failure;
     }
-    let Ok(lease) = session.get(namespace, name).await.into_result() else { return failure };
+    let Ok(lease) = session.get(namespace, name).await else { return failure };
     let by = lease.pins.iter().map(|pin| quoted(&pin.entity)).collect::<Vec<_>>().join(", ");
     if lease.held.is_none_or(|held| held.remaining_ms > 0) || by.is_empty() {
         return failure;

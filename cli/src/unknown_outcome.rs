@@ -15,7 +15,7 @@ pub(crate) struct ClaimIdentity {
 
 /// Converts a failure, and adds the advice if the outcome is unknown.
 pub(crate) fn with_remedy(
-    error: client::Failure,
+    error: tenure_client::Error,
     cluster: &NamespaceArgs,
     name: &str,
     identity: &ClaimIdentity,

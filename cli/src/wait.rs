@@ -49,7 +49,7 @@ async fn until_free(args: &Wait) -> Result<Free, Failure> {
     let free = session.wait(&args.cluster.namespace, &args.name, args.after, args.timeout);
     let lease = (&session, args.cluster.namespace.as_str(), args.name.as_str());
     let (free, _) = wait_notice::with_notice(free, lease, None, |_| waiting).await;
-    match free.into_result() {
+    match free {
         Ok(free) => Ok(free),
         Err(error) => Err(explain_timeout(error.into(), lease, "free").await),
     }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use api::Lease;
-use client::Session;
 use input::duration::GoDuration;
+use tenure_client::Session;
 use tokio::time::sleep;
 
 use crate::exit::quoted;
@@ -38,7 +38,7 @@ pub(crate) async fn with_notice<T>(
     loop {
         let read = async {
             sleep(POLL_INTERVAL).await;
-            session.get(namespace, name).await.into_result()
+            session.get(namespace, name).await
         };
         let lease = tokio::select! {
             biased;

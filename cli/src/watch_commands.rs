@@ -87,7 +87,7 @@ async fn follow(args: &Watch) -> Result<Exit, Failure> {
         prefix: args.prefix.clone(),
         after: args.after,
     };
-    let mut watcher = session.watch(watch).await.into_result()?;
+    let mut watcher = session.watch(watch).await?;
     say(format!("watching {} after revision {}", describe_filter(args), watcher.revision()));
     let format = args.json.format();
     if format == Format::Table {

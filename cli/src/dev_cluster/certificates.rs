@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use client::{OwnFiles, Tls, TlsFiles};
 use server::{Further, Host, Init};
+use tenure_client::{ClientCertFiles, Tls, TlsFiles};
 
 use super::member::Member;
 use crate::exit::Failure;
@@ -64,7 +64,7 @@ pub(super) fn settings(folder: &Path, member: Member) -> String {
 pub(super) fn operator(folder: &Path) -> Result<Tls, Failure> {
     let member_folder = member_folder(folder, 1);
     let own = |end: &str| member_folder.join("operator").join(format!("{OPERATOR}.{end}"));
-    let own = OwnFiles { cert: own("crt"), key: own("key") };
+    let own = ClientCertFiles { cert: own("crt"), key: own("key") };
     Tls::load(TlsFiles { ca: member_folder.join("ca/client.crt"), own: Some(own) })
         .map_err(|error| Failure::usage(error.to_string()))
 }

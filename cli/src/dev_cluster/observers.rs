@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use api::{Call, ChangeMembers, MemberChange, Reply};
-use client::{Endpoint, Options, Session};
+use tenure_client::{Endpoint, Options, Session};
 
 use super::member::Member;
 use super::plan::Plan;

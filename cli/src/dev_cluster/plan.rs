@@ -6,8 +6,8 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use client::Tls;
 use serde::{Deserialize, Serialize};
+use tenure_client::Tls;
 use tokio::net::TcpSocket;
 
 use super::certificates;

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use api::{Lease, List};
-use client::Session;
 use juju::snapshot::{Meta, Snapshot};
 use serde::Serialize;
+use tenure_client::Session;
 
 use crate::connect::{Reached, runtime};
 use crate::exit::{Exit, Failure, quoted};
@@ -105,7 +105,7 @@ fn write(folder: &Path, newest: &Meta, state: &[u8]) -> io::Result<PathBuf> {
 
 async fn page(session: &Session, after: Option<String>) -> Result<api::Page, Failure> {
     let call = List { limit: Some(PAGE), after, ..List::default() };
-    Ok(session.list(call).await.into_result()?)
+    Ok(session.list(call).await?)
 }
 
 fn take(snapshot: &mut Snapshot, lease: &Lease) {

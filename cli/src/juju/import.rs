@@ -10,9 +10,9 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use api::{Call, Claim, Count, JUJU_INSTANCE, Pin, Reply, Step};
-use client::Session;
 use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
+use tenure_client::Session;
 
 use crate::connect::{Reached, misfit, runtime};
 use crate::exit::{Exit, Failure, escaped, quoted};

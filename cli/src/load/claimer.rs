@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::Args;
-use client::Endpoint;
 use loadtest::credential::Credential;
 use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
 use loadtest::{LinesTo, Run, RunError, Style};
+use tenure_client::Endpoint;
 
 use super::{JsonOutput, Protocol, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;

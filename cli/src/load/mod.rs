@@ -9,9 +9,9 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use clap::ValueEnum;
-use client::Endpoint;
 use loadtest::workload;
 use serde::Serialize;
+use tenure_client::Endpoint;
 
 use crate::credentials::CredentialArgs;
 use crate::exit::Failure;

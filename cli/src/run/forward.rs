@@ -14,7 +14,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::Instant;
+use tenure_client::Instant;
 
 /// How long to wait for the same signal to reach the guardian. A service manager signals processes
 /// one at a time.

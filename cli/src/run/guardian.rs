@@ -25,7 +25,6 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use client::{Clock, HolderClock, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
@@ -35,6 +34,7 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use nix::unistd::{Pid, getpgid, getppid};
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
+use tenure_client::{Clock, HolderClock, Instant};
 
 use super::forward::Forwarder;
 use super::reaper::ReaperHandle;

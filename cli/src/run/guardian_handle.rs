@@ -8,9 +8,9 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use client::Instant;
 use nix::sys::prctl;
 use rustix::process::getuid;
+use tenure_client::Instant;
 use tokio::io::AsyncReadExt;
 
 use super::tree::Tree;

@@ -50,10 +50,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Acquire, Guard, Session};
 use input::duration::GoDuration;
 use nix::unistd::Pid;
 use rustix::process::WaitStatus;
+use tenure_client::{Acquire, Guard, Session};
 
 use crate::connect::{NamespaceArgs, holder_default, runtime};
 use crate::exit::{Exit, Failure, quoted};
@@ -234,7 +234,7 @@ async fn hold(args: &Run, session: &Session) -> Result<HeldLease, Failure> {
     };
     let lease = (session, args.cluster.namespace.as_str(), args.name.as_str());
     let (guard, notice) = wait_notice::with_notice(session.hold(acquire), lease, Some(&holder), queued).await;
-    let guard = match guard.into_result() {
+    let guard = match guard {
         Ok(guard) => guard,
         Err(failure) => return Err(explain_timeout(failure.into(), lease, "acquired").await),
     };

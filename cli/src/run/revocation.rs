@@ -4,7 +4,7 @@
 //! later. A normal revoke would be reported only when the command is stopped.
 
 use api::What;
-use client::{Grant, LostWhy, Session};
+use tenure_client::{Grant, LossReason, Session};
 
 use crate::exit::{escaped, quoted};
 use crate::lease_commands::millis;
@@ -12,11 +12,11 @@ use crate::output::{format_millis, say};
 
 /// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and
 /// the next extend detects the end.
-pub(crate) async fn ended(session: Session, grant: Grant) -> LostWhy {
+pub(crate) async fn ended(session: Session, grant: Grant) -> LossReason {
     if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);
         let problem = api::Problem::new(api::Code::Lost, message);
-        return LostWhy::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
+        return LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem });
     }
     std::future::pending().await
 }
@@ -27,10 +27,10 @@ async fn watch_until_end(session: &Session, grant: &Grant) -> Option<api::End> {
         name: Some(grant.name().to_owned()),
         ..api::Watch::default()
     };
-    let mut watcher = session.watch(watch).await.into_result().ok()?;
+    let mut watcher = session.watch(watch).await.ok()?;
     let mut has_warned = false;
     // A revoke may have happened between the grant and the start of the watch.
-    if let Ok(lease) = session.get(grant.namespace(), grant.name()).await.into_result()
+    if let Ok(lease) = session.get(grant.namespace(), grant.name()).await
         && let Some(held) = lease.held.filter(|held| held.token == grant.token())
         && let Some(reason) = held.ending
     {

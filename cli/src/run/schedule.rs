@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use client::Instant;
+use tenure_client::Instant;
 
 /// The minimum time from SIGKILL to `safe_until`. A loaded machine may need this long to kill
 /// processes.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Guard, Instant, Lost, LostWhy, Session};
+use tenure_client::{Guard, Instant, Loss, LossReason, Session};
 use tokio::time::MissedTickBehavior;
 
 use super::guardian_handle::GuardianHandle;
@@ -31,7 +31,7 @@ enum StopReason {
     /// No extend succeeded in time.
     NotExtended,
     /// The lease is lost.
-    Lost(LostWhy),
+    Lost(LossReason),
     /// The health check failed.
     Unhealthy(String),
     /// The guardian has died or does not respond.
@@ -100,7 +100,7 @@ impl<'a> Supervisor<'a> {
                     Some(event) => self.on_event(event).await,
                     None => return self.take_over().await,
                 },
-                Lost { why, .. } = &mut lost, if !is_lost => {
+                Loss { why, .. } = &mut lost, if !is_lost => {
                     is_lost = true;
                     self.lost(why);
                 }
@@ -183,7 +183,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Kills the command without SIGTERM, because another holder may already have the lease.
-    fn lost(&mut self, why: LostWhy) {
+    fn lost(&mut self, why: LossReason) {
         // We closed the session ourselves after a failed health check.
         if matches!(self.why, Some(StopReason::Unhealthy(_))) {
             return;
@@ -258,12 +258,12 @@ impl<'a> Supervisor<'a> {
             Some(StopReason::Unhealthy(_)) => {
                 release_in_new_session(self.args, &self.session, &self.guard).await
             }
-            Some(StopReason::Lost(LostWhy::Ended(_))) => Ok(()),
+            Some(StopReason::Lost(LossReason::Ended(_))) => Ok(()),
             _ if grant.is_over() => Ok(()),
             // A release is pointless once the grant has expired.
             _ => {
                 let session = self.session.with_deadline(grant.remaining().min(RELEASE_MAX));
-                session.release(grant).await.into_result().map_err(Failure::from)
+                session.release(grant).await.map_err(Failure::from)
             }
         };
         if let Err(failure) = released {
@@ -311,7 +311,7 @@ fn stop_failure(name: &str, why: &StopReason) -> Failure {
 }
 
 /// Describes a loss. We did not release the lease, so a release came from an operator or app-admin.
-fn describe_loss(why: &LostWhy) -> String {
+fn describe_loss(why: &LossReason) -> String {
     match why.end().map(|end| end.why.as_str()) {
         Some("released") => "released by another client".to_owned(),
         _ => why.to_string(),
@@ -327,10 +327,10 @@ fn stuck(what: &str) -> Failure {
 }
 
 /// Expiry counts as unavailable, and any other loss as refused.
-fn exit_of(why: &LostWhy) -> Exit {
+fn exit_of(why: &LossReason) -> Exit {
     match why {
-        LostWhy::Expired => Exit::Unavailable,
-        LostWhy::Ended(_) if why.end().is_some_and(|end| end.why == "expired") => Exit::Unavailable,
+        LossReason::Expired => Exit::Unavailable,
+        LossReason::Ended(_) if why.end().is_some_and(|end| end.why == "expired") => Exit::Unavailable,
         _ => Exit::Refused,
     }
 }
@@ -403,12 +403,12 @@ mod tests {
                 remained_ms: 1,
             };
             let problem = api::Problem::new(api::Code::Lost, "gone");
-            LostWhy::Ended(api::Problem { end: Some(Box::new(end)), ..problem })
+            LossReason::Ended(api::Problem { end: Some(Box::new(end)), ..problem })
         };
-        assert_eq!(exit_of(&LostWhy::Expired), Exit::Unavailable);
+        assert_eq!(exit_of(&LossReason::Expired), Exit::Unavailable);
         assert_eq!(exit_of(&end("expired")), Exit::Unavailable);
         assert_eq!(exit_of(&end("revoked")), Exit::Refused);
-        assert_eq!(exit_of(&LostWhy::Revoked { reason: None }), Exit::Refused);
-        assert_eq!(exit_of(&LostWhy::Replaced { by: 7 }), Exit::Refused);
+        assert_eq!(exit_of(&LossReason::Revoked { reason: None }), Exit::Refused);
+        assert_eq!(exit_of(&LossReason::Replaced { by: 7 }), Exit::Refused);
     }
 }

@@ -11,13 +11,13 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, OwnedFd};
 use std::time::Duration;
 
-use client::{Clock, Instant};
 use nix::time::{ClockId, clock_gettime};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
     SendFlags, recvmsg, sendmsg,
 };
 use serde::{Deserialize, Serialize};
+use tenure_client::{Clock, Instant};
 
 use super::schedule::Belief;
 
@@ -176,7 +176,7 @@ mod tests {
     use std::os::unix::ffi::OsStringExt;
     use std::os::unix::net::UnixStream;
 
-    use client::HolderClock;
+    use tenure_client::HolderClock;
 
     use super::*;
 

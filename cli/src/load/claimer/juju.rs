@@ -6,9 +6,9 @@
 
 use api::is_model_uuid;
 use api::rules::Quoted;
-use client::{Endpoint, Tls, TlsFiles};
 use juju::agent::{CLAIM_SECONDS, Login};
 use loadtest::workload;
+use tenure_client::{Endpoint, Tls, TlsFiles};
 
 use super::{Claimer, at_port, parse_hosts};
 use crate::exit::Failure;
