@@ -39,7 +39,7 @@ pub(crate) struct Acquire {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn acquire(args: &Acquire) -> Result<Exit, Failure> {

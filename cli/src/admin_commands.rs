@@ -41,7 +41,7 @@ pub(crate) struct Transfer {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Revoke a grant: it can no longer be extended, and ends at its deadline.
@@ -66,7 +66,7 @@ pub(crate) struct Revoke {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Pin a lease, so that it does not expire until it is unpinned.
@@ -84,7 +84,7 @@ pub(crate) struct Pin {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Remove a pin from a lease.
@@ -99,7 +99,7 @@ pub(crate) struct Unpin {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {

@@ -42,7 +42,7 @@ pub(crate) struct Backup {
     #[command(flatten)]
     cluster: ClusterArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// The summary of a backup, for `--json`.

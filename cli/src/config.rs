@@ -35,13 +35,6 @@ enum Command {
     },
 }
 
-impl Config {
-    pub(crate) fn json(&self) -> bool {
-        let Command::Check { json, .. } = &self.command;
-        json.json
-    }
-}
-
 /// The output of `--json`.
 #[derive(Debug, Serialize)]
 struct CheckOutput {

@@ -50,7 +50,7 @@ pub(crate) struct Join {
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse::patience())]
     patience: Duration,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// The output of `--json`.

@@ -24,7 +24,7 @@ pub(crate) struct Claim {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Extend a grant, so that it lasts at least its ttl from now.
@@ -46,7 +46,7 @@ pub(crate) struct Extend {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Release a lease so that another holder can claim it, and print the ended grant's token.
@@ -65,7 +65,7 @@ pub(crate) struct Release {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn claim(args: &Claim) -> Result<Exit, Failure> {

@@ -142,9 +142,8 @@ fn main() -> ExitCode {
         }
         ParseOutcome::Invalid(failure) => return end(Err(failure), wants_json),
     };
-    let json = cli.command.json();
     warn_of_misspelt_variables(&cli.command);
-    end(cli.command.run(), json)
+    end(cli.command.run(), wants_json)
 }
 
 /// `serve` rejects misspelt variables itself, because it could run misconfigured for months. Other
@@ -194,46 +193,6 @@ impl Command {
             Command::Bench(args) => bench::bench(args),
             Command::Completions(args) => docs::completions(args),
             Command::Man(args) => docs::man(args),
-        }
-    }
-
-    /// Whether to also print a failure as JSON on stdout.
-    fn json(&self) -> bool {
-        match self {
-            Command::DevCluster(args) => args.json.json,
-            Command::Join(args) => args.json.json,
-            Command::Config(args) => args.json(),
-            Command::Claim(args) => args.json.json,
-            Command::Extend(args) => args.json.json,
-            Command::Release(args) => args.json.json,
-            Command::Acquire(args) => args.json.json,
-            Command::Wait(args) => args.json.json,
-            Command::Transfer(args) => args.json.json,
-            Command::Revoke(args) => args.json.json,
-            Command::Pin(args) => args.json.json,
-            Command::Unpin(args) => args.json.json,
-            Command::Get(args) => args.json.json,
-            Command::List(args) => args.json.json,
-            Command::Count(args) => args.json.json,
-            Command::Members(args) => args.json(),
-            Command::Token(args) => args.json(),
-            Command::Namespace(args) => args.json(),
-            Command::Watch(args) => args.json.json,
-            Command::History(args) => args.json.json,
-            Command::Check(args) => args.json.json,
-            Command::Backup(args) => args.json.json,
-            Command::Restore(args) => args.json.json,
-            Command::Recover(args) => args.json.json,
-            Command::Juju(args) => args.json(),
-            Command::Serve(_)
-            | Command::Init(_)
-            | Command::Ca(_)
-            | Command::Run(_)
-            | Command::Report(_)
-            | Command::Claimer(_)
-            | Command::Bench(_)
-            | Command::Completions(_)
-            | Command::Man(_) => false,
         }
     }
 }

@@ -131,10 +131,6 @@ enum Command {
 }
 
 impl Members {
-    pub(crate) fn json(&self) -> bool {
-        self.request().0.json.json
-    }
-
     fn request(&self) -> (&Reached, Option<MemberChange>) {
         match &self.command {
             Command::List { reached, .. } | Command::Invite { reached, .. } => (reached, None),

@@ -53,13 +53,6 @@ enum Command {
     },
 }
 
-impl Namespace {
-    pub(crate) fn json(&self) -> bool {
-        let (Command::List { reached } | Command::Set { reached, .. }) = &self.command;
-        reached.json.json
-    }
-}
-
 pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
     let millis = |time: &Option<Duration>| time.map(|time| time.as_millis() as u64);
     let (reached, change) = match &args.command {

@@ -33,7 +33,7 @@ pub(crate) struct Get {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// The `--stale` flag.
@@ -76,7 +76,7 @@ pub(crate) struct List {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Count the leases that are held.
@@ -89,7 +89,7 @@ pub(crate) struct Count {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {

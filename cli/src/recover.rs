@@ -42,7 +42,7 @@ pub(crate) struct Recover {
     #[arg(long, required = true)]
     sole_survivor: bool,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// The output of `--json`.

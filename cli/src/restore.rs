@@ -49,7 +49,7 @@ pub(crate) struct Restore {
     #[arg(long)]
     keep_tokens: bool,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// The output of `--json`.

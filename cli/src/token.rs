@@ -89,17 +89,6 @@ enum Command {
     },
 }
 
-impl Token {
-    pub(crate) fn json(&self) -> bool {
-        match &self.command {
-            Command::Create { reached, .. }
-            | Command::List { reached }
-            | Command::Revoke { reached, .. }
-            | Command::Forget { reached, .. } => reached.json.json,
-        }
-    }
-}
-
 /// The `--json` output of `token create`.
 #[derive(serde::Serialize)]
 struct CreateOutput<'a> {

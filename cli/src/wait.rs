@@ -32,7 +32,7 @@ pub(crate) struct Wait {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn wait(args: &Wait) -> Result<Exit, Failure> {

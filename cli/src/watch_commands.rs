@@ -33,7 +33,7 @@ pub(crate) struct Watch {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Show how past grants ended, newest first.
@@ -53,7 +53,7 @@ pub(crate) struct History {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 /// Check a fencing token: exit with 0 if it belongs to the lease's current grant, 1 if not.
@@ -71,7 +71,7 @@ pub(crate) struct Check {
     #[command(flatten)]
     cluster: NamespaceArgs,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn watch(args: &Watch) -> Result<Exit, Failure> {

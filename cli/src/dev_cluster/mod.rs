@@ -73,7 +73,7 @@ pub(crate) struct DevCluster {
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
     #[command(flatten)]
-    pub(crate) json: JsonFlag,
+    json: JsonFlag,
 }
 
 pub(crate) fn dev_cluster(args: &DevCluster) -> Result<Exit, Failure> {

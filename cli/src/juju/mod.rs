@@ -56,13 +56,6 @@ enum JujuCommand {
     },
 }
 
-impl Juju {
-    pub(crate) fn json(&self) -> bool {
-        let (JujuCommand::Import { reached, .. } | JujuCommand::Export { reached, .. }) = &self.command;
-        reached.json.json
-    }
-}
-
 pub(crate) fn juju(args: &Juju) -> Result<Exit, Failure> {
     match &args.command {
         JujuCommand::Import { file, reached } => import::import(file, reached),
