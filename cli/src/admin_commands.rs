@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::connect::{NamespaceArgs, host, misfit, runtime};
+use crate::connect::{NamespaceArgs, host, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure, quoted};
 use crate::lease_commands::millis;
 use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
@@ -113,7 +113,7 @@ pub(crate) fn transfer(args: &Transfer) -> Result<Exit, Failure> {
         ttl_ms: args.ttl.map(millis),
         deadline_ms: None,
     }))?;
-    let Reply::Released(released) = reply else { return Err(misfit()) };
+    let Reply::Released(released) = reply else { return Err(unexpected_reply()) };
     print_end((&args.cluster.namespace, &args.name), released.token, &released, args.json, "transferred")
 }
 
@@ -156,7 +156,7 @@ pub(crate) fn revoke(args: &Revoke) -> Result<Exit, Failure> {
             )?;
             Ok(Exit::Done)
         }
-        _ => Err(misfit()),
+        _ => Err(unexpected_reply()),
     }
 }
 
@@ -174,7 +174,7 @@ struct RevokeOutput<'a, T> {
 /// accident.
 fn current_token(args: &Revoke) -> Result<u64, Failure> {
     let get = api::Get { namespace: args.cluster.namespace.clone(), name: args.name.clone(), stale: false };
-    let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(misfit()) };
+    let Reply::Lease(lease) = args.cluster.call(Call::Get(get))? else { return Err(unexpected_reply()) };
     match lease.held {
         Some(held) => {
             say(format!("revoking the grant of {}, token {}", quoted(&held.holder), held.token));
@@ -258,7 +258,7 @@ fn print_pin(
     json: JsonFlag,
     (state, more): (&str, Value),
 ) -> Result<Exit, Failure> {
-    let Reply::Done = reply else { return Err(misfit()) };
+    let Reply::Done = reply else { return Err(unexpected_reply()) };
     let summary = format!("lease {name} was {state} by {entity}");
     let mut body = json!({"namespace": namespace, "name": name, "entity": entity, "state": state});
     if let (Value::Object(body), Value::Object(more)) = (&mut body, more) {

@@ -29,7 +29,7 @@ const PATIENCE_DEFAULT: &str = "5s";
 #[derive(Clone, Debug, Args)]
 pub(crate) struct NamespaceArgs {
     #[command(flatten)]
-    way: ClusterArgs,
+    cluster: ClusterArgs,
     /// The lease's namespace.
     #[arg(long, env = "TENURE_NAMESPACE", default_value = api::NAMESPACE_DEFAULT, value_parser = parse::namespace())]
     pub(crate) namespace: String,
@@ -51,9 +51,9 @@ pub(crate) struct ClusterArgs {
 
 /// The connection flags and `--json`, for administrative commands.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Reached {
+pub(crate) struct AdminArgs {
     #[command(flatten)]
-    pub(crate) way: ClusterArgs,
+    pub(crate) cluster: ClusterArgs,
     #[command(flatten)]
     pub(crate) json: JsonFlag,
 }
@@ -67,7 +67,7 @@ impl Deref for NamespaceArgs {
     type Target = ClusterArgs;
 
     fn deref(&self) -> &ClusterArgs {
-        &self.way
+        &self.cluster
     }
 }
 
@@ -188,7 +188,7 @@ pub(crate) fn runtime() -> Result<Runtime, Failure> {
 }
 
 /// The failure for a reply of the wrong type, which suggests a different API version.
-pub(crate) fn misfit() -> Failure {
+pub(crate) fn unexpected_reply() -> Failure {
     Failure::unknown(format!(
         "unexpected response from the server (this client uses API version {}). The request may \
              have taken effect; check with `tenure get`",

@@ -10,7 +10,7 @@ use input::duration::GoDuration;
 use serde::Serialize;
 use server::JoinToken;
 
-use crate::connect::{ClusterArgs, misfit};
+use crate::connect::{ClusterArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
@@ -26,13 +26,13 @@ struct InviteOutput {
 pub(crate) fn invite(
     id: u64,
     lifetime: Duration,
-    way: &ClusterArgs,
+    cluster: &ClusterArgs,
     json: JsonFlag,
 ) -> Result<Exit, Failure> {
     let call = Call::Members(ChangeMembers::default());
-    let Reply::Members(members) = way.call(call)? else { return Err(misfit()) };
+    let Reply::Members(members) = cluster.call(call)? else { return Err(unexpected_reply()) };
     check(id, &members)?;
-    let cluster = u128::from_str_radix(&members.cluster, 16).map_err(|_| misfit())?;
+    let cluster = u128::from_str_radix(&members.cluster, 16).map_err(|_| unexpected_reply())?;
     let until = server::wall_seconds() + lifetime.as_secs();
     let voters = members.members.iter().filter(|member| member.voter);
     let voters = voters.map(|member| (member.id, member.address.clone())).collect();

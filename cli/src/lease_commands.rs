@@ -6,7 +6,7 @@ use api::{Call, Claim as ClaimCall, Extend as ExtendCall, Grant, Release as Rele
 use clap::Args;
 
 use crate::claim_args::ClaimArgs;
-use crate::connect::{NamespaceArgs, misfit, runtime};
+use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, LeaseReply, format_millis, print_done, say};
 use crate::parse;
@@ -125,7 +125,7 @@ pub(crate) fn release(args: &Release) -> Result<Exit, Failure> {
             print_done(args.json.format(), &["TOKEN", "NAME", "STATE"], &[row], &output, &summary)?;
             Ok(Exit::Done)
         }
-        _ => Err(misfit()),
+        _ => Err(unexpected_reply()),
     }
 }
 
@@ -151,7 +151,7 @@ fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
 }
 
 pub(crate) fn print_grant(reply: Reply, json: JsonFlag, done: &str) -> Result<Exit, Failure> {
-    let Reply::Granted(grant) = reply else { return Err(misfit()) };
+    let Reply::Granted(grant) = reply else { return Err(unexpected_reply()) };
     if !grant.confirmed {
         say("the grant is not confirmed yet: extend it before you act on it");
     }

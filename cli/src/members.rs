@@ -6,7 +6,7 @@ use api::rules::JOIN_TOKEN_LIFE_DEFAULT;
 use api::{Call, ChangeMembers, MemberChange, Reply};
 use clap::{Args, Subcommand};
 
-use crate::connect::{Reached, misfit};
+use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::invite;
 use crate::output::{format_millis, print};
@@ -43,7 +43,7 @@ enum Command {
         #[arg(long)]
         stale: bool,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Create a single-use token for `tenure join`.
     Invite {
@@ -54,7 +54,7 @@ enum Command {
         #[arg(long, value_name = "TIME", default_value = LIFE_DEFAULT, value_parser = parse::join_token_lifetime())]
         expires: Duration,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Add a member as an observer.
     Add {
@@ -64,7 +64,7 @@ enum Command {
         /// Its peer address, HOST:PORT.
         address: String,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Promote observers to voters. The number of voters must stay odd and at most 7.
     Promote {
@@ -72,7 +72,7 @@ enum Command {
         #[arg(required = true, value_parser = parse::member())]
         ids: Vec<u64>,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Remove members. You cannot remove the leader, or a majority of the voters.
     Remove {
@@ -80,7 +80,7 @@ enum Command {
         #[arg(required = true, value_parser = parse::member())]
         ids: Vec<u64>,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Promote an observer and remove a voter in one step.
     Replace {
@@ -91,7 +91,7 @@ enum Command {
         #[arg(value_parser = parse::member())]
         new: u64,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Change a member's peer address.
     ///
@@ -104,7 +104,7 @@ enum Command {
         /// Its new peer address, HOST:PORT.
         address: String,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Move clients and leadership away from a member, before a stop or maintenance.
     ///
@@ -118,7 +118,7 @@ enum Command {
         #[arg(long)]
         end: bool,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Make another voter the leader.
     TransferLeadership {
@@ -126,50 +126,48 @@ enum Command {
         #[arg(value_parser = parse::member())]
         to: Option<u64>,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
 }
 
 impl Members {
-    fn request(&self) -> (&Reached, Option<MemberChange>) {
+    fn request(&self) -> (&AdminArgs, Option<MemberChange>) {
         match &self.command {
-            Command::List { reached, .. } | Command::Invite { reached, .. } => (reached, None),
-            Command::Add { id, address, reached } => {
-                (reached, Some(MemberChange::Add { id: *id, address: address.clone() }))
+            Command::List { admin, .. } | Command::Invite { admin, .. } => (admin, None),
+            Command::Add { id, address, admin } => {
+                (admin, Some(MemberChange::Add { id: *id, address: address.clone() }))
             }
-            Command::Promote { ids, reached } => (reached, Some(MemberChange::Promote { ids: ids.clone() })),
-            Command::Remove { ids, reached } => (reached, Some(MemberChange::Remove { ids: ids.clone() })),
-            Command::Replace { old, new, reached } => {
-                (reached, Some(MemberChange::Replace { old: *old, new: *new }))
+            Command::Promote { ids, admin } => (admin, Some(MemberChange::Promote { ids: ids.clone() })),
+            Command::Remove { ids, admin } => (admin, Some(MemberChange::Remove { ids: ids.clone() })),
+            Command::Replace { old, new, admin } => {
+                (admin, Some(MemberChange::Replace { old: *old, new: *new }))
             }
-            Command::SetAddress { id, address, reached } => {
-                (reached, Some(MemberChange::SetAddress { id: *id, address: address.clone() }))
+            Command::SetAddress { id, address, admin } => {
+                (admin, Some(MemberChange::SetAddress { id: *id, address: address.clone() }))
             }
-            Command::Drain { id, end, reached } => {
-                (reached, Some(MemberChange::Drain { id: *id, end: *end }))
-            }
-            Command::TransferLeadership { to, reached } => {
-                (reached, Some(MemberChange::TransferLeadership { to: *to }))
+            Command::Drain { id, end, admin } => (admin, Some(MemberChange::Drain { id: *id, end: *end })),
+            Command::TransferLeadership { to, admin } => {
+                (admin, Some(MemberChange::TransferLeadership { to: *to }))
             }
         }
     }
 }
 
 pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
-    let (reached, change) = args.request();
+    let (admin, change) = args.request();
     if let Command::Invite { id, expires, .. } = &args.command {
-        return invite::invite(*id, *expires, &reached.way, reached.json);
+        return invite::invite(*id, *expires, &admin.cluster, admin.json);
     }
     let stale = matches!(args.command, Command::List { stale: true, .. });
     let call = Call::Members(ChangeMembers { change, deadline_ms: None, stale });
-    let done = reached.way.call_with_remedy(call, ". Check with `tenure members list`");
+    let done = admin.cluster.call_with_remedy(call, ". Check with `tenure members list`");
     let done = done.map_err(|mut failure| {
         if failure.code == api::Code::NoLeader.as_str() && matches!(args.command, Command::List { .. }) {
             failure.message.push_str("; or use --stale for one member's local view");
         }
         failure
     });
-    let Reply::Members(members) = done? else { return Err(misfit()) };
+    let Reply::Members(members) = done? else { return Err(unexpected_reply()) };
     let dash = || "-".to_owned();
     let rows: Vec<Vec<String>> = members
         .members
@@ -191,6 +189,6 @@ pub(crate) fn members(args: &Members) -> Result<Exit, Failure> {
         })
         .collect();
     report_stale(members.stale);
-    print(reached.json.format(), &["ID", "PART", "ADDRESS", "LACKS", "HEARD"], &rows, &members)?;
+    print(admin.json.format(), &["ID", "PART", "ADDRESS", "LACKS", "HEARD"], &rows, &members)?;
     Ok(Exit::Done)
 }

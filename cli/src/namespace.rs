@@ -5,7 +5,7 @@ use std::time::Duration;
 use api::{Call, ChangeNamespaces, NamespaceChange, Namespaces, Reply};
 use clap::{Args, Subcommand};
 
-use crate::connect::{Reached, misfit};
+use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, format_millis, print};
 use crate::parse;
@@ -22,7 +22,7 @@ enum Command {
     /// List the namespaces with non-default limits.
     List {
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Change a namespace's limits. Omitted limits keep their values, and current grants never end
     /// because of a change.
@@ -49,24 +49,15 @@ enum Command {
         #[arg(long)]
         defaults: bool,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
 }
 
 pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
     let millis = |time: &Option<Duration>| time.map(|time| time.as_millis() as u64);
-    let (reached, change) = match &args.command {
-        Command::List { reached } => (reached, None),
-        Command::Set {
-            namespace,
-            ttl_min,
-            ttl_max,
-            cooldown,
-            leases_max,
-            history_max,
-            defaults,
-            reached,
-        } => {
+    let (admin, change) = match &args.command {
+        Command::List { admin } => (admin, None),
+        Command::Set { namespace, ttl_min, ttl_max, cooldown, leases_max, history_max, defaults, admin } => {
             let change = NamespaceChange {
                 namespace: namespace.clone(),
                 from_defaults: *defaults,
@@ -76,13 +67,13 @@ pub(crate) fn namespace(args: &Namespace) -> Result<Exit, Failure> {
                 leases_max: *leases_max,
                 history_max: *history_max,
             };
-            (reached, Some(change))
+            (admin, Some(change))
         }
     };
     let call = Call::Namespaces(ChangeNamespaces { change, deadline_ms: None });
-    let answer = reached.way.call_with_remedy(call, ". Check with `tenure namespace list`")?;
-    let Reply::Namespaces(namespaces) = answer else { return Err(misfit()) };
-    show(&namespaces, reached.json)
+    let answer = admin.cluster.call_with_remedy(call, ". Check with `tenure namespace list`")?;
+    let Reply::Namespaces(namespaces) = answer else { return Err(unexpected_reply()) };
+    show(&namespaces, admin.json)
 }
 
 fn show(namespaces: &Namespaces, json: JsonFlag) -> Result<Exit, Failure> {

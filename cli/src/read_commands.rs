@@ -4,7 +4,7 @@ use api::{Call, Count as CountCall, Counted, Get as GetCall, Lease, List as List
 use clap::Args;
 use tenure_client::Session;
 
-use crate::connect::{NamespaceArgs, misfit, runtime};
+use crate::connect::{NamespaceArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{Format, JsonFlag, format_millis, print, say};
 use crate::parse;
@@ -98,7 +98,7 @@ pub(crate) fn get(args: &Get) -> Result<Exit, Failure> {
         name: args.name.clone(),
         stale: args.consistency.stale,
     };
-    let Reply::Lease(lease) = args.cluster.call(Call::Get(call))? else { return Err(misfit()) };
+    let Reply::Lease(lease) = args.cluster.call(Call::Get(call))? else { return Err(unexpected_reply()) };
     report_stale(lease.stale);
     print(args.json.format(), TITLES, &[row(&lease)], &lease)?;
     Ok(Exit::Done)
@@ -152,7 +152,9 @@ pub(crate) fn count(args: &Count) -> Result<Exit, Failure> {
         holder: args.filter.holder.clone(),
         stale: args.consistency.stale,
     };
-    let Reply::Counted(counted) = args.cluster.call(Call::Count(call))? else { return Err(misfit()) };
+    let Reply::Counted(counted) = args.cluster.call(Call::Count(call))? else {
+        return Err(unexpected_reply());
+    };
     report_stale(counted.stale);
     let Counted { held, .. } = &counted;
     // A single number needs no header, even on a terminal.

@@ -12,7 +12,7 @@ use api::{Call, ChangeTokens, CreateToken, Reply, TokenChange, TokenView, Tokens
 use clap::{Args, Subcommand};
 use server::Secret;
 
-use crate::connect::{Reached, misfit};
+use crate::connect::{AdminArgs, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, format_millis, print, say};
 use crate::parse;
@@ -63,7 +63,7 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// List the tokens, without their secrets.
     ///
@@ -71,21 +71,21 @@ enum Command {
     /// validity, or always, expired or revoked).
     List {
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Invalidate a token and close its sessions, within a second. It stays in the list.
     Revoke {
         /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Invalidate a token and remove it from the list.
     Forget {
         /// The token's id from `tenure token list`: 16 hexadecimal digits.
         id: String,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
 }
 
@@ -99,18 +99,18 @@ struct CreateOutput<'a> {
 
 pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
     match &args.command {
-        Command::List { reached } => show(&call_tokens(reached, None)?, reached.json),
-        Command::Revoke { id, reached } => {
-            call_tokens(reached, Some(TokenChange::Revoke { id: id.clone() }))?;
+        Command::List { admin } => show(&call_tokens(admin, None)?, admin.json),
+        Command::Revoke { id, admin } => {
+            call_tokens(admin, Some(TokenChange::Revoke { id: id.clone() }))?;
             say(format!("revoked token {id}"));
             Ok(Exit::Done)
         }
-        Command::Forget { id, reached } => {
-            call_tokens(reached, Some(TokenChange::Forget { id: id.clone() }))?;
+        Command::Forget { id, admin } => {
+            call_tokens(admin, Some(TokenChange::Forget { id: id.clone() }))?;
             say(format!("removed token {id}; it is no longer valid"));
             Ok(Exit::Done)
         }
-        Command::Create { principal, role, namespace, lease, expires, claims_per_second, out, reached } => {
+        Command::Create { principal, role, namespace, lease, expires, claims_per_second, out, admin } => {
             let secret = Secret::draw();
             // Save the secret first, so that a write error does not leave a valid but unusable
             // token.
@@ -125,7 +125,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 valid_for_ms: expires.map(|lifetime| lifetime.as_millis() as u64),
                 claims_per_second: *claims_per_second,
             };
-            let made = call_tokens(reached, Some(TokenChange::Create(create)));
+            let made = call_tokens(admin, Some(TokenChange::Create(create)));
             if let (Err(failure), Some(path)) = (&made, out)
                 && failure.exit != Exit::Unknown
             {
@@ -133,7 +133,7 @@ pub(crate) fn token(args: &Token) -> Result<Exit, Failure> {
                 let _ = std::fs::remove_file(path);
             }
             made?;
-            print_token(&secret, out.as_deref(), reached.json)
+            print_token(&secret, out.as_deref(), admin.json)
         }
     }
 }
@@ -170,12 +170,12 @@ fn save(path: &Path, secret: &Secret) -> Result<(), Failure> {
     })
 }
 
-fn call_tokens(reached: &Reached, change: Option<TokenChange>) -> Result<Tokens, Failure> {
+fn call_tokens(admin: &AdminArgs, change: Option<TokenChange>) -> Result<Tokens, Failure> {
     let call = Call::Tokens(ChangeTokens { change, deadline_ms: None });
-    let answer = reached.way.call_with_remedy(call, ". Check with `tenure token list`")?;
+    let answer = admin.cluster.call_with_remedy(call, ". Check with `tenure token list`")?;
     match answer {
         Reply::Tokens(tokens) => Ok(tokens),
-        _ => Err(misfit()),
+        _ => Err(unexpected_reply()),
     }
 }
 

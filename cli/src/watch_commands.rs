@@ -3,7 +3,7 @@
 use api::{Call, Event, Reply, What};
 use clap::Args;
 
-use crate::connect::{NamespaceArgs, misfit};
+use crate::connect::{NamespaceArgs, unexpected_reply};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{Format, JsonFlag, PipeState, format_millis, print, print_line, say};
 use crate::parse;
@@ -144,7 +144,7 @@ pub(crate) fn history(args: &History) -> Result<Exit, Failure> {
         name: args.name.clone(),
         limit: Some(args.limit),
     };
-    let Reply::Ends(ends) = args.cluster.call(Call::History(call))? else { return Err(misfit()) };
+    let Reply::Ends(ends) = args.cluster.call(Call::History(call))? else { return Err(unexpected_reply()) };
     let rows: Vec<Vec<String>> = ends
         .ends
         .iter()
@@ -174,7 +174,9 @@ pub(crate) fn check(args: &Check) -> Result<Exit, Failure> {
         return Err(Failure::usage("the token to check is missing; give it after the lease's name"));
     };
     let call = api::Check { namespace: args.cluster.namespace.clone(), name: args.name.clone(), token };
-    let Reply::Checked(checked) = args.cluster.call(Call::Check(call))? else { return Err(misfit()) };
+    let Reply::Checked(checked) = args.cluster.call(Call::Check(call))? else {
+        return Err(unexpected_reply());
+    };
     let remaining = format_millis(checked.remaining_ms);
     let row = vec![checked.token.to_string(), args.name.clone(), checked.holder.clone(), remaining];
     print(args.json.format(), &["TOKEN", "NAME", "HOLDER", "REMAINING"], &[row], &checked)?;

@@ -8,7 +8,7 @@ use tenure_client::{Endpoint, Options, Session};
 
 use super::member::Member;
 use super::plan::Plan;
-use crate::connect::{misfit, runtime};
+use crate::connect::{runtime, unexpected_reply};
 use crate::exit::{Exit, Failure};
 use crate::output::say;
 
@@ -33,7 +33,7 @@ pub(super) fn add(plan: &Plan) -> Result<(), Failure> {
             let call = Call::Members(ChangeMembers { change: Some(change), deadline_ms, stale: false });
             match session.call(call, ADDED_WITHIN).await.map_err(Failure::from) {
                 Ok(Reply::Members(_)) => {}
-                Ok(_) => return Err(misfit()),
+                Ok(_) => return Err(unexpected_reply()),
                 Err(failure) if failure.exit == Exit::Refused => {
                     say(format!("observer {id} was not added: {}", failure.message));
                 }

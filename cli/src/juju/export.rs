@@ -13,7 +13,7 @@ use juju::snapshot::{Meta, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;
 
-use crate::connect::{Reached, runtime};
+use crate::connect::{AdminArgs, runtime};
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::{print, write_out};
 
@@ -26,12 +26,12 @@ struct ExportResult {
     folder: String,
 }
 
-pub(super) fn export(snapshots: Option<&Path>, reached: &Reached) -> Result<Exit, Failure> {
+pub(super) fn export(snapshots: Option<&Path>, admin: &AdminArgs) -> Result<Exit, Failure> {
     // Check the folder before contacting the cluster, to fail early.
     let newest = snapshots.map(|folder| Ok::<_, Failure>((folder, newest(folder)?))).transpose()?;
     let mut snapshot = Snapshot::empty();
     runtime()?.block_on(async {
-        let session = reached.way.connect().await?;
+        let session = admin.cluster.connect().await?;
         let mut after = None;
         loop {
             let page = page(&session, after).await?;
@@ -50,7 +50,7 @@ pub(super) fn export(snapshots: Option<&Path>, reached: &Reached) -> Result<Exit
                 Failure::unavailable(format!("no snapshot was made in {}: {error}", shown(folder)))
             })?;
             let written = ExportResult { folder: written.display().to_string() };
-            print(reached.json.format(), &["FOLDER"], &[vec![written.folder.clone()]], &written)?;
+            print(admin.json.format(), &["FOLDER"], &[vec![written.folder.clone()]], &written)?;
         }
     }
     Ok(Exit::Done)

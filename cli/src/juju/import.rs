@@ -14,7 +14,7 @@ use juju::snapshot::{Import, LeaseImport, SNAPSHOT_BYTES_MAX, Snapshot};
 use serde::Serialize;
 use tenure_client::Session;
 
-use crate::connect::{Reached, misfit, runtime};
+use crate::connect::{AdminArgs, runtime, unexpected_reply};
 use crate::exit::{Exit, Failure, escaped, quoted};
 use crate::output::{print, say};
 
@@ -33,11 +33,11 @@ struct ImportCounts {
     refused: usize,
 }
 
-pub(super) fn import(file: &Path, reached: &Reached) -> Result<Exit, Failure> {
+pub(super) fn import(file: &Path, admin: &AdminArgs) -> Result<Exit, Failure> {
     let import = read(file)?.import();
     let done = runtime()?.block_on(async {
-        let session = reached.way.connect().await?;
-        execute(&session, reached, &import).await
+        let session = admin.cluster.connect().await?;
+        execute(&session, admin, &import).await
     });
     let done = done.map_err(|mut failure| {
         failure
@@ -46,7 +46,7 @@ pub(super) fn import(file: &Path, reached: &Reached) -> Result<Exit, Failure> {
         failure
     })?;
     let row = [done.claimed, done.pins, done.over, done.refused].map(|count| count.to_string());
-    print(reached.json.format(), TITLES, &[row.to_vec()], &done)?;
+    print(admin.json.format(), TITLES, &[row.to_vec()], &done)?;
     Ok(if done.refused == 0 { Exit::Done } else { Exit::Refused })
 }
 
@@ -76,9 +76,9 @@ fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-async fn execute(session: &Session, reached: &Reached, import: &Import) -> Result<ImportCounts, Failure> {
+async fn execute(session: &Session, admin: &AdminArgs, import: &Import) -> Result<ImportCounts, Failure> {
     let mut done = ImportCounts { over: import.over, ..ImportCounts::default() };
-    let patience = reached.way.patience;
+    let patience = admin.cluster.patience;
     for wanted in &import.wanted {
         for entity in &wanted.pins {
             let pinned = session.call(Call::Pin(pin(wanted, entity)), patience).await;
@@ -87,16 +87,16 @@ async fn execute(session: &Session, reached: &Reached, import: &Import) -> Resul
     }
     let revision = match session.call(Call::Count(Count::default()), patience).await? {
         Reply::Counted(counted) => counted.revision,
-        _ => return Err(misfit()),
+        _ => return Err(unexpected_reply()),
     };
     let held: Vec<&LeaseImport> = import.wanted.iter().filter(|wanted| wanted.held.is_some()).collect();
     for frame in held.chunks(FRAME) {
         let steps = frame.iter().filter_map(|wanted| claim(wanted, revision + 1)).map(Step::Claim).collect();
         let Reply::Bulk(replies) = session.call(Call::Bulk(steps), patience).await? else {
-            return Err(misfit());
+            return Err(unexpected_reply());
         };
         if replies.len() != frame.len() {
-            return Err(misfit());
+            return Err(unexpected_reply());
         }
         for (wanted, reply) in frame.iter().zip(replies) {
             done.claimed += usize::from(settle(wanted, Ok(reply), &mut done.refused)?);

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use crate::connect::Reached;
+use crate::connect::AdminArgs;
 use crate::exit::{Exit, Failure};
 
 /// Import leases from Juju's controllers, or export them back.
@@ -37,7 +37,7 @@ enum JujuCommand {
         /// The snapshot, or - for stdin.
         file: PathBuf,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
     /// Print all Juju leases as a snapshot, or write it to a controller's snapshot folder.
     ///
@@ -52,13 +52,13 @@ enum JujuCommand {
         #[arg(long, value_name = "FOLDER")]
         snapshots: Option<PathBuf>,
         #[command(flatten)]
-        reached: Reached,
+        admin: AdminArgs,
     },
 }
 
 pub(crate) fn juju(args: &Juju) -> Result<Exit, Failure> {
     match &args.command {
-        JujuCommand::Import { file, reached } => import::import(file, reached),
-        JujuCommand::Export { snapshots, reached } => export::export(snapshots.as_deref(), reached),
+        JujuCommand::Import { file, admin } => import::import(file, admin),
+        JujuCommand::Export { snapshots, admin } => export::export(snapshots.as_deref(), admin),
     }
 }
