@@ -46,32 +46,32 @@ fn tenure_as(program: &Path, words: &[&str], more: &[&str]) -> Command {
 }
 
 /// A server that runs until this is dropped.
-pub(crate) struct Serving {
+pub(crate) struct ServerProcess {
     child: Child,
     /// Where clients reach it.
     pub(crate) clients: SocketAddr,
 }
 
-impl Serving {
+impl ServerProcess {
     /// Starts `tenure serve --dev`, and waits until it listens.
-    pub(crate) fn start(data: &Path, more: &[&str]) -> Serving {
+    pub(crate) fn start(data: &Path, more: &[&str]) -> ServerProcess {
         let words = ["serve", "--dev", "--data", data.to_str().unwrap(), "--listen", "127.0.0.1:0"];
         let mut child = tenure(&words, more).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let clients = line.trim_end().strip_prefix("listening on ").unwrap().parse().unwrap();
-        Serving { child, clients }
+        ServerProcess { child, clients }
     }
 }
 
-impl Serving {
+impl ServerProcess {
     /// Sends it a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         kill(Pid::from_raw(self.child.id().cast_signed()), signal).unwrap();
     }
 }
 
-impl Drop for Serving {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

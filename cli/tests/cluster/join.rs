@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 use tokio::net::TcpSocket;
 
-use crate::dev::{DevCluster, Serving, tenure};
+use crate::dev::{DevCluster, ServerProcess, tenure};
 use crate::{steps, support};
 
 /// A new member's data folder and reserved peer port.
@@ -15,7 +15,7 @@ pub(crate) struct Newcomer {
     pub(crate) data: PathBuf,
     pub(crate) address: SocketAddr,
     _held: TcpSocket,
-    serving: Option<Serving>,
+    serving: Option<ServerProcess>,
 }
 
 impl Newcomer {
@@ -51,12 +51,12 @@ impl Newcomer {
     pub(crate) fn serve(&mut self) -> SocketAddr {
         self.stop();
         let peers = self.address.to_string();
-        let serving = Serving::start(&self.data, &["--peer-listen", &peers]);
+        let serving = ServerProcess::start(&self.data, &["--peer-listen", &peers]);
         self.serving.insert(serving).clients
     }
 
     /// The running server.
-    pub(crate) fn serving(&self) -> &Serving {
+    pub(crate) fn serving(&self) -> &ServerProcess {
         self.serving.as_ref().unwrap()
     }
 
@@ -70,7 +70,7 @@ fn invite(cluster: &DevCluster, id: &str) -> String {
 }
 
 /// Creates a join token through the given server.
-pub(crate) fn invite_at(serving: &Serving, id: &str) -> String {
+pub(crate) fn invite_at(serving: &ServerProcess, id: &str) -> String {
     let endpoint = serving.clients.to_string();
     let output = tenure(&["members", "invite", id, "--json"], &["--endpoints", &endpoint]).output().unwrap();
     invited(&String::from_utf8(output.stdout).unwrap(), id)
@@ -175,7 +175,7 @@ fn server_may_start_before_the_join() {
         let mut new = Newcomer::new(folder.path(), member);
         let peers = new.address.to_string();
         let flags = ["--peer-join", "--cluster", &id, "--member", member, "--peer-listen", &peers];
-        new.serving = Some(Serving::start(&new.data, &flags));
+        new.serving = Some(ServerProcess::start(&new.data, &flags));
         if !runs {
             new.stop();
         }

@@ -8,7 +8,7 @@ use client::{Acquire, Claim, Outcome};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::dev::{DevCluster, Member, Serving};
+use crate::dev::{DevCluster, Member, ServerProcess};
 use crate::support::juju::{Juju, MODEL, model_path};
 use crate::support::{PATIENCE, http, until};
 use crate::{TTL, connect, is_extended};
@@ -164,7 +164,7 @@ fn sighup_applies_new_login_limits() {
     };
     throttle(1);
     let more = ["--juju", "--config", config.to_str().unwrap()];
-    let member = Serving::start(&folder.path().join("data"), &more);
+    let member = ServerProcess::start(&folder.path().join("data"), &more);
     let mut agents = [0, 1].map(|_| Juju::open_at(member.clients, &model_path(MODEL)));
     assert!(agents[0].try_login("unit-mysql-0", "")["error"].is_null());
     assert_eq!(agents[1].try_login("unit-mysql-1", "")["error"], "try again");

@@ -5,7 +5,7 @@ use std::path::Path;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::dev::{DevCluster, Serving, tenure};
+use crate::dev::{DevCluster, ServerProcess, tenure};
 use crate::join::{Newcomer, invite_at};
 use crate::support::{Session, until};
 
@@ -19,7 +19,7 @@ fn recover(survivor: &Path, data: &Path, more: &[&str]) -> (Option<i32>, String,
 }
 
 /// Runs a command against a server, and returns its exit code and combined output.
-fn at(serving: &Serving, args: &[&str]) -> (Option<i32>, String) {
+fn at(serving: &ServerProcess, args: &[&str]) -> (Option<i32>, String) {
     let output = tenure(args, &["--endpoints", &serving.clients.to_string()]).output().unwrap();
     let said = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(said).unwrap())
@@ -49,7 +49,7 @@ fn recovery_keeps_known_grants_and_raises_tokens() {
     assert_eq!((&made["held"], &made["member"]), (&2.into(), &left.to_string().into()));
     assert_ne!(made["cluster"], made["old_cluster"]);
 
-    let serving = Serving::start(&data, &[]);
+    let serving = ServerProcess::start(&data, &[]);
     let (code, said) = at(&serving, &["extend", "a", "--token", &token, "--ttl", "10m"]);
     assert_eq!(code, Some(0), "the holder keeps its lease: {said}");
     let (code, said) = at(&serving, &["claim", "b", "--holder", "h2"]);
@@ -82,7 +82,7 @@ fn recovery_rejects_a_folder_without_a_member() {
 }
 
 /// The predecessor clusters in a member's welcome; null if it does not accept sessions yet.
-fn predecessors(serving: &Serving) -> Value {
+fn predecessors(serving: &ServerProcess) -> Value {
     let mut session = Session::open(serving.clients);
     let frame = session.ask(r#"{"id":1,"call":{"hello":{"version":1,"agent":"test"}}}"#);
     frame["reply"]["welcome"]["predecessors"].clone()
@@ -102,9 +102,9 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     let old = json!([made["old_cluster"]]);
 
     let peers = first.address.to_string();
-    drop(Serving::start(&first.data, &["--peer-listen", &peers]));
+    drop(ServerProcess::start(&first.data, &["--peer-listen", &peers]));
     // The peer address from the first start is remembered.
-    let serving = Serving::start(&first.data, &[]);
+    let serving = ServerProcess::start(&first.data, &[]);
     assert_eq!(predecessors(&serving), old);
     let (code, said) = at(&serving, &["members", "set-address", "1", &peers]);
     assert_eq!(code, Some(0), "{said}");
@@ -126,5 +126,5 @@ fn every_member_of_a_recovered_cluster_names_its_predecessor() {
     let restored = folder.path().join("restored");
     let words = ["restore", backup.to_str().unwrap(), "--allow-volatile-data", "--data"];
     assert!(tenure(&words, &[restored.to_str().unwrap()]).output().unwrap().status.success());
-    assert_eq!(predecessors(&Serving::start(&restored, &[])), Value::Null);
+    assert_eq!(predecessors(&ServerProcess::start(&restored, &[])), Value::Null);
 }
