@@ -13,7 +13,7 @@ use tenure_client::{
 use tokio::runtime::Runtime;
 
 use crate::credentials::CredentialArgs;
-use crate::exit::{Exit, Failure, escaped};
+use crate::exit::{Failure, escaped};
 use crate::output::{JsonFlag, say};
 use crate::parse::{self, Endpoints};
 
