@@ -14,8 +14,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use lease::{
-    CREDENTIALS_SINCE, Claim, Command, GrantOf, Holder, Instance, Key, Outcome, Refusal, TTL_DEFAULT, Time,
-    Token, Ttl,
+    CREDENTIALS_SINCE, Claim, Command, GrantOf, Holder, Instance, Outcome, Refusal, TTL_DEFAULT, Time, Token,
+    Ttl,
 };
 
 use super::role::Role;
@@ -285,22 +285,12 @@ fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim
             }
             claim.ttl = first_claim_ttl(state, claim);
         }
-        // The holder's grant may expire before the claim is applied, which would then create a new
-        // grant.
-        Origin::Acquire(_) if !is_held_at(state, &claim.key, lease_now.after(CLAMP)) => {
-            claim.ttl = first_claim_ttl(state, claim);
-        }
         Origin::Client(_) | Origin::Follower(_) if is_open && queue.would_overtake(claim) => {
             return Check::Queued;
         }
         _ => {}
     }
     Check::Passes
-}
-
-/// Whether the lease's present grant lasts beyond `at`.
-fn is_held_at(state: &State, key: &Key, at: Time) -> bool {
-    state.table.get(key).and_then(|lease| lease.grant).is_some_and(|grant| at < grant.deadline)
 }
 
 /// Records that the acquire behind this claim may now take effect.
@@ -315,7 +305,7 @@ fn note_begun(state: &mut State, pending: &PendingCommand) {
 /// The caller may be gone before the grant is applied, which would leave the lease orphaned for a
 /// whole ttl. The first claim is therefore short, and [`Driver::on_claim_granted`] claims the full
 /// ttl afterwards. It cannot be shorter than the namespace's minimum ttl.
-fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
+pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
     let least = state.table.settings().of(&claim.key.namespace).ttl_min;
     confirm(claim.ttl).max(least).min(claim.ttl)
 }
