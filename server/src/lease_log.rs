@@ -153,6 +153,9 @@ impl Writer {
 
     fn write(&mut self, led: &Led, at: OffsetDateTime) {
         self.lost += led.missed;
+        // Count before formatting: a stop in between must not miss these lines.
+        let unwritten = self.lost + led.events.iter().filter(|event| has_line(event)).count() as u64;
+        self.unwritten.store(unwritten, Ordering::Relaxed);
         let mut lines = Vec::with_capacity(led.events.len() + 1);
         let at = Stamp(at);
         if self.lost > 0 {
@@ -165,12 +168,7 @@ impl Writer {
         if lines.is_empty() {
             return;
         }
-        let missing = std::mem::take(&mut self.lost);
-        let unwritten = missing + lines.len() as u64 - u64::from(missing > 0);
-        self.unwritten.store(unwritten, Ordering::Relaxed);
-        if !self.file.write(lines.join("\n")) {
-            self.lost = unwritten;
-        }
+        self.lost = if self.file.write(lines.join("\n")) { 0 } else { unwritten };
         self.unwritten.store(self.lost, Ordering::Relaxed);
     }
 }
@@ -239,6 +237,10 @@ mod tests {
         };
         let file = RotatingFile::open(&path, BOUNDS).unwrap();
         let mut log = LeaseLog::start(&path, file, channel(), Arc::new(pull)).unwrap();
+        log.sender.send(WriterMessage::Events).unwrap();
+        while log.unwritten.load(Ordering::Relaxed) == 0 {
+            std::thread::yield_now();
+        }
         assert_eq!(log.end(Duration::from_millis(300)), 20_000 + 5 + 2);
         assert_eq!(log.end(Duration::from_secs(60)), 0, "a second stop returns immediately");
         // The writer's write fails, and it ends.
