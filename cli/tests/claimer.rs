@@ -176,7 +176,10 @@ fn several_processes_form_one_run_in_scaled_time() {
         pids
     });
     assert_eq!(pids.values().copied().collect::<Vec<_>>(), [15, 15], "two processes, 15 connections each");
-    assert!(stderr.contains("held for 10s in"), "the output shows unscaled durations: {stderr}");
+    // The run takes 4 s of real time. A claim's latency adds to the 10 s, ten times over.
+    let mut held =
+        stderr.split("held for ").filter_map(|rest| rest.split_once("s in")?.0.parse::<u32>().ok());
+    assert!(held.any(|seconds| (10..20).contains(&seconds)), "the output shows unscaled durations: {stderr}");
 }
 
 #[test]
