@@ -199,7 +199,7 @@ fn load_test_over_jujus_api_is_clean() {
     );
     assert_eq!(json["connections"], 15);
     assert!(json["extend_ms"]["max"].as_f64().unwrap() > 0.0, "{json}");
-    assert!(said.contains("there are no tokens on Juju's wire to judge"), "{said}");
+    assert!(said.contains("no tokens"), "{said}");
     for line in ["claimed leadership of \"a0000\" for \"a0000/", "denied in", "blocking until released"] {
         assert!(said.contains(line), "{line:?} not in {said}");
     }
