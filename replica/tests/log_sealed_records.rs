@@ -58,3 +58,17 @@ fn orderly_stop_seals_the_log() {
     log.stop();
     assert_eq!(flip_all(&disk, &harness, from).0, batch * 8);
 }
+
+/// Each stop writes a seal. Seals must not take the space of the `closed` record, or the segment
+/// grows beyond the length in its header.
+#[test]
+fn orderly_stops_never_overfill_a_segment() {
+    let disk = MemoryDisk::new();
+    for term in 1..80 {
+        open_memory(&disk, cutting()).unwrap().1.seal().unwrap();
+        let copy = disk.fork();
+        let mut harness = Harness::new(&copy, cutting());
+        harness.write(vec![vote(term, 1)]);
+        assert_eq!(&model_of(&open_memory(&copy, cutting()).unwrap().0), harness.state());
+    }
+}

@@ -139,6 +139,11 @@ impl Writer {
     /// write.
     pub fn seal(&mut self) -> Result<(), Fatal> {
         self.alive()?;
+        // Every batch reserves space for one seal. If that space is used, the last batch is a seal
+        // already, and another one would take the space of the `closed` record.
+        if !self.active.fits(0) {
+            return Ok(());
+        }
         let sealed = self.active.seal(&mut self.chain, &mut self.buffer);
         match sealed.map_err(|error| self.halt(error, false)) {
             Ok(()) | Err(Halt::NoSpace) => Ok(()),
