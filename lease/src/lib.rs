@@ -64,8 +64,6 @@ pub use command::*;
 pub use error::*;
 pub use event::*;
 pub use limits::*;
-#[cfg(planted)]
-pub use mutants as planted; // TEMP-ALIAS
 pub use outcome::*;
 pub use recover::Recovery;
 pub use settings::*;
