@@ -71,9 +71,10 @@ def fill(member: Member) -> None:
     call("namespaces", change={"namespace": "prod", "leases_max": "2000", "ttl_ms_min": 5000})
     claim("db/primary", "mysql/0", instance="11", seq="1", value="10.0.0.1:3306")
     claim("db/primary", "mysql/1", namespace="prod")
-    # Composed and decomposed: two names to this version.
+    # Composed and decomposed: two leases in version 1. Later versions refuse the second claim.
     claim("stra\u00dfe/caf\u00e9", "mysql/0")
-    claim("stra\u00dfe/cafe\u0301", "mysql/1")
+    decomposed = {"name": "stra\u00dfe/cafe\u0301", "holder": "mysql/1", "ttl_ms": DAY}
+    member.http("POST", "/v1/claim", decomposed)
     claim("pinned", "mysql/0")
     call("pin", name="pinned", entity="machine-0", why="an upgrade")
     call("pin", name="free-and-pinned", entity="machine-0", why="an upgrade")
@@ -143,6 +144,9 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
         member = Member(stack, folder, ["--config", str(folder / "tenure.toml")], token)
         unit = member.tenure("token", "create", "mysql/0", "--role", "unit", "--namespace", "prod")
         assert unit.returncode == 0, unit.stderr
+        if int(out.name) >= 2:
+            role = member.tenure("token", "create", "nightly", "--role", "backup")
+            assert role.returncode == 0, role.stderr
         fill(member)
         if name == "snapshot":
             fill_until_snapshot(member, folder / "data")
@@ -162,7 +166,7 @@ def lone(out: pathlib.Path, name: str, snapshot: str) -> dict[str, Any]:
 def cluster(out: pathlib.Path) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        members = start_cluster(stack, folder)
+        members = start_cluster(stack, folder, *(["--first-start"] if int(out.name) >= 2 else []))
         fill(members[0])
         answers = reads(members[0])
         for member in members:
@@ -171,9 +175,9 @@ def cluster(out: pathlib.Path) -> dict[str, Any]:
         return answers
 
 
-def start_cluster(stack: contextlib.ExitStack, folder: pathlib.Path) -> list[Member]:
+def start_cluster(stack: contextlib.ExitStack, folder: pathlib.Path, *flags: str) -> list[Member]:
     """Starts all three, and returns once they serve."""
-    members = [Member(stack, folder, cluster_flags(folder, member)) for member in PEERS]
+    members = [Member(stack, folder, [*cluster_flags(folder, member), *flags]) for member in PEERS]
     deadline = time.monotonic() + 60
     while any(member.http("GET", "/v1/count")[0] != 200 for member in members):
         assert time.monotonic() < deadline, "the cluster does not serve within a minute"
