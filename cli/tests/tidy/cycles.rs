@@ -1,0 +1,103 @@
+//! Finds import cycles between sibling modules, at every depth of a crate.
+//!
+//! A module imports its sibling if it, or a module below it, names an item in or below that
+//! sibling. Named re-exports are followed to the defining module. Imports between a module and its
+//! own ancestors do not count, because a type's `impl` blocks may be spread over child modules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use crate::source::{code, product_files};
+
+/// The segments of a path. A module's path is relative to the crate root.
+type Segments = Vec<String>;
+
+/// The code of each module.
+type Modules = BTreeMap<Segments, String>;
+
+/// Describes each import in the folder `src` that is part of a cycle.
+pub(crate) fn cyclic_imports(src: &Path) -> Vec<String> {
+    let module = |file: &Path| {
+        let path = file.strip_prefix(src).unwrap().with_extension("");
+        let segments = path.iter().map(|part| part.to_string_lossy().into_owned());
+        segments.filter(|part| !["mod", "lib", "main"].contains(&part.as_str())).collect()
+    };
+    cycles(&product_files(src).iter().map(|file| (module(file), code(file))).collect())
+}
+
+fn cycles(modules: &Modules) -> Vec<String> {
+    let mut imports: BTreeMap<(String, String), BTreeSet<String>> = BTreeMap::new();
+    for (from, code) in modules {
+        for path in paths(code).iter().filter(|path| ["crate", "super"].contains(&path[0].as_str())) {
+            let to = resolve(modules, from, path);
+            if let Some(depth) = from.iter().zip(&to).position(|(a, b)| a != b) {
+                let siblings = (from[..=depth].join("::"), to[..=depth].join("::"));
+                imports.entry(siblings).or_default().insert(path.last().unwrap().clone());
+            }
+        }
+    }
+    let reaches = |start: &String, goal: &String| {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![start]);
+        while let Some(module) = open.pop() {
+            if seen.insert(module) {
+                open.extend(imports.keys().filter(|(from, _)| from == module).map(|(_, to)| to));
+            }
+        }
+        seen.contains(goal)
+    };
+    let cyclic = imports.iter().filter(|((from, to), _)| reaches(to, from));
+    cyclic.map(|((from, to), items)| format!("{from} -> {to}: {items:?}")).collect()
+}
+
+/// The module that defines the item which `from` names as `path`.
+fn resolve(modules: &Modules, from: &[String], path: &[String]) -> Segments {
+    let mut module = from.to_vec();
+    for (index, segment) in path.iter().enumerate() {
+        let child = [module.clone(), vec![segment.clone()]].concat();
+        match segment.as_str() {
+            "crate" => module.clear(),
+            "super" => drop(module.pop()),
+            "self" => {}
+            _ if modules.contains_key(&child) => module = child,
+            // Another crate.
+            _ if index == 0 => break,
+            _ => {
+                let uses = modules[&module].split("use ").skip(1).filter_map(|rest| rest.split(';').next());
+                let import = uses.flat_map(paths).find(|import| import.last() == Some(segment));
+                return import.map_or(module.clone(), |import| resolve(modules, &module, &import));
+            }
+        }
+    }
+    module
+}
+
+/// Every path of two or more segments in `code`. `a::{b, c}` gives `a::b` and `a::c`.
+fn paths(code: &str) -> Vec<Segments> {
+    let mut found = Vec::new();
+    let mut prefixes = vec![String::new()];
+    let is_separator = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
+    for piece in code.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        let path = format!("{}{word}", prefixes.last().unwrap());
+        if piece.ends_with("::{") {
+            prefixes.push(path);
+        } else if !word.is_empty() && path.contains("::") {
+            found.push(path.split("::").map(str::to_owned).collect());
+        }
+        if piece.ends_with('}') && prefixes.len() > 1 {
+            prefixes.pop();
+        }
+    }
+    found
+}
+
+#[test]
+fn cycle_through_a_child_and_a_re_export_is_found() {
+    let with_b = |b: &str| {
+        let files = [("", "pub use a::A;"), ("a", ""), ("a x", "use crate::{b::B, c::C};"), ("b", b), ("c", "")];
+        let module = |(path, code): (&str, &str)| (path.split_whitespace().map(str::to_owned).collect(), code.to_owned());
+        cycles(&files.map(module).into())
+    };
+    assert_eq!(with_b("fn f(a: super::A) {}"), [r#"a -> b: {"B"}"#, r#"b -> a: {"A"}"#]);
+    assert!(with_b("use crate::c::C;").is_empty());
+}

@@ -1,0 +1,128 @@
+//! Checks that the commands, paths and links in the documentation exist, and generates
+//! docs/format.md.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::CRATES;
+use crate::source::{files, relative, root};
+
+fn pages() -> Vec<PathBuf> {
+    let mut pages = files(&root().join("docs"), "md");
+    pages.extend(["README.md", "CHANGELOG.md", "ARCHITECTURE.md"].map(|page| root().join(page)));
+    pages
+}
+
+/// The commands that `tenure --help` lists.
+fn commands() -> BTreeSet<String> {
+    let help = Command::new(env!("CARGO_BIN_EXE_tenure")).arg("--help").output().unwrap();
+    let help = String::from_utf8(help.stdout).unwrap();
+    let list = help.split("\nCommands:\n").nth(1).and_then(|rest| rest.split("\n\n").next()).unwrap();
+    // A command is indented by two columns, and the continuation of its description by more.
+    let lines = list.lines().filter_map(|line| line.strip_prefix("  ").filter(|rest| !rest.starts_with(' ')));
+    lines.map(|line| line.split(' ').next().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn mentioned_commands_exist() {
+    let commands = commands();
+    assert!(commands.contains("serve") && commands.len() > 8, "cannot parse the help: {commands:?}");
+    let sources = CRATES.iter().flat_map(|(folder, _)| files(&root().join(folder).join("src"), "rs"));
+    let mut checked = 0;
+    for file in pages().into_iter().chain(sources) {
+        let text = fs::read_to_string(&file).unwrap();
+        for rest in ["`tenure ", "release/tenure "].iter().flat_map(|start| text.split(start).skip(1)) {
+            let word = rest.split(|c: char| !c.is_ascii_alphabetic() && c != '-').next().unwrap_or_default();
+            if !word.is_empty() && word != "--help" {
+                assert!(commands.contains(word), "{}: `tenure {word}` does not exist", relative(&file));
+                checked += 1;
+            }
+        }
+    }
+    assert!(checked > 10, "only {checked} commands were found");
+}
+
+/// Whether a path of the project exists. A `*` matches the rest of a file name.
+fn exists(path: &str) -> bool {
+    let Some((start, _)) = path.split_once('*') else { return root().join(path).exists() };
+    let (folder, start) = start.rsplit_once('/').unwrap();
+    let mut entries = fs::read_dir(root().join(folder)).unwrap();
+    entries.any(|entry| entry.unwrap().file_name().to_string_lossy().starts_with(start))
+}
+
+#[test]
+fn mentioned_paths_exist() {
+    let folders = || CRATES.iter().map(|(folder, _)| *folder).chain(["docs"]);
+    let is_path = |word: &&str| folders().any(|folder| word.starts_with(&format!("{folder}/")));
+    let (mut checked, mut missing) = (0, Vec::new());
+    for page in pages() {
+        for path in fs::read_to_string(&page).unwrap().split('`').skip(1).step_by(2).filter(is_path) {
+            checked += 1;
+            if !exists(path) {
+                missing.push(format!("{}: {path}", relative(&page)));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "these paths do not exist: {missing:#?}");
+    assert!(checked > 20, "only {checked} paths were found");
+}
+
+/// The anchor of a Markdown heading.
+fn anchor(heading: &str) -> String {
+    let title = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+    title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+}
+
+#[test]
+fn links_between_pages_resolve() {
+    let (mut checked, mut broken) = (0, Vec::new());
+    for page in pages() {
+        let text = fs::read_to_string(&page).unwrap();
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains(':')) {
+            let (file, section) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            let has_section = |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == section);
+            let resolves = if section.is_empty() { target.exists() } else { fs::read_to_string(target).is_ok_and(has_section) };
+            checked += 1;
+            if !resolves {
+                broken.push(format!("{}: {link}", relative(&page)));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "these links are broken: {broken:#?}");
+    assert!(checked > 50, "only {checked} links were found");
+}
+
+/// The generated sections of docs/format.md: heading and source file.
+const FORMAT: [(&str, &str); 5] = [
+    ("The log", "replica/src/log/format.rs"),
+    ("An entry's payload", "replica/src/raft/codec.rs"),
+    ("A batch", "lease/src/codec.rs"),
+    ("A snapshot", "replica/src/snapshot/mod.rs"),
+    ("The table in a snapshot", "lease/src/snapshot.rs"),
+];
+
+fn module_docs(path: &str) -> String {
+    let text = fs::read_to_string(root().join(path)).unwrap();
+    let docs = text.lines().map_while(|line| line.strip_prefix("//!"));
+    docs.map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(line))).collect()
+}
+
+/// `UPDATE_GOLDENFILES=1` rewrites the generated sections.
+#[test]
+fn format_page_matches_the_module_docs() {
+    let file = root().join("docs/format.md");
+    let page = fs::read_to_string(&file).unwrap();
+    let mut expected = page.split_once("\n## The log\n").unwrap().0.to_owned();
+    for (heading, path) in FORMAT {
+        expected += &format!("\n## {heading}\n\n`{path}`\n\n{}", module_docs(path));
+    }
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        fs::write(&file, &expected).unwrap();
+    } else {
+        assert!(page == expected, "docs/format.md is out of date: run `just fix`, and review the change");
+    }
+}

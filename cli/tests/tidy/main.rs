@@ -1,0 +1,133 @@
+//! Checks the project's structure against ARCHITECTURE.md, and the documentation against the code.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
+
+mod cycles;
+mod docs;
+mod source;
+
+use std::fs;
+
+use source::{code, files, product_files, relative, root};
+
+/// The folder of each crate, and the folders of the crates that it may depend on.
+const CRATES: &[(&str, &[&str])] = &[
+    ("lease", &[]),
+    ("replica", &["lease"]),
+    ("api", &["lease"]),
+    ("input", &["lease"]),
+    ("client", &["api", "input"]),
+    ("server", &["api", "input", "lease", "replica"]),
+    ("loadtest", &["api", "client", "input"]),
+    ("cli", &["api", "loadtest", "client", "input", "lease", "server"]),
+    ("sim", &["api", "client", "lease", "replica"]),
+    ("tests/torture", &["api", "client"]),
+];
+
+/// Deterministic code: its folder, the files that are exempt, and the words that are forbidden.
+const PURE: [(&str, &[&str], &[&str]); 4] = [
+    (
+        "lease/src",
+        &[],
+        &[
+            "std::time",
+            "std::net",
+            "std::fs",
+            "std::thread",
+            "std::io",
+            "HashMap",
+            "HashSet",
+            "async ",
+            "println!",
+            "unsafe ",
+        ],
+    ),
+    ("api/src", &[], &["std::time", "std::net", "std::fs", "std::thread", "HashMap", "async "]),
+    (
+        "replica/src",
+        // These implement the traits of the log with real threads and files.
+        &["replica/src/log/shell.rs", "replica/src/log/folder.rs"],
+        &[
+            "Instant::now",
+            "SystemTime",
+            "std::net",
+            "std::fs",
+            "thread::spawn",
+            "tokio::",
+            "HashMap",
+            "HashSet",
+            "select!",
+        ],
+    ),
+    (
+        "client/src/machine",
+        &[],
+        &["Instant::now", "SystemTime", "std::net", "tokio::", "HashMap", "HashSet", "async "],
+    ),
+];
+
+const LINES_MAX: usize = 500;
+
+#[test]
+fn crates_import_in_one_direction() {
+    let manifest = |folder: &str| fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+    for (folder, allowed) in CRATES {
+        let own = manifest(folder);
+        let dependencies = own.split("[dependencies]").nth(1).unwrap_or_default();
+        let dependencies = dependencies.split("\n[").next().unwrap_or_default();
+        for (other, _) in CRATES {
+            let theirs = manifest(other);
+            let package = theirs.split("\nname = \"").nth(1).unwrap().split('"').next();
+            let uses = dependencies.lines().any(|line| line.split(['.', ' ']).next() == package);
+            assert!(!uses || allowed.contains(other), "{folder} may not use {other}: see ARCHITECTURE.md");
+        }
+        if *folder == "lease" {
+            assert!(dependencies.trim().is_empty(), "lease must have no dependencies: {dependencies}");
+        }
+    }
+}
+
+#[test]
+fn modules_have_no_import_cycles() {
+    for (folder, _) in CRATES {
+        let imports = cycles::cyclic_imports(&root().join(folder).join("src")).join("\n");
+        assert!(imports.is_empty(), "import cycle in {folder}; move shared items to a leaf module:\n{imports}");
+    }
+}
+
+#[test]
+fn pure_code_has_no_side_effects() {
+    for (folder, exempt, words) in PURE {
+        for file in product_files(&root().join(folder)) {
+            let (name, code) = (relative(&file), code(&file));
+            if !exempt.contains(&name.as_str()) {
+                let word = words.iter().find(|word| code.contains(**word));
+                assert_eq!(word, None, "{name} must be deterministic");
+            }
+        }
+    }
+}
+
+#[test]
+fn source_files_are_short() {
+    for (folder, _) in CRATES {
+        for file in files(&root().join(folder).join("src"), "rs") {
+            let lines = fs::read_to_string(&file).unwrap().lines().count();
+            assert!(lines <= LINES_MAX, "{} has {lines} lines, and the limit is {LINES_MAX}: split it", relative(&file));
+        }
+    }
+}
+
+#[test]
+fn no_stubs_or_ignored_tests() {
+    // Concatenated, so that this file does not match.
+    let words = [concat!("to", "do!("), concat!("unimple", "mented!("), concat!("#[ig", "nore")];
+    for (folder, _) in CRATES {
+        for file in files(&root().join(folder), "rs") {
+            let text = fs::read_to_string(&file).unwrap();
+            for word in words {
+                assert!(!text.contains(word), "{} has {word}", relative(&file));
+            }
+        }
+    }
+}
