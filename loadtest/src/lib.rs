@@ -16,7 +16,7 @@
 //! The module `bench` has benchmarks of one property each.
 //!
 //! The logic is pure: `workload`, `lines`, `verdict`, `report`, and `holder` apart from its sleeps.
-//! Processes, clocks and sockets are in `crew`, `worker`, `embedded`, `clock`, `process` and
+//! Processes, clocks and sockets are in `workers`, `runner`, `embedded`, `clock`, `process` and
 //! `targets`.
 
 use std::collections::BTreeMap;
@@ -29,7 +29,6 @@ pub mod bench;
 pub mod chart;
 mod clock;
 pub mod credential;
-mod crew;
 mod embedded;
 mod etcd;
 pub mod history;
@@ -40,21 +39,22 @@ mod printer;
 mod process;
 mod recorder;
 pub mod report;
+mod runner;
 pub mod target;
 pub mod targets;
 pub mod verdict;
-mod worker;
+mod workers;
 pub mod workload;
 
-pub use crew::{CHILD_FLAG, child};
 pub use embedded::TIED_FLAG;
 pub use lines::Style;
 pub use printer::LinesTo;
 pub use process::Usage;
+pub use workers::{CHILD_FLAG, child};
 
-use crate::crew::Crew;
 use crate::embedded::{Door, Embedded};
 use crate::report::{Report, Tally};
+use crate::workers::Workers;
 use crate::workload::{InvalidWorkload, Workload};
 
 /// The options of a load test.
@@ -113,7 +113,7 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     }
     let pace = run.workload.pace;
     let start = clock::now().plus(pace.real(pace.sleep));
-    let mut crew = Crew::start(run.workload.split(processes, start)?, &run.program)?;
+    let mut workers = Workers::start(run.workload.split(processes, start)?, &run.program)?;
     let mut recorder = recorder::Recorder {
         judge: verdict::Judge::new(&run.workload.holders, run.workload.tokens()),
         printer: printer::Printer::new(run.lines_to, run.workload.leases()),
@@ -123,8 +123,8 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
         causes: BTreeMap::new(),
     };
     let until = pace.duration.map(|duration| start.plus(pace.real(duration)));
-    let end = recorder.record(&mut crew, until, &run.stop)?;
+    let end = recorder.record(&mut workers, until, &run.stop)?;
     let servers = node.iter().filter_map(|node| process::usage(node.pid())).collect();
-    crew.stop();
-    recorder.finish(&crew, end, servers)
+    workers.stop();
+    recorder.finish(&workers, end, servers)
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use crate::RunError;
 use crate::clock;
-use crate::crew::Crew;
 use crate::history::{Event, Nanos, What};
 use crate::lines::Writer;
 use crate::printer::{Printer, SECOND};
 use crate::report::{Report, Tally};
 use crate::verdict::Judge;
+use crate::workers::Workers;
 
 /// Interval at which the stop flag is polled.
 const STOP_SEEN_WITHIN: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ impl Recorder {
     /// A worker stopped early, a call was invalid, or the output was closed.
     pub(crate) fn record(
         &mut self,
-        crew: &mut Crew,
+        workers: &mut Workers,
         until: Option<Nanos>,
         stop: &AtomicBool,
     ) -> Result<Nanos, RunError> {
@@ -56,7 +56,7 @@ impl Recorder {
                 return Ok(now);
             }
             let until = until.map_or(next_second, |until| until.min(next_second));
-            self.receive(crew, until.since(now).min(STOP_SEEN_WITHIN))?;
+            self.receive(workers, until.since(now).min(STOP_SEEN_WITHIN))?;
             self.printer.flush();
         }
     }
@@ -67,11 +67,11 @@ impl Recorder {
     /// No holder ever connected.
     pub(crate) fn finish(
         mut self,
-        crew: &Crew,
+        workers: &Workers,
         end: Nanos,
         servers: Vec<crate::process::Usage>,
     ) -> Result<Report, RunError> {
-        for event in crew.remaining_events(end) {
+        for event in workers.remaining_events(end) {
             self.see(&event);
         }
         self.printer.finish();
@@ -91,10 +91,10 @@ impl Recorder {
         }
     }
 
-    fn receive(&mut self, crew: &Crew, patience: Duration) -> Result<(), RunError> {
-        let Some(first) = crew.next_event(patience)? else { return Ok(()) };
+    fn receive(&mut self, workers: &Workers, patience: Duration) -> Result<(), RunError> {
+        let Some(first) = workers.next_event(patience)? else { return Ok(()) };
         self.see(&first);
-        for message in crew.inbox.try_iter().take(BURST_MAX) {
+        for message in workers.inbox.try_iter().take(BURST_MAX) {
             self.see(&message.into_event()?);
         }
         Ok(())

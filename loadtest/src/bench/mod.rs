@@ -92,7 +92,7 @@ fn prefix(bench: &str) -> String {
 /// # Errors
 /// The hard limit is too low.
 fn check_holders(holders: usize) -> Result<(), RunError> {
-    crate::worker::raise_descriptors(holders).map_err(|error| RunError::Wrong(error.to_string()))
+    crate::runner::raise_descriptors(holders).map_err(|error| RunError::Wrong(error.to_string()))
 }
 
 /// Runs a future and the tasks that it spawns on the current thread.

@@ -32,11 +32,11 @@ use super::{At, Contender, Door, Figure, Place, Report, beside, broken, on_one_t
 use crate::RunError;
 use crate::clock;
 use crate::credential::Credential;
-use crate::crew::Crew;
 use crate::etcd::servers::Servers;
 use crate::history::{Event, Nanos, What};
 use crate::latency::Latencies;
 use crate::verdict::Judge;
+use crate::workers::Workers;
 use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
 
 /// How long the processes have to start before the first holder connects.
@@ -198,9 +198,9 @@ fn round(
     shares.iter_mut().for_each(|share| share.service = contender);
     let mut seen = Seen::new(&workload);
     let before = Cost::of(&pids);
-    let mut crew = Crew::start(shares, program)?;
+    let mut workers = Workers::start(shares, program)?;
     let patience = start.plus(PATIENCE);
-    seen.until(&crew, patience, |seen| seen.all_held.is_some())?;
+    seen.until(&workers, patience, |seen| seen.all_held.is_some())?;
     let Some(all_held) = seen.all_held else {
         return Err(RunError::Broken(format!(
             "{} of {} leases were held after {PATIENCE:?}, with {} errors{}",
@@ -212,17 +212,17 @@ fn round(
     };
     let stormed = Cost::of(&pids);
     let settled = all_held.plus(ttl / SETTLES_IN);
-    seen.until(&crew, settled, |_| false)?;
+    seen.until(&workers, settled, |_| false)?;
     seen.steady = true;
     let ends = settled.plus(Duration::from_secs(storm.seconds));
-    seen.until(&crew, ends, |_| false)?;
+    seen.until(&workers, ends, |_| false)?;
     let steady = Cost::of(&pids);
     // Read while the holders still extend, so that their beliefs and the list describe the same
     // moment.
     let held = held()?;
     let end = clock::now();
-    crew.stop();
-    for event in crew.remaining_events(end) {
+    workers.stop();
+    for event in workers.remaining_events(end) {
         seen.see(&event);
     }
     let mut round = seen.round(contender, all_held, start, &held, end)?;
@@ -278,9 +278,14 @@ impl Seen {
     }
 
     /// Processes the workers' events until `time`, or until `enough` returns true.
-    fn until(&mut self, crew: &Crew, time: Nanos, enough: impl Fn(&Seen) -> bool) -> Result<(), RunError> {
+    fn until(
+        &mut self,
+        workers: &Workers,
+        time: Nanos,
+        enough: impl Fn(&Seen) -> bool,
+    ) -> Result<(), RunError> {
         while !enough(self) && clock::now() < time {
-            if let Some(event) = crew.next_event(LOOK_EVERY.min(time.since(clock::now())))? {
+            if let Some(event) = workers.next_event(LOOK_EVERY.min(time.since(clock::now())))? {
                 self.see(&event);
             }
         }

@@ -27,7 +27,7 @@ const CONNECTING_MAX: usize = 32;
 ///
 /// # Errors
 /// The limit of open files is too low, or the runtime cannot start.
-pub(crate) fn work<T: Target>(
+pub(crate) fn run_holders<T: Target>(
     share: &Share,
     target: T,
     out: Sender<Message>,
@@ -41,14 +41,14 @@ pub(crate) fn work<T: Target>(
         connecting: Semaphore::new(CONNECTING_MAX),
         now: clock::now,
         // Sending fails only after the recorder has finished.
-        sink: Box::new(move |event| drop(out.send(Message::Saw(event)))),
+        sink: Box::new(move |event| drop(out.send(Message::Event(event)))),
         pid: std::process::id(),
         opened: Cell::new(0),
     });
     let holders = LocalSet::new();
     runtime.block_on(holders.run_until(async {
         tokio::select! {
-            () = begin_lives(share, &room) => {}
+            () = start_holders(share, &room) => {}
             _ = stop => {}
         }
     }));
@@ -56,7 +56,7 @@ pub(crate) fn work<T: Target>(
 }
 
 /// Starts each holder at its scheduled time. Never returns.
-async fn begin_lives<T: Target>(share: &Share, room: &Rc<Room<T>>) {
+async fn start_holders<T: Target>(share: &Share, room: &Rc<Room<T>>) {
     for (number, holder) in &share.holders {
         let wait = share.connects_at(*number).since(clock::now());
         if !wait.is_zero() {
@@ -97,7 +97,7 @@ pub(crate) fn raise_descriptors(holders: usize) -> io::Result<()> {
 /// A message from a worker.
 pub(crate) enum Message {
     /// A holder's event.
-    Saw(Event),
+    Event(Event),
     /// The worker has stopped or failed.
     Ended(Result<(), String>),
 }
@@ -106,8 +106,8 @@ impl Message {
     /// Returns the event, or an error if this message must abort the run.
     pub(crate) fn into_event(self) -> Result<Event, RunError> {
         match self {
-            Message::Saw(Event { what: What::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
-            Message::Saw(event) => Ok(event),
+            Message::Event(Event { what: What::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
+            Message::Event(event) => Ok(event),
             Message::Ended(Err(why)) => Err(RunError::Broken(why)),
             Message::Ended(Ok(())) => {
                 Err(RunError::Broken("a worker process exited early; see its stderr".into()))

@@ -22,44 +22,44 @@ use tokio::sync::oneshot;
 
 use crate::RunError;
 use crate::history::{Event, Nanos};
+use crate::runner::{Message, run_holders};
 use crate::target::Contender;
 use crate::targets;
-use crate::worker::{Message, work};
 use crate::workload::Share;
 
 /// The internal flag that runs `tenure claimer` as a worker.
 pub const CHILD_FLAG: &str = "--child";
 
 /// The running workers.
-pub(crate) struct Crew {
+pub(crate) struct Workers {
     /// Their messages. The channel closes when all workers have stopped.
     pub(crate) inbox: Receiver<Message>,
-    members: Vec<Member>,
+    handles: Vec<Worker>,
 }
 
-enum Member {
+enum Worker {
     Thread { stop: oneshot::Sender<()>, thread: JoinHandle<()> },
     Child { child: Child, reader: JoinHandle<()> },
 }
 
-impl Crew {
+impl Workers {
     /// Starts a worker for each share. A single share runs on a thread. Several shares run as
     /// `program claimer --child`.
     ///
     /// # Errors
     /// A child cannot be started.
-    pub(crate) fn start(shares: Vec<Share>, program: &Path) -> io::Result<Crew> {
+    pub(crate) fn start(shares: Vec<Share>, program: &Path) -> io::Result<Workers> {
         let (out, inbox) = mpsc::channel();
-        let mut crew = Crew { inbox, members: Vec::new() };
+        let mut workers = Workers { inbox, handles: Vec::new() };
         let alone = shares.len() == 1;
         for share in shares {
-            let member = match alone {
-                true => Member::on_thread(share, out.clone()),
-                false => Member::in_child(&share, program, out.clone())?,
+            let worker = match alone {
+                true => Worker::on_thread(share, out.clone()),
+                false => Worker::in_child(&share, program, out.clone())?,
             };
-            crew.members.push(member);
+            workers.handles.push(worker);
         }
-        Ok(crew)
+        Ok(workers)
     }
 
     /// Waits up to `timeout` for the next event.
@@ -78,41 +78,41 @@ impl Crew {
     /// The unread events of stopped workers, up to time `end`.
     pub(crate) fn remaining_events(&self, end: Nanos) -> impl Iterator<Item = Event> {
         self.inbox.try_iter().filter_map(move |message| match message {
-            Message::Saw(event) if event.at <= end => Some(event),
+            Message::Event(event) if event.at <= end => Some(event),
             _ => None,
         })
     }
 
     /// Stops all workers and waits for them. Their last messages remain in the inbox.
     pub(crate) fn stop(&mut self) {
-        for member in &mut self.members {
-            if let Member::Child { child, .. } = member {
+        for worker in &mut self.handles {
+            if let Worker::Child { child, .. } = worker {
                 drop(child.stdin.take());
             }
         }
-        for member in self.members.drain(..) {
-            member.join();
+        for worker in self.handles.drain(..) {
+            worker.join();
         }
     }
 }
 
-impl Drop for Crew {
+impl Drop for Workers {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-impl Member {
-    fn on_thread(share: Share, out: Sender<Message>) -> Member {
+impl Worker {
+    fn on_thread(share: Share, out: Sender<Message>) -> Worker {
         let (stop, stopped) = oneshot::channel();
         let thread = thread::spawn(move || {
-            let ended = begin(&share, out.clone(), stopped);
+            let ended = run_share(&share, out.clone(), stopped);
             let _ = out.send(Message::Ended(ended));
         });
-        Member::Thread { stop, thread }
+        Worker::Thread { stop, thread }
     }
 
-    fn in_child(share: &Share, program: &Path, out: Sender<Message>) -> io::Result<Member> {
+    fn in_child(share: &Share, program: &Path, out: Sender<Message>) -> io::Result<Worker> {
         let mut child = Command::new(program)
             .args(["claimer", CHILD_FLAG])
             .stdin(Stdio::piped())
@@ -128,16 +128,16 @@ impl Member {
         let line = serde_json::to_string(share)? + "\n";
         stdin.write_all(line.as_bytes())?;
         child.stdin = Some(stdin);
-        Ok(Member::Child { child, reader })
+        Ok(Worker::Child { child, reader })
     }
 
     fn join(self) {
         match self {
-            Member::Thread { stop, thread } => {
+            Worker::Thread { stop, thread } => {
                 let _ = stop.send(());
                 let _ = thread.join();
             }
-            Member::Child { mut child, reader } => {
+            Worker::Child { mut child, reader } => {
                 drop(child.stdin.take());
                 let _ = reader.join();
                 let _ = child.wait();
@@ -147,13 +147,13 @@ impl Member {
 }
 
 /// Runs a share against its service.
-fn begin(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
+fn run_share(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
     let worked = match (share.service, &share.juju) {
-        (Contender::Tenure, None) => work(share, targets::session::Sessions::new(share), out, stop),
+        (Contender::Tenure, None) => run_holders(share, targets::session::Sessions::new(share), out, stop),
         (Contender::Tenure, Some(login)) => {
-            work(share, targets::juju::Juju::new(share, login.clone()), out, stop)
+            run_holders(share, targets::juju::Juju::new(share, login.clone()), out, stop)
         }
-        (Contender::Etcd, _) => work(share, targets::etcd::Etcd::new(share), out, stop),
+        (Contender::Etcd, _) => run_holders(share, targets::etcd::Etcd::new(share), out, stop),
     };
     worked.map_err(|error| error.to_string())
 }
@@ -164,7 +164,7 @@ fn forward(stdout: impl BufRead, out: &Sender<Message>) -> Result<(), String> {
         let line = line.map_err(|error| format!("cannot read a worker's output: {error}"))?;
         let event = serde_json::from_str(&line)
             .map_err(|error| format!("a worker sent an invalid event: {error}"))?;
-        if out.send(Message::Saw(event)).is_err() {
+        if out.send(Message::Event(event)).is_err() {
             break;
         }
     }
@@ -190,18 +190,18 @@ pub fn child() -> Result<(), String> {
         let _ = stop.send(());
     });
     let (out, inbox) = mpsc::channel();
-    let writer = thread::spawn(move || report(&inbox));
-    let worked = begin(&share, out, stopped);
+    let writer = thread::spawn(move || write_events(&inbox));
+    let worked = run_share(&share, out, stopped);
     let _ = writer.join();
     worked
 }
 
 /// Writes events as lines, and flushes whenever there is none left to write.
-fn report(inbox: &Receiver<Message>) -> io::Result<()> {
+fn write_events(inbox: &Receiver<Message>) -> io::Result<()> {
     let mut stdout = BufWriter::with_capacity(64 * 1024, io::stdout().lock());
     while let Ok(first) = inbox.recv() {
         for message in std::iter::once(first).chain(inbox.try_iter()) {
-            if let Message::Saw(event) = message {
+            if let Message::Event(event) = message {
                 serde_json::to_writer(&mut stdout, &event)?;
                 stdout.write_all(b"\n")?;
             }
