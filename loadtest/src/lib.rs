@@ -11,11 +11,11 @@
 //! It is modelled on the tool that measured Juju's leases in "Lease Scale testing (2.5.0 vs
 //! 2.5.1)", called *the article* in this crate. It has the same flags and output lines, and one
 //! connection per holder. Unlike that tool, it retries failed calls and verifies the run before it
-//! reports results: see [`verdict`].
+//! reports results: see [`checker`].
 //!
 //! The module `bench` has benchmarks of one property each.
 //!
-//! The logic is pure: `workload`, `lines`, `verdict`, `report`, and `holder` apart from its sleeps.
+//! The logic is pure: `workload`, `lines`, `checker`, `report`, and `holder` apart from its sleeps.
 //! Processes, clocks and sockets are in `workers`, `runner`, `embedded`, `clock`, `process` and
 //! `targets`.
 
@@ -27,6 +27,7 @@ use std::sync::atomic::AtomicBool;
 
 pub mod bench;
 pub mod chart;
+pub mod checker;
 mod clock;
 pub mod credential;
 mod embedded;
@@ -42,7 +43,6 @@ pub mod report;
 mod runner;
 pub mod target;
 pub mod targets;
-pub mod verdict;
 mod workers;
 pub mod workload;
 
@@ -115,7 +115,7 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     let start = clock::now().plus(pace.real(pace.sleep));
     let mut workers = Workers::start(run.workload.split(processes, start)?, &run.program)?;
     let mut recorder = recorder::Recorder {
-        judge: verdict::Judge::new(&run.workload.holders, run.workload.tokens()),
+        checker: checker::Checker::new(&run.workload.holders, run.workload.tokens()),
         printer: printer::Printer::new(run.lines_to, run.workload.leases()),
         writer: lines::Writer { style: run.style, holders: run.workload.holders, pace, start },
         tally: Tally::default(),

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::RunError;
+use crate::checker::Checker;
 use crate::clock;
 use crate::history::{Event, Nanos, What};
 use crate::lines::Writer;
 use crate::printer::{Printer, SECOND};
 use crate::report::{Report, Tally};
-use crate::verdict::Judge;
 use crate::workers::Workers;
 
 /// Interval at which the stop flag is polled.
@@ -22,7 +22,7 @@ const BURST_MAX: usize = 4_096;
 pub(crate) struct Recorder {
     pub(crate) writer: Writer,
     pub(crate) printer: Printer,
-    pub(crate) judge: Judge,
+    pub(crate) checker: Checker,
     pub(crate) tally: Tally,
     pub(crate) held_over_time: Vec<(f64, usize)>,
     /// The latest connection error for each endpoint. A successful connection clears it.
@@ -80,7 +80,7 @@ impl Recorder {
         }
         let holders = self.writer.holders.len();
         let lasted = end.since(self.writer.start);
-        let verdict = self.judge.finish(end);
+        let verdict = self.checker.finish(end);
         Ok(Report::new(holders, lasted, &self.tally, verdict, self.held_over_time, servers))
     }
 
@@ -107,7 +107,7 @@ impl Recorder {
             self.printer.take(line);
         }
         self.tally.observe(event);
-        self.judge.observe(event);
+        self.checker.observe(event);
     }
 
     /// Suppresses repeated connection errors, because every holder keeps retrying.
@@ -125,7 +125,7 @@ impl Recorder {
     }
 
     fn second(&mut self, at: Nanos) {
-        let held = self.judge.held(at);
+        let held = self.checker.held(at);
         let told = self.writer.pace.told(at.since(self.writer.start));
         self.held_over_time.push(((told.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
         self.printer.second(held, self.tally.lost, self.tally.errors + self.tally.timeouts);

@@ -6,10 +6,10 @@ use std::time::Duration;
 use input::duration::GoDuration;
 use serde::{Serialize, Serializer};
 
+use crate::checker::Verdict;
 use crate::history::{Event, What};
 use crate::latency::{Latencies, Quantiles};
 use crate::process::Usage;
-use crate::verdict::Verdict;
 
 /// The counters of a running load test.
 #[derive(Default)]

@@ -180,7 +180,7 @@ pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, InvalidW
 impl Workload {
     /// Whether the protocol in use reports tokens.
     pub fn tokens(&self) -> Tokens {
-        if self.juju.is_some() { Tokens::Untold } else { Tokens::Told }
+        if self.juju.is_some() { Tokens::Absent } else { Tokens::Reported }
     }
 
     /// How many leases the holders compete for.
@@ -281,9 +281,9 @@ fn number(count: usize) -> u32 {
 pub enum Tokens {
     /// Tokens are reported and checked.
     #[default]
-    Told,
+    Reported,
     /// Tokens in events are placeholders.
-    Untold,
+    Absent,
 }
 
 #[cfg(test)]

@@ -30,12 +30,12 @@ use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
 use super::{At, Contender, Door, Figure, Place, Report, beside, broken, on_one_thread, services};
 use crate::RunError;
+use crate::checker::Checker;
 use crate::clock;
 use crate::credential::Credential;
 use crate::etcd::servers::Servers;
 use crate::history::{Event, Nanos, What};
 use crate::latency::Latencies;
-use crate::verdict::Judge;
 use crate::workers::Workers;
 use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
 
@@ -236,7 +236,7 @@ fn round(
 
 /// A summary of the holders' events so far.
 struct Seen {
-    judge: Judge,
+    checker: Checker,
     holders: Vec<String>,
     leases: usize,
     /// Whether grants have tokens.
@@ -259,7 +259,7 @@ struct Seen {
 impl Seen {
     fn new(workload: &Workload) -> Seen {
         Seen {
-            judge: Judge::new(&workload.holders, workload.tokens()),
+            checker: Checker::new(&workload.holders, workload.tokens()),
             holders: workload.holders.clone(),
             leases: workload.leases(),
             tokens: workload.tokens(),
@@ -293,7 +293,7 @@ impl Seen {
     }
 
     fn see(&mut self, event: &Event) {
-        self.judge.observe(event);
+        self.checker.observe(event);
         let lease = lease_of(&self.holders[event.holder as usize]);
         match &event.what {
             What::Connected { .. } => self.connections += 1,
@@ -301,8 +301,8 @@ impl Seen {
             What::Claimed { token, took, .. } => {
                 self.claims.record(*took);
                 let mark = match self.tokens {
-                    Tokens::Told => Mark::Token(*token),
-                    Tokens::Untold => Mark::Holder(self.holders[event.holder as usize].clone()),
+                    Tokens::Reported => Mark::Token(*token),
+                    Tokens::Absent => Mark::Holder(self.holders[event.holder as usize].clone()),
                 };
                 // Events from different processes arrive in any order, so compare their timestamps.
                 let before = self.grants.get(lease).map(|(at, _)| *at);
@@ -352,7 +352,7 @@ impl Seen {
             looked_at: self.grants.len() as u64,
             ..Round::default()
         };
-        let verdict = self.judge.finish(end);
+        let verdict = self.checker.finish(end);
         match (verdict.is_clean(), contender) {
             (true, _) => {}
             (false, Contender::Tenure) => return Err(broken(verdict)),

@@ -45,15 +45,15 @@ struct Belief {
 
 /// Why a belief is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Told {
+enum EndCause {
     /// The server said that the grant has ended.
     Ended,
     /// The belief ran out, or a newer response replaced it.
-    Nothing,
+    Lapsed,
 }
 
 /// Collects beliefs during a run, and checks them at its end.
-pub struct Judge {
+pub struct Checker {
     /// For each holder, its lease.
     lease_of: Vec<u32>,
     leases: Vec<String>,
@@ -66,9 +66,9 @@ pub struct Judge {
     tokens: Tokens,
 }
 
-impl Judge {
+impl Checker {
     /// Creates a checker. A holder named `app/N` competes for the lease `app`.
-    pub fn new(holders: &[String], tokens: Tokens) -> Judge {
+    pub fn new(holders: &[String], tokens: Tokens) -> Checker {
         let mut numbers = BTreeMap::new();
         let mut leases = Vec::new();
         let mut lease_of = Vec::with_capacity(holders.len());
@@ -80,7 +80,7 @@ impl Judge {
             });
             lease_of.push(u32::try_from(number).unwrap_or(u32::MAX));
         }
-        Judge {
+        Checker {
             lease_of,
             closed: vec![Vec::new(); leases.len()],
             leases,
@@ -107,11 +107,11 @@ impl Judge {
         }
         match event.what {
             What::Claimed { token, until, .. } => {
-                self.close(event.holder, event.at, Told::Nothing);
+                self.close(event.holder, event.at, EndCause::Lapsed);
                 self.begin(event, token, until);
             }
             What::Extended { token, until, .. } => self.prolong(event, token, until),
-            What::Lost { .. } => self.close(event.holder, event.at, Told::Ended),
+            What::Lost { .. } => self.close(event.holder, event.at, EndCause::Ended),
             _ => {}
         }
     }
@@ -119,17 +119,17 @@ impl Judge {
     /// Checks the history up to `end`.
     pub fn finish(mut self, end: Nanos) -> Verdict {
         for holder in 0..self.open.len() {
-            self.close(u32::try_from(holder).unwrap_or(u32::MAX), Nanos(u64::MAX), Told::Nothing);
+            self.close(u32::try_from(holder).unwrap_or(u32::MAX), Nanos(u64::MAX), EndCause::Lapsed);
         }
         let mut findings =
             Findings { tokens: std::mem::take(&mut self.changed_tokens), ..Findings::default() };
         for (lease, beliefs) in self.closed.iter_mut().enumerate() {
             beliefs.sort_by_key(|belief| (belief.from, belief.token));
-            findings.judge(&self.leases[lease], beliefs, &self.holders, end);
+            findings.check(&self.leases[lease], beliefs, &self.holders, end);
         }
         match self.tokens {
-            Tokens::Told => findings.check_reuse(&self.closed, &self.leases),
-            Tokens::Untold => findings.tokens.clear(),
+            Tokens::Reported => findings.check_reuse(&self.closed, &self.leases),
+            Tokens::Absent => findings.tokens.clear(),
         }
         findings.into_verdict(self.leases.len(), self.tokens)
     }
@@ -146,23 +146,23 @@ impl Judge {
             }
             // The belief ran out before this response arrived. The time in between is a gap.
             Some(belief) if belief.token == token => {
-                self.close(event.holder, event.at, Told::Nothing);
+                self.close(event.holder, event.at, EndCause::Lapsed);
                 self.begin(event, token, until);
             }
             other => {
                 let before = other.map_or("none".to_owned(), |belief| belief.token.to_string());
                 let holder = &self.holders[event.holder as usize];
                 self.changed_tokens.push(format!("{holder} extended token {token} but held {before}"));
-                self.close(event.holder, event.at, Told::Nothing);
+                self.close(event.holder, event.at, EndCause::Lapsed);
                 self.begin(event, token, until);
             }
         }
     }
 
-    fn close(&mut self, holder: u32, at: Nanos, told: Told) {
+    fn close(&mut self, holder: u32, at: Nanos, cause: EndCause) {
         if let Some(mut belief) = self.open[holder as usize].take() {
             belief.until = belief.until.min(at);
-            belief.ended = told == Told::Ended;
+            belief.ended = cause == EndCause::Ended;
             self.closed[self.lease_of[holder as usize] as usize].push(belief);
         }
     }
@@ -180,7 +180,7 @@ struct Findings {
 
 impl Findings {
     /// Checks the beliefs in one lease, which must be sorted by start time.
-    fn judge(&mut self, lease: &str, beliefs: &[Belief], holders: &[String], end: Nanos) {
+    fn check(&mut self, lease: &str, beliefs: &[Belief], holders: &[String], end: Nanos) {
         // A grant that arrived after its own deadline was never believed.
         let was_believed = |belief: &&Belief| belief.from <= end && belief.from < belief.until;
         let beliefs: Vec<Belief> = beliefs.iter().filter(was_believed).copied().collect();
@@ -195,7 +195,7 @@ impl Findings {
         }
         match last.until >= end {
             true => self.held += 1,
-            false => self.free.push(format!("{lease} for the last {}", tidy(end.since(last.until)))),
+            false => self.free.push(format!("{lease} for the last {}", rounded(end.since(last.until)))),
         }
     }
 
@@ -203,7 +203,7 @@ impl Findings {
         let name = |belief: Belief| format!("{} (token {})", holders[belief.holder as usize], belief.token);
         let both_until = last.until.min(next.until).min(end);
         if last.holder != next.holder && next.from < both_until {
-            let overlap = tidy(both_until.since(next.from));
+            let overlap = rounded(both_until.since(next.from));
             self.overlaps.push(format!("{} and {} for {overlap}", name(last), name(next)));
         }
         let same_grant = last.holder == next.holder && last.token == next.token && !last.ended;
@@ -232,13 +232,13 @@ impl Findings {
     fn into_verdict(self, leases: usize, tokens: Tokens) -> Verdict {
         let longest = self.gaps.iter().max().cloned();
         let gaps: Vec<String> =
-            self.gaps.iter().map(|(length, lease)| format!("{lease} for {}", tidy(*length))).collect();
+            self.gaps.iter().map(|(length, lease)| format!("{lease} for {}", rounded(*length))).collect();
         let mut reasons = Vec::new();
-        tell(&mut reasons, "two holders believed in one lease at once", &self.overlaps);
-        tell(&mut reasons, "a token did not rise", &self.tokens);
-        tell(&mut reasons, "a lease was never held", &self.never);
-        tell(&mut reasons, "a lease had no holder at the end", &self.free);
-        tell(&mut reasons, "a lease had no holder after its first claim", &gaps);
+        add_reason(&mut reasons, "two holders believed in one lease at once", &self.overlaps);
+        add_reason(&mut reasons, "a token did not rise", &self.tokens);
+        add_reason(&mut reasons, "a lease was never held", &self.never);
+        add_reason(&mut reasons, "a lease had no holder at the end", &self.free);
+        add_reason(&mut reasons, "a lease had no holder after its first claim", &gaps);
         Verdict {
             leases,
             tokens,
@@ -250,12 +250,12 @@ impl Findings {
     }
 }
 
-fn tidy(length: Duration) -> GoDuration {
+fn rounded(length: Duration) -> GoDuration {
     let exact = GoDuration::from(length);
     if length < Duration::from_millis(1) { exact } else { exact.to_millis() }
 }
 
-fn tell(reasons: &mut Vec<String>, what: &str, cases: &[String]) {
+fn add_reason(reasons: &mut Vec<String>, what: &str, cases: &[String]) {
     if cases.is_empty() {
         return;
     }
@@ -291,7 +291,7 @@ impl Verdict {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.is_clean() {
-            true if self.tokens == Tokens::Untold => write!(
+            true if self.tokens == Tokens::Absent => write!(
                 f,
                 "clean: one believer at a time, all {} leases held; the Juju protocol has no tokens \
                  to check",
