@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use crate::history::{Call, Event, Nanos, What};
-use crate::target::{Attempt, Granted, No, Seat, Session, Target};
+use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::{Pace, backoff};
 
 /// Maximum delay between connection attempts.
@@ -60,7 +60,7 @@ enum Next {
 }
 
 pub(crate) struct Holder<T> {
-    seat: Seat,
+    spec: HolderSpec,
     room: Rc<Room<T>>,
     next: Next,
     /// Consecutive failures of that call.
@@ -69,8 +69,8 @@ pub(crate) struct Holder<T> {
 
 impl<T: Target> Holder<T> {
     /// Creates a holder without a grant.
-    pub(crate) fn new(seat: Seat, room: Rc<Room<T>>) -> Holder<T> {
-        Holder { seat, room, next: Next::Claim(Attempt::New), tries: 0 }
+    pub(crate) fn new(spec: HolderSpec, room: Rc<Room<T>>) -> Holder<T> {
+        Holder { spec, room, next: Next::Claim(Attempt::New), tries: 0 }
     }
 
     /// Runs until it is dropped or a call is rejected as invalid.
@@ -78,7 +78,7 @@ impl<T: Target> Holder<T> {
         loop {
             let mut session = self.connect().await;
             match self.converse(&mut session).await {
-                Over::Gone => self.tell(What::Disconnected),
+                Over::Disconnected => self.tell(What::Disconnected),
                 Over::Wrong(why) => return self.tell(What::Wrong { why }),
             }
         }
@@ -91,7 +91,7 @@ impl<T: Target> Holder<T> {
                 // The semaphore is fair, so holders connect in order.
                 let _turn = self.room.connecting.acquire().await;
                 let began = (self.room.now)();
-                match self.room.target.connect(&self.seat).await {
+                match self.room.target.connect(&self.spec).await {
                     Ok(session) => {
                         self.tell_connected(began);
                         return session;
@@ -99,8 +99,8 @@ impl<T: Target> Holder<T> {
                     Err(error) => error,
                 }
             };
-            self.tell(What::ConnectFailed { to: self.seat.endpoint.clone(), why: error });
-            tokio::time::sleep(backoff(tries, self.seat.number, RECONNECT_MAX * 8)).await;
+            self.tell(What::ConnectFailed { to: self.spec.endpoint.clone(), why: error });
+            tokio::time::sleep(backoff(tries, self.spec.number, RECONNECT_MAX * 8)).await;
             tries += 1;
         }
     }
@@ -124,7 +124,7 @@ impl<T: Target> Holder<T> {
             let pause = match answer {
                 Ok(Some(granted)) => self.granted(granted, took),
                 Ok(None) => self.waited(took),
-                Err(no) => match self.refused(call, no, took) {
+                Err(error) => match self.refused(call, error, took) {
                     Ok(pause) => pause,
                     Err(over) => return over,
                 },
@@ -135,7 +135,7 @@ impl<T: Target> Holder<T> {
         }
     }
 
-    fn granted(&mut self, Granted { token, until }: Granted, took: Duration) -> Duration {
+    fn granted(&mut self, GrantInfo { token, until }: GrantInfo, took: Duration) -> Duration {
         let now = (self.room.now)();
         self.tries = 0;
         self.next = match self.next {
@@ -159,15 +159,15 @@ impl<T: Target> Holder<T> {
     }
 
     /// Handles an error. Returns the delay before the next call, or the reason to end the session.
-    fn refused(&mut self, call: Call, no: No, took: Duration) -> Result<Duration, Over> {
-        match no {
-            No::Held { after } => {
+    fn refused(&mut self, call: Call, error: CallError, took: Duration) -> Result<Duration, Over> {
+        match error {
+            CallError::Held { after } => {
                 self.tries = 0;
                 self.next = Next::Wait { after };
                 self.tell(What::Denied { took });
                 Ok(Duration::ZERO)
             }
-            No::Lost => {
+            CallError::Lost => {
                 if let Next::Extend(hold) = self.next {
                     self.tell(What::Lost { held: (self.room.now)().since(hold.since), took });
                 }
@@ -175,21 +175,21 @@ impl<T: Target> Holder<T> {
                 self.next = Next::Claim(Attempt::New);
                 Ok(Duration::ZERO)
             }
-            No::Again { after, why } => {
+            CallError::Retry { after, why } => {
                 self.tell(What::Failed { call, took, why });
                 Ok(after.unwrap_or_else(|| self.pause()))
             }
-            No::Unknown { why } => {
+            CallError::Unknown { why } => {
                 self.tell(What::TimedOut { call, took, why });
                 self.repeat();
                 Ok(self.pause())
             }
-            No::Gone { why } => {
+            CallError::Disconnected { why } => {
                 self.tell(What::TimedOut { call, took, why });
                 self.repeat();
-                Err(Over::Gone)
+                Err(Over::Disconnected)
             }
-            No::Wrong { why } => Err(Over::Wrong(why)),
+            CallError::Wrong { why } => Err(Over::Wrong(why)),
         }
     }
 
@@ -203,18 +203,18 @@ impl<T: Target> Holder<T> {
     fn pause(&mut self) -> Duration {
         self.tries += 1;
         let ttl = self.room.pace.real(self.room.pace.claim_time);
-        backoff(self.tries - 1, self.seat.number, ttl)
+        backoff(self.tries - 1, self.spec.number, ttl)
     }
 
     fn tell(&self, what: What) {
-        (self.room.sink)(Event { at: (self.room.now)(), holder: self.seat.number, what });
+        (self.room.sink)(Event { at: (self.room.now)(), holder: self.spec.number, what });
     }
 }
 
 /// Why a session ended.
 enum Over {
     /// The connection broke.
-    Gone,
+    Disconnected,
     /// A call is invalid.
     Wrong(String),
 }

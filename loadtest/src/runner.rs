@@ -16,7 +16,7 @@ use crate::RunError;
 use crate::clock;
 use crate::history::{Event, What};
 use crate::holder::{Holder, Room};
-use crate::target::{Seat, Target};
+use crate::target::{HolderSpec, Target};
 use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
 
 /// Connections that a process opens at once. More would only queue at the server, and would be
@@ -62,14 +62,14 @@ async fn start_holders<T: Target>(share: &Share, room: &Rc<Room<T>>) {
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
-        tokio::task::spawn_local(Holder::new(seat(share, *number, holder), room.clone()).live());
+        tokio::task::spawn_local(Holder::new(spec(share, *number, holder), room.clone()).live());
     }
     std::future::pending().await
 }
 
-fn seat(share: &Share, number: u32, holder: &str) -> Seat {
+fn spec(share: &Share, number: u32, holder: &str) -> HolderSpec {
     let endpoint = share.endpoints[number as usize % share.endpoints.len()].clone();
-    Seat {
+    HolderSpec {
         number,
         holder: holder.to_owned(),
         lease: lease_of(holder).to_owned(),

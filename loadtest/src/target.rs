@@ -47,12 +47,12 @@ pub trait Target: 'static {
     ///
     /// # Errors
     /// The connection failed.
-    fn connect(&self, seat: &Seat) -> impl Future<Output = Result<Self::Session, String>>;
+    fn connect(&self, spec: &HolderSpec) -> impl Future<Output = Result<Self::Session, String>>;
 }
 
 /// The identity and parameters of a holder.
 #[derive(Clone, Debug)]
-pub struct Seat {
+pub struct HolderSpec {
     /// The holder's number in the workload.
     pub number: u32,
     /// The holder: `a0000/0`.
@@ -70,20 +70,20 @@ pub trait Session {
     /// Claims the lease.
     ///
     /// # Errors
-    /// See [`No`].
-    fn claim(&mut self, which: Attempt) -> impl Future<Output = Result<Granted, No>>;
+    /// See [`CallError`].
+    fn claim(&mut self, which: Attempt) -> impl Future<Output = Result<GrantInfo, CallError>>;
 
     /// Extends the grant of `token`.
     ///
     /// # Errors
-    /// See [`No`].
-    fn extend(&mut self, token: u64) -> impl Future<Output = Result<Granted, No>>;
+    /// See [`CallError`].
+    fn extend(&mut self, token: u64) -> impl Future<Output = Result<GrantInfo, CallError>>;
 
     /// Waits until the lease is free at revision `after` or later.
     ///
     /// # Errors
-    /// See [`No`].
-    fn wait(&mut self, after: Option<u64>) -> impl Future<Output = Result<(), No>>;
+    /// See [`CallError`].
+    fn wait(&mut self, after: Option<u64>) -> impl Future<Output = Result<(), CallError>>;
 }
 
 /// Whether a claim is a retry after an unknown outcome.
@@ -97,7 +97,7 @@ pub enum Attempt {
 
 /// The result of a successful claim or extend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Granted {
+pub struct GrantInfo {
     /// Its token.
     pub token: u64,
     /// When the holder's belief ends, counted from before the call was sent.
@@ -106,7 +106,7 @@ pub struct Granted {
 
 /// Why a call did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum No {
+pub enum CallError {
     /// Another holder has the lease. Wait until it is free.
     Held {
         /// The revision of the refusal, where the wait starts.
@@ -115,7 +115,7 @@ pub enum No {
     /// The grant has ended.
     Lost,
     /// The call had no effect and can be retried.
-    Again {
+    Retry {
         /// The delay that the server requested, if any.
         after: Option<Duration>,
         /// The error message.
@@ -127,7 +127,7 @@ pub enum No {
         why: String,
     },
     /// The connection broke. The call may have taken effect.
-    Gone {
+    Disconnected {
         /// The error message.
         why: String,
     },

@@ -149,11 +149,13 @@ impl Worker {
 /// Runs a share against its service.
 fn run_share(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
     let worked = match (share.service, &share.juju) {
-        (Contender::Tenure, None) => run_holders(share, targets::session::Sessions::new(share), out, stop),
+        (Contender::Tenure, None) => {
+            run_holders(share, targets::session::TenureTarget::new(share), out, stop)
+        }
         (Contender::Tenure, Some(login)) => {
             run_holders(share, targets::juju::Juju::new(share, login.clone()), out, stop)
         }
-        (Contender::Etcd, _) => run_holders(share, targets::etcd::Etcd::new(share), out, stop),
+        (Contender::Etcd, _) => run_holders(share, targets::etcd::EtcdTarget::new(share), out, stop),
     };
     worked.map_err(|error| error.to_string())
 }

@@ -60,7 +60,9 @@ impl Agents {
         let mut pings = pings.buffer_unordered(AT_ONCE);
         while let Some(pong) = pings.next().await {
             let gone = |why: String| RunError::Broken(format!("an agent is no longer logged in: {why}"));
-            pong.map_err(|no| gone(format!("{no:?}")))?.done().map_err(|fault| gone(fault.to_string()))?;
+            pong.map_err(|error| gone(format!("{error:?}")))?
+                .done()
+                .map_err(|fault| gone(fault.to_string()))?;
         }
         Ok(())
     }

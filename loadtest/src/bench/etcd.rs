@@ -8,7 +8,7 @@ use tonic::Status;
 use super::closed_loop::{Holder, Service, Trouble};
 use super::{broken, tenure};
 use crate::RunError;
-use crate::etcd::client::{Claimed, Client, KeepAlive};
+use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
 use crate::etcd::servers::Servers;
 
 /// The same ttl as for Tenure.
@@ -53,11 +53,11 @@ pub(super) struct OneClient {
 impl Holder for OneClient {
     async fn claim(&mut self, name: String) -> Result<(), Trouble> {
         match self.client.claim(&name, &self.holder, TTL_S).await.map_err(failed)? {
-            Claimed::Ours(id) => {
+            ClaimOutcome::Created(id) => {
                 self.leases.push((name, id));
                 Ok(())
             }
-            Claimed::Held(_) => Err(Trouble(format!("{name} is already held"))),
+            ClaimOutcome::Held(_) => Err(Trouble(format!("{name} is already held"))),
         }
     }
 

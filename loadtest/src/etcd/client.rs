@@ -28,9 +28,9 @@ pub(crate) struct Client {
 }
 
 /// The outcome of a claim.
-pub(crate) enum Claimed {
+pub(crate) enum ClaimOutcome {
     /// The key was created with this lease id.
-    Ours(i64),
+    Created(i64),
     /// The key already existed at this revision.
     Held(i64),
 }
@@ -48,7 +48,7 @@ impl Client {
 
     /// Creates a lease, and creates the key with it. If the key already exists, revokes the new
     /// lease.
-    pub(crate) async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<Claimed, Status> {
+    pub(crate) async fn claim(&mut self, key: &str, value: &str, ttl_s: i64) -> Result<ClaimOutcome, Status> {
         let grant = LeaseGrantRequest { ttl: ttl_s };
         let granted: LeaseGrantResponse = self.call("/etcdserverpb.Lease/LeaseGrant", grant).await?;
         if !granted.error.is_empty() {
@@ -57,21 +57,21 @@ impl Client {
         let absent = Compare { target: 1, key: key.into(), create_revision: Some(0), ..Compare::default() };
         let put = PutRequest { key: key.into(), value: value.into(), lease: granted.id };
         let txn = TxnRequest { compare: vec![absent], success: vec![RequestOp { put: Some(put) }] };
-        let answer: TxnResponse = self.call("/etcdserverpb.KV/Txn", txn).await?;
-        if answer.succeeded {
-            return Ok(Claimed::Ours(granted.id));
+        let response: TxnResponse = self.call("/etcdserverpb.KV/Txn", txn).await?;
+        if response.succeeded {
+            return Ok(ClaimOutcome::Created(granted.id));
         }
         let revoke = LeaseRevokeRequest { id: granted.id };
         let _: LeaseRevokeResponse = self.call("/etcdserverpb.Lease/LeaseRevoke", revoke).await?;
-        Ok(Claimed::Held(answer.header.map_or(0, |header| header.revision)))
+        Ok(ClaimOutcome::Held(response.header.map_or(0, |header| header.revision)))
     }
 
     /// Returns the key's lease id, if any, and the revision of the read.
     pub(crate) async fn holder_of(&mut self, key: &str) -> Result<(Option<i64>, i64), Status> {
         let range = RangeRequest { key: key.into(), ..RangeRequest::default() };
-        let answer: RangeResponse = self.call("/etcdserverpb.KV/Range", range).await?;
-        let revision = answer.header.map_or(0, |header| header.revision);
-        Ok((answer.kvs.first().map(|found| found.lease), revision))
+        let response: RangeResponse = self.call("/etcdserverpb.KV/Range", range).await?;
+        let revision = response.header.map_or(0, |header| header.revision);
+        Ok((response.kvs.first().map(|found| found.lease), revision))
     }
 
     /// Lists the keys under `prefix`, with their lease ids.
@@ -100,48 +100,48 @@ impl Client {
 
     /// Opens the stream on which leases are kept alive.
     pub(crate) async fn keep_alive(&mut self) -> Result<KeepAlive, Status> {
-        let (ask, mut asked) = unbounded_channel();
-        let asks = stream::poll_fn(move |cx| asked.poll_recv(cx));
+        let (request, mut pending) = unbounded_channel();
+        let requests = stream::poll_fn(move |cx| pending.poll_recv(cx));
         self.ready().await?;
         let path = PathAndQuery::from_static("/etcdserverpb.Lease/LeaseKeepAlive");
         // etcd sends the response headers only with the first message. Request a nonexistent lease
         // to trigger one.
-        let _ = ask.send(LeaseKeepAliveRequest { id: 0 });
-        let answers = self.grpc.streaming(Request::new(asks), path, ProstCodec::default()).await?;
-        let mut stream = KeepAlive { ask, answers: answers.into_inner() };
-        stream.answers.message().await?;
+        let _ = request.send(LeaseKeepAliveRequest { id: 0 });
+        let responses = self.grpc.streaming(Request::new(requests), path, ProstCodec::default()).await?;
+        let mut stream = KeepAlive { request, responses: responses.into_inner() };
+        stream.responses.message().await?;
         Ok(stream)
     }
 
     /// Waits until the key is deleted at or after `start_revision`.
     pub(crate) async fn until_deleted(&mut self, key: &str, start_revision: i64) -> Result<(), Status> {
         let create = WatchCreateRequest { key: key.into(), start_revision };
-        let (ask, mut asked) = unbounded_channel();
-        let _ = ask.send(WatchRequest { create: Some(create) });
-        let asks = stream::poll_fn(move |cx| asked.poll_recv(cx));
+        let (request, mut pending) = unbounded_channel();
+        let _ = request.send(WatchRequest { create: Some(create) });
+        let requests = stream::poll_fn(move |cx| pending.poll_recv(cx));
         self.ready().await?;
         let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
-        let answers = self.grpc.streaming(Request::new(asks), path, ProstCodec::default()).await?;
-        let mut answers: Streaming<WatchResponse> = answers.into_inner();
-        while let Some(answer) = answers.message().await? {
-            if answer.canceled {
-                return Err(Status::aborted(answer.cancel_reason));
+        let responses = self.grpc.streaming(Request::new(requests), path, ProstCodec::default()).await?;
+        let mut responses: Streaming<WatchResponse> = responses.into_inner();
+        while let Some(response) = responses.message().await? {
+            if response.canceled {
+                return Err(Status::aborted(response.cancel_reason));
             }
-            if answer.events.iter().any(|event| event.kind == 1) {
+            if response.events.iter().any(|event| event.kind == 1) {
                 return Ok(());
             }
         }
         Err(Status::aborted("the watch ended"))
     }
 
-    async fn call<A, B>(&mut self, path: &'static str, ask: A) -> Result<B, Status>
+    async fn call<A, B>(&mut self, path: &'static str, request: A) -> Result<B, Status>
     where
         A: Message + Send + Sync + 'static,
         B: Message + Default + Send + Sync + 'static,
     {
         self.ready().await?;
         let path = PathAndQuery::from_static(path);
-        Ok(self.grpc.unary(Request::new(ask), path, ProstCodec::default()).await?.into_inner())
+        Ok(self.grpc.unary(Request::new(request), path, ProstCodec::default()).await?.into_inner())
     }
 
     async fn ready(&mut self) -> Result<(), Status> {
@@ -151,20 +151,20 @@ impl Client {
 
 /// The stream on which leases are kept alive, one at a time.
 pub(crate) struct KeepAlive {
-    ask: UnboundedSender<LeaseKeepAliveRequest>,
-    answers: Streaming<LeaseKeepAliveResponse>,
+    request: UnboundedSender<LeaseKeepAliveRequest>,
+    responses: Streaming<LeaseKeepAliveResponse>,
 }
 
 impl KeepAlive {
     /// Renews a lease for its ttl. Returns false if the lease no longer exists.
     pub(crate) async fn extend(&mut self, id: i64) -> Result<bool, Status> {
         let gone = || Status::unavailable("the stream of keep-alives ended");
-        self.ask.send(LeaseKeepAliveRequest { id }).map_err(|_| gone())?;
-        let answer = self.answers.message().await?.ok_or_else(gone)?;
-        match answer.id == id {
-            true => Ok(answer.ttl > 0),
+        self.request.send(LeaseKeepAliveRequest { id }).map_err(|_| gone())?;
+        let response = self.responses.message().await?.ok_or_else(gone)?;
+        match response.id == id {
+            true => Ok(response.ttl > 0),
             false => {
-                Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", answer.id)))
+                Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", response.id)))
             }
         }
     }

@@ -32,10 +32,10 @@ pub(crate) fn version() -> Result<String, RunError> {
     // `setpriv` makes etcd exit if the benchmark is killed.
     let setpriv = Command::new("setpriv").arg("--version").output();
     setpriv.map_err(|error| missing("setpriv", "util-linux", &error))?;
-    let said = Command::new("etcd").arg("--version").output();
-    let said = said.map_err(|error| missing("etcd", "etcd-server", &error))?;
-    let said = String::from_utf8_lossy(&said.stdout).into_owned();
-    let version = said.lines().find_map(|line| line.strip_prefix("etcd Version: "));
+    let output = Command::new("etcd").arg("--version").output();
+    let output = output.map_err(|error| missing("etcd", "etcd-server", &error))?;
+    let output = String::from_utf8_lossy(&output.stdout).into_owned();
+    let version = output.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     Ok(format!("etcd {} x3", version.unwrap_or("of unknown version").trim()))
 }
 
@@ -130,8 +130,8 @@ impl Drop for Servers {
 
 /// Whether the member answers a linearizable read.
 async fn serves(url: &str) -> bool {
-    let asked = async { Client::connect(url).await.ok()?.holder_of("none").await.ok() };
-    tokio::time::timeout(Duration::from_secs(2), asked).await.is_ok_and(|answer| answer.is_some())
+    let pending = async { Client::connect(url).await.ok()?.holder_of("none").await.ok() };
+    tokio::time::timeout(Duration::from_secs(2), pending).await.is_ok_and(|response| response.is_some())
 }
 
 /// Reserves a free port by binding it without listening. Go's listeners set `SO_REUSEADDR`, so etcd

@@ -171,6 +171,6 @@ mod tests {
     fn unknown_fields_are_skipped() {
         // A response header; ID 7; TTL 60.
         let bytes: &[u8] = &[0x0a, 2, 0x18, 5, 0x10, 7, 0x18, 60];
-        assert_eq!(LeaseGrantResponse::decode(bytes).map(|answer| answer.id), Ok(7));
+        assert_eq!(LeaseGrantResponse::decode(bytes).map(|response| response.id), Ok(7));
     }
 }

@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 
 use super::{Holder, Room};
 use crate::history::{Event, Nanos, What};
-use crate::target::{Attempt, Granted, No, Seat, Session, Target};
+use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::Pace;
 
 /// The responses, in order. After the last one, calls hang.
@@ -19,7 +19,7 @@ enum Step {
     Connect(Result<(), &'static str>),
     Grant(u64),
     Free,
-    No(No),
+    CallError(CallError),
 }
 
 struct Scripted {
@@ -37,28 +37,28 @@ impl Scripted {
         }
     }
 
-    async fn grant(&mut self, call: String) -> Result<Granted, No> {
+    async fn grant(&mut self, call: String) -> Result<GrantInfo, CallError> {
         match self.next(call).await {
-            Step::Grant(token) => Ok(Granted { token, until: Nanos(0) }),
-            Step::No(no) => Err(no),
+            Step::Grant(token) => Ok(GrantInfo { token, until: Nanos(0) }),
+            Step::CallError(error) => Err(error),
             _ => panic!("the script does not fit"),
         }
     }
 }
 
 impl Session for Scripted {
-    async fn claim(&mut self, which: Attempt) -> Result<Granted, No> {
+    async fn claim(&mut self, which: Attempt) -> Result<GrantInfo, CallError> {
         self.grant(format!("claim {which:?}")).await
     }
 
-    async fn extend(&mut self, token: u64) -> Result<Granted, No> {
+    async fn extend(&mut self, token: u64) -> Result<GrantInfo, CallError> {
         self.grant(format!("extend {token}")).await
     }
 
-    async fn wait(&mut self, after: Option<u64>) -> Result<(), No> {
+    async fn wait(&mut self, after: Option<u64>) -> Result<(), CallError> {
         match self.next(format!("wait {after:?}")).await {
             Step::Free => Ok(()),
-            Step::No(no) => Err(no),
+            Step::CallError(error) => Err(error),
             _ => panic!("the script does not fit"),
         }
     }
@@ -67,7 +67,7 @@ impl Session for Scripted {
 impl Target for Scripted {
     type Session = Scripted;
 
-    async fn connect(&self, _: &Seat) -> Result<Scripted, String> {
+    async fn connect(&self, _: &HolderSpec) -> Result<Scripted, String> {
         match self.script.borrow_mut().pop_front() {
             Some(Step::Connect(Ok(()))) => {
                 Ok(Scripted { script: self.script.clone(), calls: self.calls.clone() })
@@ -109,19 +109,24 @@ fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
         pid: 1,
         opened: Cell::new(0),
     });
-    let seat =
-        Seat { number: 0, holder: "a/0".into(), endpoint: "h:1".into(), lease: "a".into(), ttl_ms: 60_000 };
+    let spec = HolderSpec {
+        number: 0,
+        holder: "a/0".into(),
+        endpoint: "h:1".into(),
+        lease: "a".into(),
+        ttl_ms: 60_000,
+    };
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async {
-        let life = Holder::new(seat, room).live();
+        let life = Holder::new(spec, room).live();
         let _ = tokio::time::timeout(Duration::from_secs(600), life).await;
     });
     (calls.take(), seen.take())
 }
 
 fn held(after: u64) -> Step {
-    Step::No(No::Held { after: Some(after) })
+    Step::CallError(CallError::Held { after: Some(after) })
 }
 
 fn why() -> String {
@@ -151,29 +156,29 @@ fn denied_claim_waits_from_its_revision_then_claims() {
 
 #[test]
 fn failed_call_is_retried_after_the_servers_delay() {
-    let again = No::Again { after: Some(Duration::from_millis(700)), why: why() };
-    let (calls, seen) = run(vec![UP, Step::No(again), Step::Grant(7)]);
+    let again = CallError::Retry { after: Some(Duration::from_millis(700)), why: why() };
+    let (calls, seen) = run(vec![UP, Step::CallError(again), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim New"]);
     assert!(matches!(seen[2], (700, What::Claimed { .. })));
 }
 
 #[test]
 fn unknown_claim_is_retried_as_a_repeat() {
-    let (calls, seen) = run(vec![UP, Step::No(No::Unknown { why: why() }), Step::Grant(7)]);
+    let (calls, seen) = run(vec![UP, Step::CallError(CallError::Unknown { why: why() }), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim Repeat"]);
     assert!(matches!(seen[1], (0, What::TimedOut { .. })));
 }
 
 #[test]
 fn lost_lease_is_reported_and_claimed_again() {
-    let (calls, seen) = run(vec![UP, Step::Grant(7), Step::No(No::Lost), Step::Grant(9)]);
+    let (calls, seen) = run(vec![UP, Step::Grant(7), Step::CallError(CallError::Lost), Step::Grant(9)]);
     assert_eq!(calls[..3], ["claim New", "extend 7", "claim New"]);
     assert!(matches!(seen[2], (30_000, What::Lost { held, .. }) if held == Duration::from_secs(30)));
 }
 
 #[test]
 fn grant_survives_a_reconnect() {
-    let gone = Step::No(No::Gone { why: why() });
+    let gone = Step::CallError(CallError::Disconnected { why: why() });
     let (calls, seen) =
         run(vec![UP, Step::Grant(7), gone, Step::Connect(Err("refused")), UP, Step::Grant(7)]);
     assert_eq!(calls[..3], ["claim New", "extend 7", "extend 7"]);
@@ -191,7 +196,7 @@ fn grant_survives_a_reconnect() {
 
 #[test]
 fn consecutive_failures_back_off() {
-    let again = || Step::No(No::Again { after: None, why: why() });
+    let again = || Step::CallError(CallError::Retry { after: None, why: why() });
     let (_, seen) = run(vec![UP, again(), again(), again(), again(), again(), again(), again()]);
     let at: Vec<u64> = seen.iter().map(|(at, _)| *at).collect();
     let pauses: Vec<u64> = at[1..].windows(2).map(|pair| pair[1] - pair[0]).collect();
@@ -200,7 +205,7 @@ fn consecutive_failures_back_off() {
 
 #[test]
 fn invalid_call_stops_the_holder() {
-    let (calls, seen) = run(vec![UP, Step::No(No::Wrong { why: why() }), Step::Grant(7)]);
+    let (calls, seen) = run(vec![UP, Step::CallError(CallError::Wrong { why: why() }), Step::Grant(7)]);
     assert_eq!(calls, ["claim New"]);
     assert!(matches!(&seen[1], (0, What::Wrong { why }) if why == "why"));
 }

@@ -11,86 +11,86 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use crate::clock;
-use crate::etcd::client::{Claimed, Client, KeepAlive};
+use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
 use crate::history::Nanos;
-use crate::target::{Attempt, Granted, No, Seat, Session, Target};
+use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::Share;
 
 /// Timeout for a connection, a claim or an extend. Tenure's holders use the same.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Connections to the members of a share.
-pub(crate) struct Etcd {
+pub(crate) struct EtcdTarget {
     urls: Vec<String>,
 }
 
-impl Etcd {
-    pub(crate) fn new(share: &Share) -> Etcd {
-        Etcd { urls: share.endpoints.clone() }
+impl EtcdTarget {
+    pub(crate) fn new(share: &Share) -> EtcdTarget {
+        EtcdTarget { urls: share.endpoints.clone() }
     }
 }
 
-impl Target for Etcd {
-    type Session = OneClient;
+impl Target for EtcdTarget {
+    type Session = EtcdSession;
 
-    async fn connect(&self, seat: &Seat) -> Result<OneClient, String> {
-        let url = &self.urls[seat.number as usize % self.urls.len()];
+    async fn connect(&self, spec: &HolderSpec) -> Result<EtcdSession, String> {
+        let url = &self.urls[spec.number as usize % self.urls.len()];
         let client = timeout(DEADLINE, Client::connect(url)).await;
         let client = client.map_err(|_| format!("timed out after {DEADLINE:?}"))??;
-        Ok(OneClient { client, keep_alive: None, seat: seat.clone() })
+        Ok(EtcdSession { client, keep_alive: None, spec: spec.clone() })
     }
 }
 
 /// One holder's connection.
-pub(crate) struct OneClient {
+pub(crate) struct EtcdSession {
     client: Client,
     /// Opened on the first extend, because most holders never get a grant.
     keep_alive: Option<KeepAlive>,
-    seat: Seat,
+    spec: HolderSpec,
 }
 
-impl OneClient {
-    fn granted(&self, id: i64, sent: Nanos) -> Granted {
-        Granted { token: id.cast_unsigned(), until: sent.plus(Duration::from_millis(self.seat.ttl_ms)) }
+impl EtcdSession {
+    fn granted(&self, id: i64, sent: Nanos) -> GrantInfo {
+        GrantInfo { token: id.cast_unsigned(), until: sent.plus(Duration::from_millis(self.spec.ttl_ms)) }
     }
 
-    async fn take(&mut self, sent: Nanos) -> Result<Granted, No> {
-        let seat = self.seat.clone();
-        if let (Some(_), revision) = self.client.holder_of(&seat.lease).await.map_err(no)? {
-            return Err(No::Held { after: u64::try_from(revision).ok() });
+    async fn take(&mut self, sent: Nanos) -> Result<GrantInfo, CallError> {
+        let spec = self.spec.clone();
+        if let (Some(_), revision) = self.client.holder_of(&spec.lease).await.map_err(classify)? {
+            return Err(CallError::Held { after: u64::try_from(revision).ok() });
         }
-        let ttl_s = i64::try_from(seat.ttl_ms.div_ceil(1_000)).unwrap_or(i64::MAX);
-        match self.client.claim(&seat.lease, &seat.holder, ttl_s).await.map_err(no)? {
-            Claimed::Ours(id) => Ok(self.granted(id, sent)),
-            Claimed::Held(revision) => Err(No::Held { after: u64::try_from(revision).ok() }),
+        let ttl_s = i64::try_from(spec.ttl_ms.div_ceil(1_000)).unwrap_or(i64::MAX);
+        match self.client.claim(&spec.lease, &spec.holder, ttl_s).await.map_err(classify)? {
+            ClaimOutcome::Created(id) => Ok(self.granted(id, sent)),
+            ClaimOutcome::Held(revision) => Err(CallError::Held { after: u64::try_from(revision).ok() }),
         }
     }
 
-    async fn prolong(&mut self, id: i64, sent: Nanos) -> Result<Granted, No> {
+    async fn prolong(&mut self, id: i64, sent: Nanos) -> Result<GrantInfo, CallError> {
         let keep_alive = match &mut self.keep_alive {
             Some(keep_alive) => keep_alive,
-            none => none.insert(self.client.keep_alive().await.map_err(no)?),
+            none => none.insert(self.client.keep_alive().await.map_err(classify)?),
         };
         match keep_alive.extend(id).await {
             Ok(true) => Ok(self.granted(id, sent)),
-            Ok(false) => Err(No::Lost),
+            Ok(false) => Err(CallError::Lost),
             Err(status) => {
                 self.keep_alive = None;
-                Err(no(status))
+                Err(classify(status))
             }
         }
     }
 }
 
-impl Session for OneClient {
+impl Session for EtcdSession {
     // etcd cannot deduplicate a retry. If the first attempt succeeded, its key blocks the retry
     // until it expires.
-    async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
+    async fn claim(&mut self, _: Attempt) -> Result<GrantInfo, CallError> {
         let sent = clock::now();
         timeout(DEADLINE, self.take(sent)).await.unwrap_or_else(|_| Err(unanswered()))
     }
 
-    async fn extend(&mut self, token: u64) -> Result<Granted, No> {
+    async fn extend(&mut self, token: u64) -> Result<GrantInfo, CallError> {
         let sent = clock::now();
         match timeout(DEADLINE, self.prolong(token.cast_signed(), sent)).await {
             Ok(answer) => answer,
@@ -102,22 +102,22 @@ impl Session for OneClient {
         }
     }
 
-    async fn wait(&mut self, after: Option<u64>) -> Result<(), No> {
+    async fn wait(&mut self, after: Option<u64>) -> Result<(), CallError> {
         let from = after.map_or(0, |after| i64::try_from(after).unwrap_or(0) + 1);
-        let lease = self.seat.lease.clone();
-        self.client.until_deleted(&lease, from).await.map_err(no)
+        let lease = self.spec.lease.clone();
+        self.client.until_deleted(&lease, from).await.map_err(classify)
     }
 }
 
-fn unanswered() -> No {
-    No::Unknown { why: format!("no answer within {DEADLINE:?}") }
+fn unanswered() -> CallError {
+    CallError::Unknown { why: format!("no answer within {DEADLINE:?}") }
 }
 
-fn no(status: Status) -> No {
+fn classify(status: Status) -> CallError {
     match status.code() {
-        Code::NotFound => No::Lost,
-        Code::Unavailable | Code::Cancelled => No::Gone { why: status.to_string() },
-        Code::ResourceExhausted => No::Again { after: None, why: status.to_string() },
-        _ => No::Unknown { why: status.to_string() },
+        Code::NotFound => CallError::Lost,
+        Code::Unavailable | Code::Cancelled => CallError::Disconnected { why: status.to_string() },
+        Code::ResourceExhausted => CallError::Retry { after: None, why: status.to_string() },
+        _ => CallError::Unknown { why: status.to_string() },
     }
 }

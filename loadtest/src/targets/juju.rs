@@ -16,7 +16,7 @@ use juju::agent::{Connection, Failure, Login, Request, TlsConnector, connector};
 
 use crate::clock;
 use crate::history::Nanos;
-use crate::target::{Attempt, Granted, No, Seat, Session, Target};
+use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::Share;
 
 /// The placeholder for a grant's token.
@@ -47,12 +47,12 @@ impl Juju {
         }
     }
 
-    async fn open(&self, seat: &Seat, endpoint: &Endpoint) -> Result<Connection, String> {
+    async fn open(&self, spec: &HolderSpec, endpoint: &Endpoint) -> Result<Connection, String> {
         let link = connect(endpoint, self.connector.as_ref()?, &self.login.model).await?;
         for tries in 0..LOGINS {
             match link.log_in(&self.login).await? {
                 Ok(()) => return Ok(link),
-                Err(fault) if fault.is_try_again() => tokio::time::sleep(login_pause(tries, seat)).await,
+                Err(fault) if fault.is_try_again() => tokio::time::sleep(login_pause(tries, spec)).await,
                 Err(fault) => return Err(fault.to_string()),
             }
         }
@@ -63,22 +63,22 @@ impl Juju {
 }
 
 /// Exponential backoff with up to 50% jitter, so that rejected holders do not retry together.
-fn login_pause(tries: u32, seat: &Seat) -> Duration {
+fn login_pause(tries: u32, spec: &HolderSpec) -> Duration {
     // A multiplicative hash: neighbours land far apart.
-    let spread = seat.number.wrapping_mul(2_654_435_769) >> 16;
+    let spread = spec.number.wrapping_mul(2_654_435_769) >> 16;
     (LOGIN_PAUSE + LOGIN_PAUSE * spread / 131_072) * (1 << tries)
 }
 
 impl Target for Juju {
     type Session = OneAgent;
 
-    async fn connect(&self, seat: &Seat) -> Result<OneAgent, String> {
-        let first = seat.number as usize % self.endpoints.len().max(1);
+    async fn connect(&self, spec: &HolderSpec) -> Result<OneAgent, String> {
+        let first = spec.number as usize % self.endpoints.len().max(1);
         let (before, from) = self.endpoints.split_at(first);
         let mut why = Vec::new();
         for endpoint in from.iter().chain(before) {
-            match self.open(seat, endpoint).await {
-                Ok(link) => return Ok(OneAgent { link, seat: seat.clone() }),
+            match self.open(spec, endpoint).await {
+                Ok(link) => return Ok(OneAgent { link, spec: spec.clone() }),
                 Err(error) => why.push(format!("{endpoint}: {error}")),
             }
         }
@@ -89,13 +89,13 @@ impl Target for Juju {
 /// One holder's connection.
 pub(crate) struct OneAgent {
     link: Connection,
-    seat: Seat,
+    spec: HolderSpec,
 }
 
 impl OneAgent {
     /// Adds the lease, the holder and a remedy to a fatal error. Juju's message has none of them.
-    fn explained(&self, no: No) -> No {
-        let No::Wrong { why } = no else { return no };
+    fn explained(&self, error: CallError) -> CallError {
+        let CallError::Wrong { why } = error else { return error };
         let remedy = match why.as_str() {
             "permission denied" => {
                 ": log in as that holder's unit (--unit), or start a test server with \
@@ -103,34 +103,36 @@ impl OneAgent {
             }
             _ => "",
         };
-        No::Wrong { why: format!("the claim of {} for {}: {why}{remedy}", self.seat.lease, self.seat.holder) }
+        CallError::Wrong {
+            why: format!("the claim of {} for {}: {why}{remedy}", self.spec.lease, self.spec.holder),
+        }
     }
 
-    async fn ask(&self) -> Result<Granted, No> {
-        let duration = Duration::from_millis(self.seat.ttl_ms);
-        let ask = Request::Claim { unit: self.seat.holder.clone(), duration };
+    async fn ask(&self) -> Result<GrantInfo, CallError> {
+        let duration = Duration::from_millis(self.spec.ttl_ms);
+        let ask = Request::Claim { unit: self.spec.holder.clone(), duration };
         let sent = clock::now();
         let frame = self.link.call(ask, Some(ANSWERED_WITHIN)).await?;
         frame.granted().map_err(|fault| self.explained(fault.classify().into()))?;
-        Ok(Granted { token: NO_TOKEN, until: until(sent, self.seat.ttl_ms) })
+        Ok(GrantInfo { token: NO_TOKEN, until: until(sent, self.spec.ttl_ms) })
     }
 }
 
 impl Session for OneAgent {
     // Juju identifies a holder by name, so a retry is the same request.
-    async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
+    async fn claim(&mut self, _: Attempt) -> Result<GrantInfo, CallError> {
         self.ask().await
     }
 
-    async fn extend(&mut self, _: u64) -> Result<Granted, No> {
-        self.ask().await.map_err(|no| match no {
-            No::Held { .. } => No::Lost,
+    async fn extend(&mut self, _: u64) -> Result<GrantInfo, CallError> {
+        self.ask().await.map_err(|error| match error {
+            CallError::Held { .. } => CallError::Lost,
             other => other,
         })
     }
 
-    async fn wait(&mut self, _: Option<u64>) -> Result<(), No> {
-        let ask = Request::Block { application: self.seat.lease.clone() };
+    async fn wait(&mut self, _: Option<u64>) -> Result<(), CallError> {
+        let ask = Request::Block { application: self.spec.lease.clone() };
         self.link.call(ask, None).await?.done().map_err(|fault| fault.classify().into())
     }
 }
@@ -149,14 +151,14 @@ pub(crate) async fn connect(
     Connection::open(endpoint.host(), endpoint.port(), endpoint.is_tls().then_some(tls), model).await
 }
 
-impl From<Failure> for No {
-    fn from(failure: Failure) -> No {
+impl From<Failure> for CallError {
+    fn from(failure: Failure) -> CallError {
         match failure {
-            Failure::Denied => No::Held { after: None },
-            Failure::TryAgain(why) => No::Again { after: None, why },
-            Failure::Invalid(why) => No::Wrong { why },
-            Failure::Unknown(why) => No::Unknown { why },
-            Failure::Disconnected(why) => No::Gone { why },
+            Failure::Denied => CallError::Held { after: None },
+            Failure::TryAgain(why) => CallError::Retry { after: None, why },
+            Failure::Invalid(why) => CallError::Wrong { why },
+            Failure::Unknown(why) => CallError::Unknown { why },
+            Failure::Disconnected(why) => CallError::Disconnected { why },
         }
     }
 }
@@ -173,18 +175,18 @@ mod tests {
 
     #[test]
     fn pauses_between_logins_grow_and_differ() {
-        let seat = |number| Seat {
+        let spec = |number| HolderSpec {
             number,
             holder: String::new(),
             endpoint: String::new(),
             lease: String::new(),
             ttl_ms: 0,
         };
-        let first = login_pause(0, &seat(1));
+        let first = login_pause(0, &spec(1));
         assert!((1_000..1_500).contains(&first.as_millis()), "{first:?}");
-        assert_eq!(login_pause(3, &seat(1)), first * 8);
+        assert_eq!(login_pause(3, &spec(1)), first * 8);
         let all: std::collections::BTreeSet<_> =
-            (0..100).map(|number| login_pause(0, &seat(number))).collect();
+            (0..100).map(|number| login_pause(0, &spec(number))).collect();
         assert!(all.len() > 20, "100 holders have only {} distinct pauses", all.len());
     }
 }

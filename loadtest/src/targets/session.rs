@@ -11,14 +11,14 @@ use client::{
 
 use crate::clock;
 use crate::history::Nanos;
-use crate::target::{Attempt, Granted, No, Seat, Session, Target};
+use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::{Share, Trust};
 
 /// How long a holder waits for an answer to a claim or an extend.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Sessions at the endpoints of a share.
-pub struct Sessions {
+pub struct TenureTarget {
     endpoints: Vec<Endpoint>,
     /// Shared by all sessions. A load error is reported when a holder connects.
     tls: Result<Option<Tls>, String>,
@@ -29,10 +29,10 @@ pub struct Sessions {
     clock: Option<Arc<dyn Clock>>,
 }
 
-impl Sessions {
+impl TenureTarget {
     /// Creates the target for a share. The endpoints have already been validated.
-    pub fn new(share: &Share) -> Sessions {
-        Sessions {
+    pub fn new(share: &Share) -> TenureTarget {
+        TenureTarget {
             endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
             tls: share.trust.clone().map(load_tls).transpose(),
             token: share
@@ -52,12 +52,12 @@ pub(crate) fn load_tls(trust: Trust) -> Result<Tls, String> {
     Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
 }
 
-impl Target for Sessions {
-    type Session = OneSession;
+impl Target for TenureTarget {
+    type Session = TenureSession;
 
-    async fn connect(&self, seat: &Seat) -> Result<OneSession, String> {
+    async fn connect(&self, spec: &HolderSpec) -> Result<TenureSession, String> {
         let mut endpoints = self.endpoints.clone();
-        let first = seat.number as usize % endpoints.len().max(1);
+        let first = spec.number as usize % endpoints.len().max(1);
         endpoints.rotate_left(first);
         let options = Options {
             agent: None,
@@ -70,45 +70,45 @@ impl Target for Sessions {
         let session = client::Session::connect(options).await.map_err(|failure| failure.to_string())?;
         let claim = Claim {
             namespace: self.namespace.clone(),
-            ttl: Duration::from_millis(seat.ttl_ms),
-            ..Claim::new(seat.lease.as_str(), seat.holder.as_str())
+            ttl: Duration::from_millis(spec.ttl_ms),
+            ..Claim::new(spec.lease.as_str(), spec.holder.as_str())
         };
-        Ok(OneSession { session, claim, grant: None })
+        Ok(TenureSession { session, claim, grant: None })
     }
 }
 
 /// One holder's session, and the grant that it has.
-pub struct OneSession {
+pub struct TenureSession {
     session: client::Session,
     claim: Claim,
     grant: Option<Grant>,
 }
 
-impl OneSession {
-    fn take(&mut self, grant: Grant) -> Granted {
-        let granted = Granted { token: grant.token(), until: until(&grant) };
+impl TenureSession {
+    fn take(&mut self, grant: Grant) -> GrantInfo {
+        let granted = GrantInfo { token: grant.token(), until: until(&grant) };
         self.grant = Some(grant);
         granted
     }
 }
 
-impl Session for OneSession {
+impl Session for TenureSession {
     // The session numbers its claims, and resolves an unknown outcome before it sends another
     // claim.
-    async fn claim(&mut self, _: Attempt) -> Result<Granted, No> {
+    async fn claim(&mut self, _: Attempt) -> Result<GrantInfo, CallError> {
         let claimed = self.session.claim(self.claim.clone()).await.into_result();
-        claimed.map(|grant| self.take(grant)).map_err(no)
+        claimed.map(|grant| self.take(grant)).map_err(classify)
     }
 
-    async fn extend(&mut self, _: u64) -> Result<Granted, No> {
-        let Some(grant) = &self.grant else { return Err(No::Lost) };
+    async fn extend(&mut self, _: u64) -> Result<GrantInfo, CallError> {
+        let Some(grant) = &self.grant else { return Err(CallError::Lost) };
         let extended = self.session.extend(grant, self.claim.ttl).await.into_result();
-        extended.map(|grant| self.take(grant)).map_err(no)
+        extended.map(|grant| self.take(grant)).map_err(classify)
     }
 
-    async fn wait(&mut self, after: Option<u64>) -> Result<(), No> {
+    async fn wait(&mut self, after: Option<u64>) -> Result<(), CallError> {
         let Claim { namespace, name, .. } = &self.claim;
-        self.session.wait(namespace, name, after, None).await.into_result().map(drop).map_err(no)
+        self.session.wait(namespace, name, after, None).await.into_result().map(drop).map_err(classify)
     }
 }
 
@@ -134,27 +134,27 @@ fn until(grant: &Grant) -> Nanos {
     best.0
 }
 
-fn no(failure: Failure) -> No {
+fn classify(failure: Failure) -> CallError {
     match failure {
         Failure::Refused(problem) => refused(&problem),
         Failure::Unavailable(Unavailable::Answered(problem)) => again(&problem),
-        Failure::Unavailable(cause) => No::Again { after: None, why: cause.to_string() },
-        Failure::Unknown(doubt) => No::Unknown { why: doubt.to_string() },
+        Failure::Unavailable(cause) => CallError::Retry { after: None, why: cause.to_string() },
+        Failure::Unknown(doubt) => CallError::Unknown { why: doubt.to_string() },
     }
 }
 
-fn refused(problem: &Problem) -> No {
+fn refused(problem: &Problem) -> CallError {
     match problem.code {
-        Code::Held | Code::Cooldown => No::Held { after: problem.revision },
+        Code::Held | Code::Cooldown => CallError::Held { after: problem.revision },
         // A revoked grant lasts until its deadline, but cannot be extended.
-        Code::Lost | Code::StaleToken | Code::NotYours | Code::Ending => No::Lost,
-        code if code.kind() == Kind::Usage => No::Wrong { why: problem.to_string() },
+        Code::Lost | Code::StaleToken | Code::NotYours | Code::Ending => CallError::Lost,
+        code if code.kind() == Kind::Usage => CallError::Wrong { why: problem.to_string() },
         _ => again(problem),
     }
 }
 
-fn again(problem: &Problem) -> No {
-    No::Again { after: problem.retry_after_ms.map(Duration::from_millis), why: problem.to_string() }
+fn again(problem: &Problem) -> CallError {
+    CallError::Retry { after: problem.retry_after_ms.map(Duration::from_millis), why: problem.to_string() }
 }
 
 #[cfg(test)]
@@ -162,7 +162,7 @@ mod tests {
     use api::{Code, Problem};
 
     use super::refused;
-    use crate::target::No;
+    use crate::target::CallError;
 
     #[test]
     fn every_code_maps_to_a_holder_action() {
@@ -180,14 +180,14 @@ mod tests {
                 _ => "again",
             };
             let found = match refused(&problem) {
-                No::Held { after } => {
+                CallError::Held { after } => {
                     assert_eq!(after, Some(9));
                     "wait"
                 }
-                No::Lost => "claim",
-                No::Wrong { .. } => "stop",
-                No::Again { .. } => "again",
-                No::Unknown { .. } | No::Gone { .. } => "unknown",
+                CallError::Lost => "claim",
+                CallError::Wrong { .. } => "stop",
+                CallError::Retry { .. } => "again",
+                CallError::Unknown { .. } | CallError::Disconnected { .. } => "unknown",
             };
             assert_eq!(found, expected, "{code}");
         }
