@@ -26,7 +26,7 @@ use crate::workload::{Pace, backoff};
 const RECONNECT_MAX: Duration = Duration::from_secs(1);
 
 /// State shared by the holders of a process.
-pub(crate) struct Room<T> {
+pub(crate) struct Context<T> {
     /// The service under test.
     pub(crate) target: T,
     /// The timing parameters.
@@ -46,40 +46,40 @@ pub(crate) struct Room<T> {
 
 /// A grant that is held.
 #[derive(Clone, Copy)]
-struct Hold {
+struct HeldGrant {
     token: u64,
     since: Nanos,
 }
 
 /// The next call to make.
 #[derive(Clone, Copy)]
-enum Next {
+enum NextCall {
     Claim(Attempt),
-    Extend(Hold),
+    Extend(HeldGrant),
     Wait { after: Option<u64> },
 }
 
 pub(crate) struct Holder<T> {
     spec: HolderSpec,
-    room: Rc<Room<T>>,
-    next: Next,
+    context: Rc<Context<T>>,
+    next: NextCall,
     /// Consecutive failures of that call.
     tries: u32,
 }
 
 impl<T: Target> Holder<T> {
     /// Creates a holder without a grant.
-    pub(crate) fn new(spec: HolderSpec, room: Rc<Room<T>>) -> Holder<T> {
-        Holder { spec, room, next: Next::Claim(Attempt::New), tries: 0 }
+    pub(crate) fn new(spec: HolderSpec, context: Rc<Context<T>>) -> Holder<T> {
+        Holder { spec, context, next: NextCall::Claim(Attempt::New), tries: 0 }
     }
 
     /// Runs until it is dropped or a call is rejected as invalid.
-    pub(crate) async fn live(mut self) {
+    pub(crate) async fn run(mut self) {
         loop {
             let mut session = self.connect().await;
-            match self.converse(&mut session).await {
-                Over::Disconnected => self.tell(What::Disconnected),
-                Over::Wrong(why) => return self.tell(What::Wrong { why }),
+            match self.run_session(&mut session).await {
+                SessionEnd::Disconnected => self.emit(What::Disconnected),
+                SessionEnd::Wrong(why) => return self.emit(What::Wrong { why }),
             }
         }
     }
@@ -89,42 +89,42 @@ impl<T: Target> Holder<T> {
         loop {
             let error = {
                 // The semaphore is fair, so holders connect in order.
-                let _turn = self.room.connecting.acquire().await;
-                let began = (self.room.now)();
-                match self.room.target.connect(&self.spec).await {
+                let _turn = self.context.connecting.acquire().await;
+                let began = (self.context.now)();
+                match self.context.target.connect(&self.spec).await {
                     Ok(session) => {
-                        self.tell_connected(began);
+                        self.emit_connected(began);
                         return session;
                     }
                     Err(error) => error,
                 }
             };
-            self.tell(What::ConnectFailed { to: self.spec.endpoint.clone(), why: error });
+            self.emit(What::ConnectFailed { to: self.spec.endpoint.clone(), why: error });
             tokio::time::sleep(backoff(tries, self.spec.number, RECONNECT_MAX * 8)).await;
             tries += 1;
         }
     }
 
-    fn tell_connected(&self, began: Nanos) {
-        let number = self.room.opened.get() + 1;
-        self.room.opened.set(number);
-        self.tell(What::Connected { took: (self.room.now)().since(began), pid: self.room.pid, number });
+    fn emit_connected(&self, began: Nanos) {
+        let number = self.context.opened.get() + 1;
+        self.context.opened.set(number);
+        self.emit(What::Connected { took: (self.context.now)().since(began), pid: self.context.pid, number });
     }
 
     /// Makes calls until the connection breaks or a call is invalid.
-    async fn converse(&mut self, session: &mut T::Session) -> Over {
+    async fn run_session(&mut self, session: &mut T::Session) -> SessionEnd {
         loop {
-            let sent = (self.room.now)();
+            let sent = (self.context.now)();
             let (call, answer) = match self.next {
-                Next::Claim(attempt) => (Call::Claim, session.claim(attempt).await.map(Some)),
-                Next::Extend(hold) => (Call::Extend, session.extend(hold.token).await.map(Some)),
-                Next::Wait { after } => (Call::Wait, session.wait(after).await.map(|()| None)),
+                NextCall::Claim(attempt) => (Call::Claim, session.claim(attempt).await.map(Some)),
+                NextCall::Extend(hold) => (Call::Extend, session.extend(hold.token).await.map(Some)),
+                NextCall::Wait { after } => (Call::Wait, session.wait(after).await.map(|()| None)),
             };
-            let took = (self.room.now)().since(sent);
+            let took = (self.context.now)().since(sent);
             let pause = match answer {
                 Ok(Some(granted)) => self.granted(granted, took),
                 Ok(None) => self.waited(took),
-                Err(error) => match self.refused(call, error, took) {
+                Err(error) => match self.on_error(call, error, took) {
                     Ok(pause) => pause,
                     Err(over) => return over,
                 },
@@ -136,83 +136,83 @@ impl<T: Target> Holder<T> {
     }
 
     fn granted(&mut self, GrantInfo { token, until }: GrantInfo, took: Duration) -> Duration {
-        let now = (self.room.now)();
+        let now = (self.context.now)();
         self.tries = 0;
         self.next = match self.next {
-            Next::Extend(hold) => {
-                self.tell(What::Extended { token, until, held: now.since(hold.since), took });
-                Next::Extend(hold)
+            NextCall::Extend(hold) => {
+                self.emit(What::Extended { token, until, held: now.since(hold.since), took });
+                NextCall::Extend(hold)
             }
             _ => {
-                self.tell(What::Claimed { token, until, took });
-                Next::Extend(Hold { token, since: now })
+                self.emit(What::Claimed { token, until, took });
+                NextCall::Extend(HeldGrant { token, since: now })
             }
         };
-        self.room.pace.real(self.room.pace.renew_time)
+        self.context.pace.real(self.context.pace.renew_time)
     }
 
     fn waited(&mut self, took: Duration) -> Duration {
         self.tries = 0;
-        self.next = Next::Claim(Attempt::New);
-        self.tell(What::Waited { took });
+        self.next = NextCall::Claim(Attempt::New);
+        self.emit(What::Waited { took });
         Duration::ZERO
     }
 
     /// Handles an error. Returns the delay before the next call, or the reason to end the session.
-    fn refused(&mut self, call: Call, error: CallError, took: Duration) -> Result<Duration, Over> {
+    fn on_error(&mut self, call: Call, error: CallError, took: Duration) -> Result<Duration, SessionEnd> {
         match error {
             CallError::Held { after } => {
                 self.tries = 0;
-                self.next = Next::Wait { after };
-                self.tell(What::Denied { took });
+                self.next = NextCall::Wait { after };
+                self.emit(What::Denied { took });
                 Ok(Duration::ZERO)
             }
             CallError::Lost => {
-                if let Next::Extend(hold) = self.next {
-                    self.tell(What::Lost { held: (self.room.now)().since(hold.since), took });
+                if let NextCall::Extend(hold) = self.next {
+                    self.emit(What::Lost { held: (self.context.now)().since(hold.since), took });
                 }
                 self.tries = 0;
-                self.next = Next::Claim(Attempt::New);
+                self.next = NextCall::Claim(Attempt::New);
                 Ok(Duration::ZERO)
             }
             CallError::Retry { after, why } => {
-                self.tell(What::Failed { call, took, why });
+                self.emit(What::Failed { call, took, why });
                 Ok(after.unwrap_or_else(|| self.pause()))
             }
             CallError::Unknown { why } => {
-                self.tell(What::TimedOut { call, took, why });
+                self.emit(What::TimedOut { call, took, why });
                 self.repeat();
                 Ok(self.pause())
             }
             CallError::Disconnected { why } => {
-                self.tell(What::TimedOut { call, took, why });
+                self.emit(What::TimedOut { call, took, why });
                 self.repeat();
-                Err(Over::Disconnected)
+                Err(SessionEnd::Disconnected)
             }
-            CallError::Wrong { why } => Err(Over::Wrong(why)),
+            CallError::Wrong { why } => Err(SessionEnd::Wrong(why)),
         }
     }
 
     /// Marks a claim with an unknown outcome as a retry. Extends and waits are idempotent.
     fn repeat(&mut self) {
-        if let Next::Claim(_) = self.next {
-            self.next = Next::Claim(Attempt::Repeat);
+        if let NextCall::Claim(_) = self.next {
+            self.next = NextCall::Claim(Attempt::Repeat);
         }
     }
 
     fn pause(&mut self) -> Duration {
         self.tries += 1;
-        let ttl = self.room.pace.real(self.room.pace.claim_time);
+        let ttl = self.context.pace.real(self.context.pace.claim_time);
         backoff(self.tries - 1, self.spec.number, ttl)
     }
 
-    fn tell(&self, what: What) {
-        (self.room.sink)(Event { at: (self.room.now)(), holder: self.spec.number, what });
+    fn emit(&self, what: What) {
+        (self.context.sink)(Event { at: (self.context.now)(), holder: self.spec.number, what });
     }
 }
 
 /// Why a session ended.
-enum Over {
+enum SessionEnd {
     /// The connection broke.
     Disconnected,
     /// A call is invalid.

@@ -15,7 +15,7 @@ use tokio::task::LocalSet;
 use crate::RunError;
 use crate::clock;
 use crate::history::{Event, What};
-use crate::holder::{Holder, Room};
+use crate::holder::{Context, Holder};
 use crate::target::{HolderSpec, Target};
 use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
 
@@ -35,7 +35,7 @@ pub(crate) fn run_holders<T: Target>(
 ) -> io::Result<()> {
     raise_descriptors(share.holders.len())?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let room = Rc::new(Room {
+    let context = Rc::new(Context {
         target,
         pace: share.pace,
         connecting: Semaphore::new(CONNECTING_MAX),
@@ -48,7 +48,7 @@ pub(crate) fn run_holders<T: Target>(
     let holders = LocalSet::new();
     runtime.block_on(holders.run_until(async {
         tokio::select! {
-            () = start_holders(share, &room) => {}
+            () = start_holders(share, &context) => {}
             _ = stop => {}
         }
     }));
@@ -56,13 +56,13 @@ pub(crate) fn run_holders<T: Target>(
 }
 
 /// Starts each holder at its scheduled time. Never returns.
-async fn start_holders<T: Target>(share: &Share, room: &Rc<Room<T>>) {
+async fn start_holders<T: Target>(share: &Share, context: &Rc<Context<T>>) {
     for (number, holder) in &share.holders {
         let wait = share.connects_at(*number).since(clock::now());
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
-        tokio::task::spawn_local(Holder::new(spec(share, *number, holder), room.clone()).live());
+        tokio::task::spawn_local(Holder::new(spec(share, *number, holder), context.clone()).run());
     }
     std::future::pending().await
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-use super::{Holder, Room};
+use super::{Context, Holder};
 use crate::history::{Event, Nanos, What};
 use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::Pace;
@@ -93,7 +93,7 @@ fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
     let script = Rc::new(RefCell::new(VecDeque::from(steps)));
     let (calls, seen) = (Rc::new(RefCell::new(Vec::new())), Rc::new(RefCell::new(Vec::new())));
     let log = seen.clone();
-    let room = Rc::new(Room {
+    let context = Rc::new(Context {
         target: Scripted { script, calls: calls.clone() },
         pace: Pace {
             claim_time: Duration::from_secs(60),
@@ -119,8 +119,8 @@ fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async {
-        let life = Holder::new(spec, room).live();
-        let _ = tokio::time::timeout(Duration::from_secs(600), life).await;
+        let holder = Holder::new(spec, context).run();
+        let _ = tokio::time::timeout(Duration::from_secs(600), holder).await;
     });
     (calls.take(), seen.take())
 }
