@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use input::duration::GoDuration;
 
-use crate::history::{Event, Nanos, What};
+use crate::history::{Event, EventKind, Nanos};
 use crate::workload::Tokens;
 
 /// Maximum examples shown for each kind of violation.
@@ -105,13 +105,13 @@ impl Checker {
         if event.holder as usize >= self.open.len() {
             return;
         }
-        match event.what {
-            What::Claimed { token, until, .. } => {
+        match event.kind {
+            EventKind::Claimed { token, until, .. } => {
                 self.close(event.holder, event.at, EndCause::Lapsed);
                 self.begin(event, token, until);
             }
-            What::Extended { token, until, .. } => self.prolong(event, token, until),
-            What::Lost { .. } => self.close(event.holder, event.at, EndCause::Ended),
+            EventKind::Extended { token, until, .. } => self.prolong(event, token, until),
+            EventKind::Lost { .. } => self.close(event.holder, event.at, EndCause::Ended),
             _ => {}
         }
     }
@@ -255,13 +255,13 @@ fn rounded(length: Duration) -> GoDuration {
     if length < Duration::from_millis(1) { exact } else { exact.to_millis() }
 }
 
-fn add_reason(reasons: &mut Vec<String>, what: &str, cases: &[String]) {
+fn add_reason(reasons: &mut Vec<String>, kind: &str, cases: &[String]) {
     if cases.is_empty() {
         return;
     }
     let examples = cases[..cases.len().min(EXAMPLES_MAX)].join("; ");
     let more = if cases.len() > EXAMPLES_MAX { "; …" } else { "" };
-    reasons.push(format!("{what}, {} times: {examples}{more}", cases.len()));
+    reasons.push(format!("{kind}, {} times: {examples}{more}", cases.len()));
 }
 
 /// The result of the check.

@@ -33,13 +33,13 @@ pub struct Event {
     /// The holder's index in the workload.
     pub holder: u32,
     /// What happened.
-    pub what: What,
+    pub kind: EventKind,
 }
 
 /// The kinds of events. `took` runs from just before a request is sent until its response is read.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum EventKind {
     /// The holder has connected.
     Connected {
         /// How long connecting took.

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 
-use crate::history::{Call, Event, Nanos, What};
+use crate::history::{Call, Event, EventKind, Nanos};
 use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::{Pace, backoff};
 
@@ -78,8 +78,8 @@ impl<T: Target> Holder<T> {
         loop {
             let mut session = self.connect().await;
             match self.run_session(&mut session).await {
-                SessionEnd::Disconnected => self.emit(What::Disconnected),
-                SessionEnd::Wrong(why) => return self.emit(What::Wrong { why }),
+                SessionEnd::Disconnected => self.emit(EventKind::Disconnected),
+                SessionEnd::Wrong(why) => return self.emit(EventKind::Wrong { why }),
             }
         }
     }
@@ -99,7 +99,7 @@ impl<T: Target> Holder<T> {
                     Err(error) => error,
                 }
             };
-            self.emit(What::ConnectFailed { to: self.spec.endpoint.clone(), why: error });
+            self.emit(EventKind::ConnectFailed { to: self.spec.endpoint.clone(), why: error });
             tokio::time::sleep(backoff(tries, self.spec.number, RECONNECT_MAX * 8)).await;
             tries += 1;
         }
@@ -108,7 +108,11 @@ impl<T: Target> Holder<T> {
     fn emit_connected(&self, began: Nanos) {
         let number = self.context.opened.get() + 1;
         self.context.opened.set(number);
-        self.emit(What::Connected { took: (self.context.now)().since(began), pid: self.context.pid, number });
+        self.emit(EventKind::Connected {
+            took: (self.context.now)().since(began),
+            pid: self.context.pid,
+            number,
+        });
     }
 
     /// Makes calls until the connection breaks or a call is invalid.
@@ -140,11 +144,11 @@ impl<T: Target> Holder<T> {
         self.tries = 0;
         self.next = match self.next {
             NextCall::Extend(hold) => {
-                self.emit(What::Extended { token, until, held: now.since(hold.since), took });
+                self.emit(EventKind::Extended { token, until, held: now.since(hold.since), took });
                 NextCall::Extend(hold)
             }
             _ => {
-                self.emit(What::Claimed { token, until, took });
+                self.emit(EventKind::Claimed { token, until, took });
                 NextCall::Extend(HeldGrant { token, since: now })
             }
         };
@@ -154,7 +158,7 @@ impl<T: Target> Holder<T> {
     fn waited(&mut self, took: Duration) -> Duration {
         self.tries = 0;
         self.next = NextCall::Claim(Attempt::New);
-        self.emit(What::Waited { took });
+        self.emit(EventKind::Waited { took });
         Duration::ZERO
     }
 
@@ -164,28 +168,28 @@ impl<T: Target> Holder<T> {
             CallError::Held { after } => {
                 self.tries = 0;
                 self.next = NextCall::Wait { after };
-                self.emit(What::Denied { took });
+                self.emit(EventKind::Denied { took });
                 Ok(Duration::ZERO)
             }
             CallError::Lost => {
                 if let NextCall::Extend(hold) = self.next {
-                    self.emit(What::Lost { held: (self.context.now)().since(hold.since), took });
+                    self.emit(EventKind::Lost { held: (self.context.now)().since(hold.since), took });
                 }
                 self.tries = 0;
                 self.next = NextCall::Claim(Attempt::New);
                 Ok(Duration::ZERO)
             }
             CallError::Retry { after, why } => {
-                self.emit(What::Failed { call, took, why });
+                self.emit(EventKind::Failed { call, took, why });
                 Ok(after.unwrap_or_else(|| self.pause()))
             }
             CallError::Unknown { why } => {
-                self.emit(What::TimedOut { call, took, why });
+                self.emit(EventKind::TimedOut { call, took, why });
                 self.repeat();
                 Ok(self.pause())
             }
             CallError::Disconnected { why } => {
-                self.emit(What::TimedOut { call, took, why });
+                self.emit(EventKind::TimedOut { call, took, why });
                 self.repeat();
                 Err(SessionEnd::Disconnected)
             }
@@ -206,8 +210,8 @@ impl<T: Target> Holder<T> {
         backoff(self.tries - 1, self.spec.number, ttl)
     }
 
-    fn emit(&self, what: What) {
-        (self.context.sink)(Event { at: (self.context.now)(), holder: self.spec.number, what });
+    fn emit(&self, kind: EventKind) {
+        (self.context.sink)(Event { at: (self.context.now)(), holder: self.spec.number, kind });
     }
 }
 

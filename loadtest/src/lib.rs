@@ -53,7 +53,7 @@ pub use process::Usage;
 pub use workers::{CHILD_FLAG, child};
 
 use crate::embedded::{Door, Embedded};
-use crate::report::{Report, Tally};
+use crate::report::{Counters, Report};
 use crate::workers::Workers;
 use crate::workload::{InvalidWorkload, Workload};
 
@@ -118,7 +118,7 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
         checker: checker::Checker::new(&run.workload.holders, run.workload.tokens()),
         printer: printer::Printer::new(run.lines_to, run.workload.leases()),
         writer: lines::Writer { style: run.style, holders: run.workload.holders, pace, start },
-        tally: Tally::default(),
+        counters: Counters::default(),
         held_over_time: Vec::new(),
         causes: BTreeMap::new(),
     };

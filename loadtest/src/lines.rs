@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use input::duration::GoDuration;
 
-use crate::history::{Call, Event, Nanos, What};
+use crate::history::{Call, Event, EventKind, Nanos};
 use crate::workload::{Pace, lease_of, millis};
 
 /// The verbosity of the output.
@@ -27,7 +27,7 @@ pub enum Style {
 
 /// A line of output and its destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Line {
+pub(crate) enum OutputLine {
     /// On stdout.
     Out(String),
     /// On stderr.
@@ -50,66 +50,66 @@ pub(crate) struct Writer {
 
 impl Writer {
     /// Formats an event, unless the style omits it.
-    pub(crate) fn line(&self, event: &Event) -> Option<Line> {
+    pub(crate) fn line(&self, event: &Event) -> Option<OutputLine> {
         let holder = self.holders.get(event.holder as usize)?;
-        let since = self.pace.told(event.at.since(self.start));
+        let since = self.pace.nominal(event.at.since(self.start));
         let text = match self.style {
-            Style::Quiet => self.quiet(holder, &event.what),
-            Style::Verbose => self.verbose(holder, &event.what),
+            Style::Quiet => self.quiet(holder, &event.kind),
+            Style::Verbose => self.verbose(holder, &event.kind),
         };
         let stamp = stamp(since);
         match text {
-            Some(text) => Some(Line::Out(format!("{stamp} {text}"))),
-            None => trouble(holder, &event.what, event.holder, &stamp),
+            Some(text) => Some(OutputLine::Out(format!("{stamp} {text}"))),
+            None => error_line(holder, &event.kind, event.holder, &stamp),
         }
     }
 
-    fn quiet(&self, holder: &str, what: &What) -> Option<String> {
-        Some(match what {
-            What::Connected { took, pid, number } => connected(holder, *took, *pid, *number),
-            What::Claimed { took, .. } => format!("claimed  {holder} in {}", millis(*took)),
-            What::Extended { held, took, .. } => {
+    fn quiet(&self, holder: &str, kind: &EventKind) -> Option<String> {
+        Some(match kind {
+            EventKind::Connected { took, pid, number } => connected(holder, *took, *pid, *number),
+            EventKind::Claimed { took, .. } => format!("claimed  {holder} in {}", millis(*took)),
+            EventKind::Extended { held, took, .. } => {
                 format!("extended {holder} held for {} in {}", self.held(*held), millis(*took))
             }
-            What::Lost { held, took } => {
+            EventKind::Lost { held, took } => {
                 format!("lost     {holder} after {} in {}", self.held(*held), millis(*took))
             }
             _ => return None,
         })
     }
 
-    fn verbose(&self, holder: &str, what: &What) -> Option<String> {
-        let whom = format!("\"{}\" for \"{holder}\"", lease_of(holder));
+    fn verbose(&self, holder: &str, kind: &EventKind) -> Option<String> {
+        let subject = format!("\"{}\" for \"{holder}\"", lease_of(holder));
         let claim_time = GoDuration::from(self.pace.claim_time);
         let renew_time = GoDuration::from(self.pace.renew_time);
-        Some(match what {
-            What::Connected { took, pid, number } => connected(holder, *took, *pid, *number),
-            What::Claimed { took, .. } => format!(
-                "claimed leadership of {whom} for {claim_time} in {}, renewing after {renew_time}",
+        Some(match kind {
+            EventKind::Connected { took, pid, number } => connected(holder, *took, *pid, *number),
+            EventKind::Claimed { took, .. } => format!(
+                "claimed leadership of {subject} for {claim_time} in {}, renewing after {renew_time}",
                 millis(*took)
             ),
-            What::Extended { held, took, .. } => format!(
-                "extended leadership of {whom} for {claim_time} in {}, held for {}, renewing after {renew_time}",
+            EventKind::Extended { held, took, .. } => format!(
+                "extended leadership of {subject} for {claim_time} in {}, held for {}, renewing after {renew_time}",
                 millis(*took),
                 self.held(*held)
             ),
-            What::Lost { held, took } => format!(
-                "lost leadership of {whom} after {} in {}, blocking until released",
+            EventKind::Lost { held, took } => format!(
+                "lost leadership of {subject} after {} in {}, blocking until released",
                 self.held(*held),
                 millis(*took)
             ),
-            What::Denied { took } => {
-                format!("claim of {whom} denied in {}, blocking until released", millis(*took))
+            EventKind::Denied { took } => {
+                format!("claim of {subject} denied in {}, blocking until released", millis(*took))
             }
-            What::Waited { took } => {
-                format!("blocking of {whom} returned after {}, attempting to claim", millis(*took))
+            EventKind::Waited { took } => {
+                format!("blocking of {subject} returned after {}, attempting to claim", millis(*took))
             }
             _ => return None,
         })
     }
 
     fn held(&self, real: Duration) -> GoDuration {
-        GoDuration::from(self.pace.told(real)).to_secs()
+        GoDuration::from(self.pace.nominal(real)).to_secs()
     }
 }
 
@@ -123,33 +123,35 @@ fn connected(holder: &str, took: Duration, pid: u32, number: u32) -> String {
     format!("connected [{pid:5}] {number:4} {holder} in {}", millis(took))
 }
 
-fn trouble(holder: &str, what: &What, number: u32, stamp: &str) -> Option<Line> {
-    let whom = format!("\"{}\" for \"{holder}\"", lease_of(holder));
-    match what {
-        What::ConnectFailed { to, why } => {
-            Some(Line::Err(format!("{number} failed to connect to {to} (retrying): {why}")))
+fn error_line(holder: &str, kind: &EventKind, number: u32, stamp: &str) -> Option<OutputLine> {
+    let subject = format!("\"{}\" for \"{holder}\"", lease_of(holder));
+    match kind {
+        EventKind::ConnectFailed { to, why } => {
+            Some(OutputLine::Err(format!("{number} failed to connect to {to} (retrying): {why}")))
         }
-        What::Wrong { why } => Some(Line::Err(format!("{stamp} {whom}: {why}"))),
-        What::Disconnected => {
-            Some(Line::Err(format!("{stamp} connection of {holder} lost, connecting again")))
+        EventKind::Wrong { why } => Some(OutputLine::Err(format!("{stamp} {subject}: {why}"))),
+        EventKind::Disconnected => {
+            Some(OutputLine::Err(format!("{stamp} connection of {holder} lost, connecting again")))
         }
-        What::Failed { call: Call::Wait, took, why } => Some(Line::Err(format!(
-            "{stamp} blocking for leadership of {whom} failed in {} with {why}",
+        EventKind::Failed { call: Call::Wait, took, why } => Some(OutputLine::Err(format!(
+            "{stamp} blocking for leadership of {subject} failed in {} with {why}",
             millis(*took)
         ))),
-        What::Failed { call, took, why } => {
-            Some(Line::Err(format!("{stamp} {} of {whom} failed in {}: {why}", word(*call), millis(*took))))
-        }
-        What::TimedOut { call, took, why } => Some(Line::Both(format!(
-            "{stamp} {} of {whom} timed out in {}, retrying: {why}",
-            word(*call),
+        EventKind::Failed { call, took, why } => Some(OutputLine::Err(format!(
+            "{stamp} {} of {subject} failed in {}: {why}",
+            call_name(*call),
+            millis(*took)
+        ))),
+        EventKind::TimedOut { call, took, why } => Some(OutputLine::Both(format!(
+            "{stamp} {} of {subject} timed out in {}, retrying: {why}",
+            call_name(*call),
             millis(*took)
         ))),
         _ => None,
     }
 }
 
-fn word(call: Call) -> &'static str {
+fn call_name(call: Call) -> &'static str {
     match call {
         Call::Claim => "claim",
         Call::Extend => "extend",

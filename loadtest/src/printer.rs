@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::lines::Line;
+use crate::lines::OutputLine;
 
 /// Maximum error lines per second.
-const TROUBLE_PER_SECOND: u32 = 20;
+const ERRORS_PER_SECOND: u32 = 20;
 
 /// Where the lines of a run go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,8 +27,8 @@ pub(crate) struct Printer {
     bar: ProgressBar,
     out: String,
     err: String,
-    told: u32,
-    untold: u64,
+    errors: u32,
+    suppressed: u64,
     /// Whether the reader has closed stdout.
     pub(crate) closed: bool,
 }
@@ -40,28 +40,28 @@ impl Printer {
         if let Ok(style) = ProgressStyle::with_template("{elapsed:>6} [{wide_bar}] {pos}/{len} held{msg}") {
             bar.set_style(style);
         }
-        Printer { to, bar, out: String::new(), err: String::new(), told: 0, untold: 0, closed: false }
+        Printer { to, bar, out: String::new(), err: String::new(), errors: 0, suppressed: 0, closed: false }
     }
 
     /// Buffers a line until the next [`Printer::flush`].
-    pub(crate) fn take(&mut self, line: Line) {
+    pub(crate) fn take(&mut self, line: OutputLine) {
         match (line, self.to) {
-            (Line::Out(text), LinesTo::Stdout) => push(&mut self.out, &text),
-            (Line::Out(text), LinesTo::Stderr) => push(&mut self.err, &text),
-            (Line::Err(text), _) | (Line::Both(text), LinesTo::Stderr) => self.trouble(&text),
-            (Line::Both(text), LinesTo::Stdout) => {
+            (OutputLine::Out(text), LinesTo::Stdout) => push(&mut self.out, &text),
+            (OutputLine::Out(text), LinesTo::Stderr) => push(&mut self.err, &text),
+            (OutputLine::Err(text), _) | (OutputLine::Both(text), LinesTo::Stderr) => self.push_error(&text),
+            (OutputLine::Both(text), LinesTo::Stdout) => {
                 push(&mut self.out, &text);
-                self.trouble(&text);
+                self.push_error(&text);
             }
         }
     }
 
-    fn trouble(&mut self, text: &str) {
-        match self.told < TROUBLE_PER_SECOND {
+    fn push_error(&mut self, text: &str) {
+        match self.errors < ERRORS_PER_SECOND {
             true => push(&mut self.err, text),
-            false => self.untold += 1,
+            false => self.suppressed += 1,
         }
-        self.told = self.told.saturating_add(1);
+        self.errors = self.errors.saturating_add(1);
     }
 
     /// Writes the buffered lines.
@@ -80,10 +80,10 @@ impl Printer {
 
     /// Updates the bar and resets the rate limit. Called once a second.
     pub(crate) fn second(&mut self, held: usize, lost: u64, errors: u64) {
-        if self.untold > 0 {
-            push(&mut self.err, &format!("… and {} more error lines in this second", self.untold));
+        if self.suppressed > 0 {
+            push(&mut self.err, &format!("… and {} more error lines in this second", self.suppressed));
         }
-        (self.told, self.untold) = (0, 0);
+        (self.errors, self.suppressed) = (0, 0);
         self.flush();
         self.bar.set_message(format!(", {lost} lost, {errors} errors"));
         self.bar.set_position(u64::try_from(held).unwrap_or(u64::MAX));
@@ -106,24 +106,24 @@ fn push(buffer: &mut String, text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::{LinesTo, Printer, TROUBLE_PER_SECOND};
-    use crate::lines::Line;
+    use super::{ERRORS_PER_SECOND, LinesTo, Printer};
+    use crate::lines::OutputLine;
 
     #[test]
     fn errors_over_the_limit_are_counted() {
         let mut printer = Printer::new(LinesTo::Stdout, 1);
-        for _ in 0..TROUBLE_PER_SECOND + 5 {
-            printer.take(Line::Err("no".into()));
+        for _ in 0..ERRORS_PER_SECOND + 5 {
+            printer.take(OutputLine::Err("no".into()));
         }
-        assert_eq!(printer.err.lines().count(), TROUBLE_PER_SECOND as usize);
-        assert_eq!(printer.untold, 5);
+        assert_eq!(printer.err.lines().count(), ERRORS_PER_SECOND as usize);
+        assert_eq!(printer.suppressed, 5);
     }
 
     #[test]
     fn json_mode_keeps_lines_off_stdout() {
         let mut printer = Printer::new(LinesTo::Stderr, 1);
-        printer.take(Line::Out("claimed".into()));
-        printer.take(Line::Both("timed out".into()));
+        printer.take(OutputLine::Out("claimed".into()));
+        printer.take(OutputLine::Both("timed out".into()));
         assert_eq!((printer.out.as_str(), printer.err.as_str()), ("", "claimed\ntimed out\n"));
     }
 }

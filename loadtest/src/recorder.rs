@@ -7,10 +7,10 @@ use std::time::Duration;
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
-use crate::history::{Event, Nanos, What};
+use crate::history::{Event, EventKind, Nanos};
 use crate::lines::Writer;
 use crate::printer::{Printer, SECOND};
-use crate::report::{Report, Tally};
+use crate::report::{Counters, Report};
 use crate::workers::Workers;
 
 /// Interval at which the stop flag is polled.
@@ -23,7 +23,7 @@ pub(crate) struct Recorder {
     pub(crate) writer: Writer,
     pub(crate) printer: Printer,
     pub(crate) checker: Checker,
-    pub(crate) tally: Tally,
+    pub(crate) counters: Counters,
     pub(crate) held_over_time: Vec<(f64, usize)>,
     /// The latest connection error for each endpoint. A successful connection clears it.
     pub(crate) causes: BTreeMap<String, String>,
@@ -72,16 +72,16 @@ impl Recorder {
         servers: Vec<crate::process::Usage>,
     ) -> Result<Report, RunError> {
         for event in workers.remaining_events(end) {
-            self.see(&event);
+            self.observe(&event);
         }
         self.printer.finish();
-        if !self.tally.reached {
+        if !self.counters.reached {
             return Err(RunError::Broken(self.unreached()));
         }
         let holders = self.writer.holders.len();
         let lasted = end.since(self.writer.start);
         let verdict = self.checker.finish(end);
-        Ok(Report::new(holders, lasted, &self.tally, verdict, self.held_over_time, servers))
+        Ok(Report::new(holders, lasted, &self.counters, verdict, self.held_over_time, servers))
     }
 
     fn unreached(&self) -> String {
@@ -93,30 +93,30 @@ impl Recorder {
 
     fn receive(&mut self, workers: &Workers, patience: Duration) -> Result<(), RunError> {
         let Some(first) = workers.next_event(patience)? else { return Ok(()) };
-        self.see(&first);
+        self.observe(&first);
         for message in workers.inbox.try_iter().take(BURST_MAX) {
-            self.see(&message.into_event()?);
+            self.observe(&message.into_event()?);
         }
         Ok(())
     }
 
-    fn see(&mut self, event: &Event) {
-        if self.is_news(&event.what)
+    fn observe(&mut self, event: &Event) {
+        if self.should_print(&event.kind)
             && let Some(line) = self.writer.line(event)
         {
             self.printer.take(line);
         }
-        self.tally.observe(event);
+        self.counters.observe(event);
         self.checker.observe(event);
     }
 
     /// Suppresses repeated connection errors, because every holder keeps retrying.
-    fn is_news(&mut self, what: &What) -> bool {
-        match what {
-            What::ConnectFailed { to, why } => {
+    fn should_print(&mut self, kind: &EventKind) -> bool {
+        match kind {
+            EventKind::ConnectFailed { to, why } => {
                 self.causes.insert(to.clone(), why.clone()).is_none_or(|before| before != *why)
             }
-            What::Connected { .. } => {
+            EventKind::Connected { .. } => {
                 self.causes.clear();
                 true
             }
@@ -126,8 +126,8 @@ impl Recorder {
 
     fn second(&mut self, at: Nanos) {
         let held = self.checker.held(at);
-        let told = self.writer.pace.told(at.since(self.writer.start));
-        self.held_over_time.push(((told.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
-        self.printer.second(held, self.tally.lost, self.tally.errors + self.tally.timeouts);
+        let nominal = self.writer.pace.nominal(at.since(self.writer.start));
+        self.held_over_time.push(((nominal.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
+        self.printer.second(held, self.counters.lost, self.counters.errors + self.counters.timeouts);
     }
 }

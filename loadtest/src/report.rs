@@ -7,13 +7,13 @@ use input::duration::GoDuration;
 use serde::{Serialize, Serializer};
 
 use crate::checker::Verdict;
-use crate::history::{Event, What};
+use crate::history::{Event, EventKind};
 use crate::latency::{Latencies, Quantiles};
 use crate::process::Usage;
 
 /// The counters of a running load test.
 #[derive(Default)]
-pub struct Tally {
+pub struct Counters {
     /// Open connections.
     pub connections: u64,
     /// Whether any holder has ever connected.
@@ -32,25 +32,25 @@ pub struct Tally {
     pub wait: Latencies,
 }
 
-impl Tally {
+impl Counters {
     /// Counts an event.
     pub fn observe(&mut self, event: &Event) {
-        match &event.what {
-            What::Connected { .. } => {
+        match &event.kind {
+            EventKind::Connected { .. } => {
                 self.connections += 1;
                 self.reached = true;
             }
-            What::Disconnected => self.connections = self.connections.saturating_sub(1),
-            What::Claimed { took, .. } | What::Denied { took } => self.claim.record(*took),
-            What::Extended { took, .. } => self.extend.record(*took),
-            What::Lost { took, .. } => {
+            EventKind::Disconnected => self.connections = self.connections.saturating_sub(1),
+            EventKind::Claimed { took, .. } | EventKind::Denied { took } => self.claim.record(*took),
+            EventKind::Extended { took, .. } => self.extend.record(*took),
+            EventKind::Lost { took, .. } => {
                 self.lost += 1;
                 self.extend.record(*took);
             }
-            What::Waited { took } => self.wait.record(*took),
-            What::ConnectFailed { .. } | What::Failed { .. } => self.errors += 1,
-            What::TimedOut { .. } => self.timeouts += 1,
-            What::Wrong { .. } => {}
+            EventKind::Waited { took } => self.wait.record(*took),
+            EventKind::ConnectFailed { .. } | EventKind::Failed { .. } => self.errors += 1,
+            EventKind::TimedOut { .. } => self.timeouts += 1,
+            EventKind::Wrong { .. } => {}
         }
     }
 }
@@ -87,12 +87,12 @@ pub struct Report {
     pub servers: Vec<Usage>,
     /// The duration and call counts, for the text report only.
     #[serde(skip)]
-    pub footing: Footing,
+    pub sample_size: SampleSize,
 }
 
 /// The sample size behind the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Footing {
+pub struct SampleSize {
     /// The real duration of the run.
     pub lasted: Duration,
     /// How many claims were answered.
@@ -115,7 +115,7 @@ impl Report {
     pub fn new(
         holders: usize,
         lasted: Duration,
-        tally: &Tally,
+        counters: &Counters,
         verdict: Verdict,
         held_over_time: Vec<(f64, usize)>,
         servers: Vec<Usage>,
@@ -123,22 +123,22 @@ impl Report {
         Report {
             leases: verdict.leases,
             holders,
-            connections: tally.connections,
+            connections: counters.connections,
             held: verdict.held,
-            lost: tally.lost,
-            errors: tally.errors,
-            timeouts: tally.timeouts,
+            lost: counters.lost,
+            errors: counters.errors,
+            timeouts: counters.timeouts,
             verdict,
-            claim_ms: tally.claim.quantiles(),
-            extend_ms: tally.extend.quantiles(),
-            wait_ms: tally.wait.quantiles(),
+            claim_ms: counters.claim.quantiles(),
+            extend_ms: counters.extend.quantiles(),
+            wait_ms: counters.wait.quantiles(),
             held_over_time,
             servers,
-            footing: Footing {
+            sample_size: SampleSize {
                 lasted,
-                claims: tally.claim.count(),
-                extends: tally.extend.count(),
-                waits: tally.wait.count(),
+                claims: counters.claim.count(),
+                extends: counters.extend.count(),
+                waits: counters.wait.count(),
             },
         }
     }
@@ -146,17 +146,17 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let footing = &self.footing;
-        let lasted = GoDuration::from(footing.lasted).to_millis();
+        let sample_size = &self.sample_size;
+        let lasted = GoDuration::from(sample_size.lasted).to_millis();
         writeln!(f, "leases    {} of {} held after {lasted}", self.held, self.leases)?;
         writeln!(f, "holders   {} on {} connections", self.holders, self.connections)?;
         writeln!(f, "trouble   {} lost, {} errors, {} timeouts", self.lost, self.errors, self.timeouts)?;
         if let (gaps @ 1.., Some(longest)) = (self.verdict.gaps, self.verdict.gap_longest) {
             writeln!(f, "gaps      {gaps}, the longest {}", GoDuration::from(longest).to_millis())?;
         }
-        writeln!(f, "claims    {}", Series(footing.claims, self.claim_ms))?;
-        writeln!(f, "extends   {}", Series(footing.extends, self.extend_ms))?;
-        writeln!(f, "waits     {}", Series(footing.waits, self.wait_ms))?;
+        writeln!(f, "claims    {}", CallSummary(sample_size.claims, self.claim_ms))?;
+        writeln!(f, "extends   {}", CallSummary(sample_size.extends, self.extend_ms))?;
+        writeln!(f, "waits     {}", CallSummary(sample_size.waits, self.wait_ms))?;
         for server in &self.servers {
             let mebibytes = server.rss_bytes as f64 / 1_048_576.0;
             writeln!(
@@ -170,9 +170,9 @@ impl fmt::Display for Report {
 }
 
 /// Displays the count of a kind of call, and its latencies if there are any.
-struct Series(u64, Quantiles);
+struct CallSummary(u64, Quantiles);
 
-impl fmt::Display for Series {
+impl fmt::Display for CallSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             0 => f.write_str("0: -"),

@@ -14,7 +14,7 @@ use tokio::task::LocalSet;
 
 use crate::RunError;
 use crate::clock;
-use crate::history::{Event, What};
+use crate::history::{Event, EventKind};
 use crate::holder::{Context, Holder};
 use crate::target::{HolderSpec, Target};
 use crate::workload::{DESCRIPTORS_SPARE, Share, lease_of};
@@ -106,7 +106,7 @@ impl Message {
     /// Returns the event, or an error if this message must abort the run.
     pub(crate) fn into_event(self) -> Result<Event, RunError> {
         match self {
-            Message::Event(Event { what: What::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
+            Message::Event(Event { kind: EventKind::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
             Message::Event(event) => Ok(event),
             Message::Ended(Err(why)) => Err(RunError::Broken(why)),
             Message::Ended(Ok(())) => {

@@ -57,7 +57,7 @@ impl Pace {
     }
 
     /// Converts a real time to a nominal time.
-    pub fn told(&self, real: Duration) -> Duration {
+    pub fn nominal(&self, real: Duration) -> Duration {
         real.mul_f64(self.scale)
     }
 

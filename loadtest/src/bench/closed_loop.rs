@@ -123,7 +123,7 @@ impl Answered {
 }
 
 /// The counters of a running loop.
-struct Tally {
+struct Counters {
     /// Responses during the warm-up.
     warming: Answered,
     answered: Answered,
@@ -133,7 +133,7 @@ struct Tally {
     until: Instant,
 }
 
-impl Tally {
+impl Counters {
     fn take(&mut self, sent: Instant, answer: Result<usize, Trouble>) {
         let now = Instant::now();
         match answer {
@@ -181,12 +181,12 @@ async fn run<H: Holder>(
     let from = stretch.begun + WARM_UP;
     let until = from + lasts;
     let (warming, answered) = (Answered::default(), Answered::default());
-    let tally = Tally { warming, answered, errors: 0, why: None, from, until };
-    let tally = Rc::new(RefCell::new(tally));
+    let counters = Counters { warming, answered, errors: 0, why: None, from, until };
+    let counters = Rc::new(RefCell::new(counters));
     let mut loops = JoinSet::new();
     for (number, holder) in holders.into_iter().enumerate() {
         let prefix = format!("{prefix}{number}/");
-        loops.spawn_local(work(holder, act, prefix, Rc::clone(&tally)));
+        loops.spawn_local(work(holder, act, prefix, Rc::clone(&counters)));
     }
     let mut all_back = pin!(loops.join_all());
     let mut back = done_by(&mut all_back, from).await;
@@ -201,7 +201,7 @@ async fn run<H: Holder>(
         Some(back) => back,
         None => all_back.await,
     };
-    let round = tally.borrow().round(warmed_up, &stretch, ended, after.as_ref())?;
+    let round = counters.borrow().round(warmed_up, &stretch, ended, after.as_ref())?;
     Ok((back, round))
 }
 
@@ -216,7 +216,7 @@ struct Stretch {
     before: Option<Cost>,
 }
 
-impl Tally {
+impl Counters {
     fn round(
         &self,
         warmed_up: bool,
@@ -241,8 +241,8 @@ impl Tally {
     }
 }
 
-async fn work<H: Holder>(mut holder: H, act: Act, prefix: String, tally: Rc<RefCell<Tally>>) -> H {
-    let until = tally.borrow().until;
+async fn work<H: Holder>(mut holder: H, act: Act, prefix: String, counters: Rc<RefCell<Counters>>) -> H {
+    let until = counters.borrow().until;
     let each = holder.turns();
     let turns = match act {
         Act::Extend if each == 0 => 0,
@@ -259,7 +259,7 @@ async fn work<H: Holder>(mut holder: H, act: Act, prefix: String, tally: Rc<RefC
             Act::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
         };
         let failed = answer.is_err();
-        tally.borrow_mut().take(sent, answer);
+        counters.borrow_mut().take(sent, answer);
         if failed {
             sleep(PAUSE).await;
         }

@@ -34,7 +34,7 @@ use crate::checker::Checker;
 use crate::clock;
 use crate::credential::Credential;
 use crate::etcd::servers::Servers;
-use crate::history::{Event, Nanos, What};
+use crate::history::{Event, EventKind, Nanos};
 use crate::latency::Latencies;
 use crate::workers::Workers;
 use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
@@ -295,10 +295,10 @@ impl Seen {
     fn see(&mut self, event: &Event) {
         self.checker.observe(event);
         let lease = lease_of(&self.holders[event.holder as usize]);
-        match &event.what {
-            What::Connected { .. } => self.connections += 1,
-            What::Disconnected => self.connections = self.connections.saturating_sub(1),
-            What::Claimed { token, took, .. } => {
+        match &event.kind {
+            EventKind::Connected { .. } => self.connections += 1,
+            EventKind::Disconnected => self.connections = self.connections.saturating_sub(1),
+            EventKind::Claimed { token, took, .. } => {
                 self.claims.record(*took);
                 let mark = match self.tokens {
                     Tokens::Reported => Mark::Token(*token),
@@ -317,17 +317,17 @@ impl Seen {
                     }
                 }
             }
-            What::Denied { took } => self.claims.record(*took),
-            What::Extended { took, .. } if self.steady => self.extends.record(*took),
-            What::Extended { .. } | What::Waited { .. } => {}
-            What::Lost { .. } => {
+            EventKind::Denied { took } => self.claims.record(*took),
+            EventKind::Extended { took, .. } if self.steady => self.extends.record(*took),
+            EventKind::Extended { .. } | EventKind::Waited { .. } => {}
+            EventKind::Lost { .. } => {
                 self.lost += 1;
                 self.why.get_or_insert_with(|| format!("{lease} was lost"));
             }
-            What::ConnectFailed { why, .. }
-            | What::Failed { why, .. }
-            | What::TimedOut { why, .. }
-            | What::Wrong { why } => {
+            EventKind::ConnectFailed { why, .. }
+            | EventKind::Failed { why, .. }
+            | EventKind::TimedOut { why, .. }
+            | EventKind::Wrong { why } => {
                 self.errors += 1;
                 self.why.get_or_insert_with(|| why.clone());
             }
@@ -390,10 +390,14 @@ mod tests {
         let claimed = |holder, at, token| Event {
             at: Nanos(at),
             holder,
-            what: What::Claimed { token, until: Nanos(u64::MAX), took: Duration::from_millis(2) },
+            kind: EventKind::Claimed { token, until: Nanos(u64::MAX), took: Duration::from_millis(2) },
         };
         seen.see(&claimed(2, 900, 8));
-        seen.see(&Event { at: Nanos(950), holder: 3, what: What::Denied { took: Duration::from_millis(1) } });
+        seen.see(&Event {
+            at: Nanos(950),
+            holder: 3,
+            kind: EventKind::Denied { took: Duration::from_millis(1) },
+        });
         assert_eq!(seen.all_held, None);
         seen.see(&claimed(0, 700, 7));
         assert_eq!(seen.all_held, Some(Nanos(900)));

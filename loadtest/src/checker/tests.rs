@@ -3,33 +3,33 @@
 use std::time::Duration;
 
 use super::{Checker, Tokens, Verdict};
-use crate::history::{Event, Nanos, What};
+use crate::history::{Event, EventKind, Nanos};
 
 const NO_TIME: Duration = Duration::ZERO;
 
-fn check(names: &[&str], script: &[(u64, u32, What)], end: u64) -> Verdict {
+fn check(names: &[&str], script: &[(u64, u32, EventKind)], end: u64) -> Verdict {
     check_with(Tokens::Reported, names, script, end)
 }
 
-fn check_with(tokens: Tokens, names: &[&str], script: &[(u64, u32, What)], end: u64) -> Verdict {
+fn check_with(tokens: Tokens, names: &[&str], script: &[(u64, u32, EventKind)], end: u64) -> Verdict {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     let mut checker = Checker::new(&names, tokens);
-    for (at, holder, what) in script {
-        checker.observe(&Event { at: Nanos(*at), holder: *holder, what: what.clone() });
+    for (at, holder, kind) in script {
+        checker.observe(&Event { at: Nanos(*at), holder: *holder, kind: kind.clone() });
     }
     checker.finish(Nanos(end))
 }
 
-fn claimed(token: u64, until: u64) -> What {
-    What::Claimed { token, until: Nanos(until), took: NO_TIME }
+fn claimed(token: u64, until: u64) -> EventKind {
+    EventKind::Claimed { token, until: Nanos(until), took: NO_TIME }
 }
 
-fn extended(token: u64, until: u64) -> What {
-    What::Extended { token, until: Nanos(until), held: NO_TIME, took: NO_TIME }
+fn extended(token: u64, until: u64) -> EventKind {
+    EventKind::Extended { token, until: Nanos(until), held: NO_TIME, took: NO_TIME }
 }
 
-fn lost() -> What {
-    What::Lost { held: NO_TIME, took: NO_TIME }
+fn lost() -> EventKind {
+    EventKind::Lost { held: NO_TIME, took: NO_TIME }
 }
 
 fn assert_violation(verdict: &Verdict, words: &str) {
@@ -158,8 +158,8 @@ fn at_most_three_examples_are_shown() {
 #[test]
 fn leases_held_now_are_counted_by_belief() {
     let mut checker = Checker::new(&["a/0".to_owned(), "a/1".to_owned(), "b/0".to_owned()], Tokens::Reported);
-    checker.observe(&Event { at: Nanos(10), holder: 0, what: claimed(1, 60) });
-    checker.observe(&Event { at: Nanos(10), holder: 2, what: claimed(2, 50) });
+    checker.observe(&Event { at: Nanos(10), holder: 0, kind: claimed(1, 60) });
+    checker.observe(&Event { at: Nanos(10), holder: 2, kind: claimed(2, 50) });
     assert_eq!([checker.held(Nanos(40)), checker.held(Nanos(55)), checker.held(Nanos(61))], [2, 1, 0]);
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use super::{Context, Holder};
-use crate::history::{Event, Nanos, What};
+use crate::history::{Event, EventKind, Nanos};
 use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
 use crate::workload::Pace;
 
@@ -89,7 +89,7 @@ fn now() -> Nanos {
 
 /// Runs a script for ten simulated minutes. Returns the calls, and the events with their times in
 /// milliseconds.
-fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
+fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, EventKind)>) {
     let script = Rc::new(RefCell::new(VecDeque::from(steps)));
     let (calls, seen) = (Rc::new(RefCell::new(Vec::new())), Rc::new(RefCell::new(Vec::new())));
     let log = seen.clone();
@@ -105,7 +105,7 @@ fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, What)>) {
         },
         connecting: Semaphore::new(1),
         now,
-        sink: Box::new(move |event: Event| log.borrow_mut().push((event.at.0 / 1_000_000, event.what))),
+        sink: Box::new(move |event: Event| log.borrow_mut().push((event.at.0 / 1_000_000, event.kind))),
         pid: 1,
         opened: Cell::new(0),
     });
@@ -139,9 +139,9 @@ const UP: Step = Step::Connect(Ok(()));
 fn a_grant_is_extended_after_each_renewtime() {
     let (calls, seen) = run(vec![UP, Step::Grant(7), Step::Grant(7), Step::Grant(7)]);
     assert_eq!(calls, ["claim New", "extend 7", "extend 7", "extend 7"]);
-    assert!(matches!(seen[1], (0, What::Claimed { token: 7, .. })));
-    assert!(matches!(seen[2], (30_000, What::Extended { held, .. }) if held == Duration::from_secs(30)));
-    assert!(matches!(seen[3], (60_000, What::Extended { held, .. }) if held == Duration::from_secs(60)));
+    assert!(matches!(seen[1], (0, EventKind::Claimed { token: 7, .. })));
+    assert!(matches!(seen[2], (30_000, EventKind::Extended { held, .. }) if held == Duration::from_secs(30)));
+    assert!(matches!(seen[3], (60_000, EventKind::Extended { held, .. }) if held == Duration::from_secs(60)));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn denied_claim_waits_from_its_revision_then_claims() {
     assert_eq!(calls[..3], ["claim New", "wait Some(41)", "claim New"]);
     assert!(matches!(
         seen[1..4],
-        [(0, What::Denied { .. }), (0, What::Waited { .. }), (0, What::Claimed { .. })]
+        [(0, EventKind::Denied { .. }), (0, EventKind::Waited { .. }), (0, EventKind::Claimed { .. })]
     ));
 }
 
@@ -159,21 +159,21 @@ fn failed_call_is_retried_after_the_servers_delay() {
     let again = CallError::Retry { after: Some(Duration::from_millis(700)), why: why() };
     let (calls, seen) = run(vec![UP, Step::CallError(again), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim New"]);
-    assert!(matches!(seen[2], (700, What::Claimed { .. })));
+    assert!(matches!(seen[2], (700, EventKind::Claimed { .. })));
 }
 
 #[test]
 fn unknown_claim_is_retried_as_a_repeat() {
     let (calls, seen) = run(vec![UP, Step::CallError(CallError::Unknown { why: why() }), Step::Grant(7)]);
     assert_eq!(calls[..2], ["claim New", "claim Repeat"]);
-    assert!(matches!(seen[1], (0, What::TimedOut { .. })));
+    assert!(matches!(seen[1], (0, EventKind::TimedOut { .. })));
 }
 
 #[test]
 fn lost_lease_is_reported_and_claimed_again() {
     let (calls, seen) = run(vec![UP, Step::Grant(7), Step::CallError(CallError::Lost), Step::Grant(9)]);
     assert_eq!(calls[..3], ["claim New", "extend 7", "claim New"]);
-    assert!(matches!(seen[2], (30_000, What::Lost { held, .. }) if held == Duration::from_secs(30)));
+    assert!(matches!(seen[2], (30_000, EventKind::Lost { held, .. }) if held == Duration::from_secs(30)));
 }
 
 #[test]
@@ -184,14 +184,19 @@ fn grant_survives_a_reconnect() {
     assert_eq!(calls[..3], ["claim New", "extend 7", "extend 7"]);
     let connected: Vec<u32> = seen
         .iter()
-        .filter_map(|(_, what)| match what {
-            What::Connected { number, .. } => Some(*number),
+        .filter_map(|(_, kind)| match kind {
+            EventKind::Connected { number, .. } => Some(*number),
             _ => None,
         })
         .collect();
     assert_eq!(connected, [1, 2]);
-    assert!(seen.iter().any(|(_, what)| matches!(what, What::ConnectFailed { why, .. } if why == "refused")));
-    assert!(!seen.iter().any(|(_, what)| matches!(what, What::Lost { .. })), "nothing was lost: {seen:?}");
+    assert!(
+        seen.iter().any(|(_, kind)| matches!(kind, EventKind::ConnectFailed { why, .. } if why == "refused"))
+    );
+    assert!(
+        !seen.iter().any(|(_, kind)| matches!(kind, EventKind::Lost { .. })),
+        "nothing was lost: {seen:?}"
+    );
 }
 
 #[test]
@@ -207,5 +212,5 @@ fn consecutive_failures_back_off() {
 fn invalid_call_stops_the_holder() {
     let (calls, seen) = run(vec![UP, Step::CallError(CallError::Wrong { why: why() }), Step::Grant(7)]);
     assert_eq!(calls, ["claim New"]);
-    assert!(matches!(&seen[1], (0, What::Wrong { why }) if why == "why"));
+    assert!(matches!(&seen[1], (0, EventKind::Wrong { why }) if why == "why"));
 }

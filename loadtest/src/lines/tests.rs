@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Line, Style, Writer};
-use crate::history::{Call, Event, Nanos, What};
+use super::{OutputLine, Style, Writer};
+use crate::history::{Call, Event, EventKind, Nanos};
 use crate::workload::Pace;
 
 fn writer(style: Style, scale: f64) -> Writer {
@@ -22,28 +22,28 @@ fn writer(style: Style, scale: f64) -> Writer {
     }
 }
 
-fn line(style: Style, holder: u32, at_ms: u64, what: What) -> Option<Line> {
-    scaled_line(style, 1.0, holder, at_ms, what)
+fn line(style: Style, holder: u32, at_ms: u64, kind: EventKind) -> Option<OutputLine> {
+    scaled_line(style, 1.0, holder, at_ms, kind)
 }
 
-fn scaled_line(style: Style, scale: f64, holder: u32, at_ms: u64, what: What) -> Option<Line> {
-    writer(style, scale).line(&Event { at: Nanos(1_000_000_000 + at_ms * 1_000_000), holder, what })
+fn scaled_line(style: Style, scale: f64, holder: u32, at_ms: u64, kind: EventKind) -> Option<OutputLine> {
+    writer(style, scale).line(&Event { at: Nanos(1_000_000_000 + at_ms * 1_000_000), holder, kind })
 }
 
-fn out(text: &str) -> Option<Line> {
-    Some(Line::Out(text.to_owned()))
+fn out(text: &str) -> Option<OutputLine> {
+    Some(OutputLine::Out(text.to_owned()))
 }
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-fn claimed(took: Duration) -> What {
-    What::Claimed { token: 1, until: Nanos(0), took }
+fn claimed(took: Duration) -> EventKind {
+    EventKind::Claimed { token: 1, until: Nanos(0), took }
 }
 
-fn extended(held: Duration, took: Duration) -> What {
-    What::Extended { token: 1, until: Nanos(0), held, took }
+fn extended(held: Duration, took: Duration) -> EventKind {
+    EventKind::Extended { token: 1, until: Nanos(0), held, took }
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn quiet_lines_match_the_article() {
         out("   93.596s extended a0702/0 held for 1m30s in 47ms")
     );
     assert_eq!(
-        line(Style::Quiet, 0, 703_082, What::Lost { held: ms(699_100), took: ms(91_990) }),
+        line(Style::Quiet, 0, 703_082, EventKind::Lost { held: ms(699_100), took: ms(91_990) }),
         out("  703.082s lost     a0702/0 after 11m39s in 1m31.99s")
     );
     assert_eq!(
@@ -65,15 +65,15 @@ fn quiet_lines_match_the_article() {
         out(" 1273.173s extended a0702/0 held for 21m2s in 126ms")
     );
     assert_eq!(
-        line(Style::Quiet, 0, 250, What::Connected { took: ms(12), pid: 321, number: 7 }),
+        line(Style::Quiet, 0, 250, EventKind::Connected { took: ms(12), pid: 321, number: 7 }),
         out("    0.250s connected [  321]    7 a0702/0 in 12ms")
     );
 }
 
 #[test]
 fn quiet_style_omits_denials_and_waits() {
-    assert_eq!(line(Style::Quiet, 0, 1, What::Denied { took: ms(1) }), None);
-    assert_eq!(line(Style::Quiet, 0, 1, What::Waited { took: ms(1) }), None);
+    assert_eq!(line(Style::Quiet, 0, 1, EventKind::Denied { took: ms(1) }), None);
+    assert_eq!(line(Style::Quiet, 0, 1, EventKind::Waited { took: ms(1) }), None);
 }
 
 #[test]
@@ -85,17 +85,20 @@ fn verbose_lines_are_sentences() {
             "extended leadership of \"a\" for \"a/0\" for 1m0s in 9ms, held for 1m0s, renewing after 30s",
         ),
         (
-            What::Lost { held: ms(60_000), took: ms(9) },
+            EventKind::Lost { held: ms(60_000), took: ms(9) },
             "lost leadership of \"a\" for \"a/0\" after 1m0s in 9ms, blocking until released",
         ),
-        (What::Denied { took: ms(5) }, "claim of \"a\" for \"a/0\" denied in 5ms, blocking until released"),
         (
-            What::Waited { took: ms(5_000) },
+            EventKind::Denied { took: ms(5) },
+            "claim of \"a\" for \"a/0\" denied in 5ms, blocking until released",
+        ),
+        (
+            EventKind::Waited { took: ms(5_000) },
             "blocking of \"a\" for \"a/0\" returned after 5s, attempting to claim",
         ),
     ];
-    for (what, text) in cases {
-        assert_eq!(line(Style::Verbose, 1, 1_500, what), out(&format!("    1.500s {text}")));
+    for (kind, text) in cases {
+        assert_eq!(line(Style::Verbose, 1, 1_500, kind), out(&format!("    1.500s {text}")));
     }
 }
 
@@ -107,9 +110,9 @@ fn errors_go_to_stderr_and_timeouts_to_both() {
             Style::Quiet,
             1,
             278_801,
-            What::Failed { call: Call::Claim, took: ms(57_140), why: why.clone() }
+            EventKind::Failed { call: Call::Claim, took: ms(57_140), why: why.clone() }
         ),
-        Some(Line::Err(
+        Some(OutputLine::Err(
             "  278.801s claim of \"a\" for \"a/0\" failed in 57.14s: lease operation timed out".into()
         ))
     );
@@ -118,21 +121,21 @@ fn errors_go_to_stderr_and_timeouts_to_both() {
             Style::Quiet,
             1,
             1_000,
-            What::TimedOut { call: Call::Extend, took: ms(2_000), why: "no answer".into() }
+            EventKind::TimedOut { call: Call::Extend, took: ms(2_000), why: "no answer".into() }
         ),
-        Some(Line::Both(
+        Some(OutputLine::Both(
             "    1.000s extend of \"a\" for \"a/0\" timed out in 2s, retrying: no answer".into()
         ))
     );
     assert_eq!(
-        line(Style::Quiet, 1, 1_000, What::Failed { call: Call::Wait, took: ms(2_000), why }),
-        Some(Line::Err(
+        line(Style::Quiet, 1, 1_000, EventKind::Failed { call: Call::Wait, took: ms(2_000), why }),
+        Some(OutputLine::Err(
             "    1.000s blocking for leadership of \"a\" for \"a/0\" failed in 2s with lease operation timed out".into()
         ))
     );
     assert_eq!(
-        line(Style::Quiet, 1, 0, What::ConnectFailed { to: "h:1".into(), why: "refused".into() }),
-        Some(Line::Err("1 failed to connect to h:1 (retrying): refused".into()))
+        line(Style::Quiet, 1, 0, EventKind::ConnectFailed { to: "h:1".into(), why: "refused".into() }),
+        Some(OutputLine::Err("1 failed to connect to h:1 (retrying): refused".into()))
     );
 }
 

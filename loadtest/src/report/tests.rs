@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use super::{Latencies, Quantiles, Report, Tally};
+use super::{Counters, Latencies, Quantiles, Report};
 use crate::checker::Verdict;
-use crate::history::{Call, Event, Nanos, What};
+use crate::history::{Call, Event, EventKind, Nanos};
 use crate::process::Usage;
 use crate::workload::Tokens;
 
@@ -11,17 +11,24 @@ fn verdict(reasons: &[&str]) -> Verdict {
     Verdict { leases: 2, tokens: Tokens::Reported, held: 2, gaps: 0, gap_longest: None, reasons }
 }
 
-fn report(tally: &Tally, reasons: &[&str]) -> Report {
+fn report(counters: &Counters, reasons: &[&str]) -> Report {
     let server = Usage { pid: 42, rss_bytes: 1024, cpu_seconds: 1.5 };
-    Report::new(6, Duration::from_secs(120), tally, verdict(reasons), vec![(1.0, 1), (2.0, 2)], vec![server])
+    Report::new(
+        6,
+        Duration::from_secs(120),
+        counters,
+        verdict(reasons),
+        vec![(1.0, 1), (2.0, 2)],
+        vec![server],
+    )
 }
 
-fn tally(whats: Vec<What>) -> Tally {
-    let mut tally = Tally::default();
-    for what in whats {
-        tally.observe(&Event { at: Nanos(0), holder: 0, what });
+fn counters(kinds: Vec<EventKind>) -> Counters {
+    let mut counters = Counters::default();
+    for kind in kinds {
+        counters.observe(&Event { at: Nanos(0), holder: 0, kind });
     }
-    tally
+    counters
 }
 
 #[test]
@@ -49,26 +56,26 @@ fn a_latency_beyond_a_day_counts_as_a_day() {
 fn each_event_updates_its_counter() {
     let took = Duration::from_millis(5);
     let why = String::new();
-    let tally = tally(vec![
-        What::Connected { took, pid: 1, number: 1 },
-        What::Connected { took, pid: 1, number: 2 },
-        What::Disconnected,
-        What::ConnectFailed { to: String::new(), why: why.clone() },
-        What::Claimed { token: 1, until: Nanos(9), took },
-        What::Denied { took },
-        What::Extended { token: 1, until: Nanos(9), held: took, took },
-        What::Lost { held: took, took },
-        What::Waited { took },
-        What::Failed { call: Call::Claim, took, why: why.clone() },
-        What::TimedOut { call: Call::Extend, took, why },
+    let counters = counters(vec![
+        EventKind::Connected { took, pid: 1, number: 1 },
+        EventKind::Connected { took, pid: 1, number: 2 },
+        EventKind::Disconnected,
+        EventKind::ConnectFailed { to: String::new(), why: why.clone() },
+        EventKind::Claimed { token: 1, until: Nanos(9), took },
+        EventKind::Denied { took },
+        EventKind::Extended { token: 1, until: Nanos(9), held: took, took },
+        EventKind::Lost { held: took, took },
+        EventKind::Waited { took },
+        EventKind::Failed { call: Call::Claim, took, why: why.clone() },
+        EventKind::TimedOut { call: Call::Extend, took, why },
     ]);
-    assert_eq!((tally.connections, tally.lost, tally.errors, tally.timeouts), (1, 1, 2, 1));
-    assert_eq!((tally.claim.count(), tally.extend.count(), tally.wait.count()), (2, 2, 1));
+    assert_eq!((counters.connections, counters.lost, counters.errors, counters.timeouts), (1, 1, 2, 1));
+    assert_eq!((counters.claim.count(), counters.extend.count(), counters.wait.count()), (2, 2, 1));
 }
 
 #[test]
 fn the_json_has_the_promised_shape() {
-    let json = serde_json::to_value(report(&Tally::default(), &[])).unwrap_or_default();
+    let json = serde_json::to_value(report(&Counters::default(), &[])).unwrap_or_default();
     let latency = serde_json::json!({"p50": 0.0, "p99": 0.0, "p999": 0.0, "max": 0.0});
     let expected = serde_json::json!({
         "leases": 2, "holders": 6, "connections": 0, "held": 2, "lost": 0, "errors": 0, "timeouts": 0,
@@ -81,13 +88,13 @@ fn the_json_has_the_promised_shape() {
 
 #[test]
 fn failed_verdict_serializes_as_its_reasons() {
-    let json = serde_json::to_value(report(&Tally::default(), &["one", "two"])).unwrap_or_default();
+    let json = serde_json::to_value(report(&Counters::default(), &["one", "two"])).unwrap_or_default();
     assert_eq!(json["verdict"], serde_json::json!(["one", "two"]));
 }
 
 #[test]
 fn text_report_shows_the_results() {
-    let text = report(&Tally::default(), &["a lease was never held, 1 times: b"]).to_string();
+    let text = report(&Counters::default(), &["a lease was never held, 1 times: b"]).to_string();
     for part in [
         "2 of 2 held after 2m0s",
         "6 on 0 connections",

@@ -94,7 +94,7 @@ fn scale_converts_between_nominal_and_real_time() {
     let pace = pace(10.0);
     assert_eq!(pace.ttl_ms(), 6_000);
     assert_eq!(pace.real(pace.renew_time), Duration::from_secs(3));
-    assert_eq!(pace.told(Duration::from_secs(3)), Duration::from_secs(30));
+    assert_eq!(pace.nominal(Duration::from_secs(3)), Duration::from_secs(30));
 }
 
 #[test]
