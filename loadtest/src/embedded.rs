@@ -44,21 +44,21 @@ impl Door {
 }
 
 /// A server that runs until this is dropped.
-pub(crate) struct Embedded {
+pub(crate) struct EmbeddedServer {
     child: Child,
     /// Where it listens.
     pub(crate) endpoint: String,
     _folder: TempDir,
 }
 
-impl Embedded {
+impl EmbeddedServer {
     /// Starts `program serve --dev` and waits until it listens. With the Juju protocol, any agent
     /// may claim for any holder, and logins have no rate limit.
     ///
     /// # Errors
     /// The server cannot be started, or exits before it listens. The error includes the end of its
     /// log.
-    pub(crate) fn start(program: &Path, door: Door) -> io::Result<Embedded> {
+    pub(crate) fn start(program: &Path, door: Door) -> io::Result<EmbeddedServer> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
         let mut child = Command::new(program)
@@ -77,7 +77,7 @@ impl Embedded {
             .spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the node has no stdout"))?;
         match BufReader::new(stdout).lines().map_while(Result::ok).find_map(|line| listening(&line)) {
-            Some(endpoint) => Ok(Embedded { child, endpoint, _folder: folder }),
+            Some(endpoint) => Ok(EmbeddedServer { child, endpoint, _folder: folder }),
             None => {
                 let status = child.wait()?;
                 let tail = crate::process::log_tail(&log);
@@ -94,7 +94,7 @@ impl Embedded {
     }
 }
 
-impl Drop for Embedded {
+impl Drop for EmbeddedServer {
     fn drop(&mut self) {
         crate::process::stop(&mut self.child, STOP_MAX);
     }

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use juju::agent::{Connection, Login, Request, TlsConnector, connector};
+use juju::agent::{Connection, Login, Request, TlsConnector};
 
-use super::reach::Reach;
+use super::connector::Connector;
 use super::{AT_ONCE, broken};
 use crate::RunError;
 use crate::targets::juju::connect;
@@ -23,7 +23,7 @@ pub(super) fn login() -> Login {
 
 /// Agents that are logged in.
 pub(super) struct Agents {
-    connector: TlsConnector,
+    tls: TlsConnector,
     links: Vec<Connection>,
 }
 
@@ -32,24 +32,25 @@ impl Agents {
     ///
     /// # Errors
     /// The CA file is unusable.
-    pub(super) fn new(reach: &Reach) -> Result<Agents, RunError> {
-        let ca = reach.trust.as_ref().map(|trust| trust.ca.as_path());
-        Ok(Agents { connector: connector(ca).map_err(RunError::Wrong)?, links: Vec::new() })
+    pub(super) fn new(connector: &Connector) -> Result<Agents, RunError> {
+        let ca = connector.trust.as_ref().map(|trust| trust.ca.as_path());
+        let tls = juju::agent::connector(ca).map_err(RunError::Wrong)?;
+        Ok(Agents { tls, links: Vec::new() })
     }
 
     /// Logs in `count` more agents, spread over the members. Must run in a `LocalSet`.
-    pub(super) async fn come(&mut self, reach: &Reach, count: usize) -> Result<(), RunError> {
+    pub(super) async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
         let numbers = self.links.len()..self.links.len() + count;
-        let come = stream::iter(numbers).map(|number| self.one(reach, number)).buffer_unordered(AT_ONCE);
+        let come = stream::iter(numbers).map(|number| self.one(connector, number)).buffer_unordered(AT_ONCE);
         let came: Vec<Connection> = come.try_collect().await?;
         self.links.extend(came);
         Ok(())
     }
 
-    async fn one(&self, reach: &Reach, number: usize) -> Result<Connection, RunError> {
-        let endpoint = &reach.endpoints[number % reach.endpoints.len()];
+    async fn one(&self, connector: &Connector, number: usize) -> Result<Connection, RunError> {
+        let endpoint = &connector.endpoints[number % connector.endpoints.len()];
         let login = login();
-        let link = connect(endpoint, &self.connector, &login.model).await.map_err(broken)?;
+        let link = connect(endpoint, &self.tls, &login.model).await.map_err(broken)?;
         link.log_in(&login).await.map_err(broken)?.map_err(broken)?;
         Ok(link)
     }

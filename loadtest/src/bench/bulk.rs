@@ -18,7 +18,7 @@ use super::extend::Extend;
 use super::in_turn::Alike;
 use super::rounds::alternate;
 use super::tenure::Tenure;
-use super::{At, Contender, Place, Report, check_holders, on_one_thread};
+use super::{At, Contender, Deployment, Report, on_one_thread, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -49,16 +49,16 @@ impl fmt::Display for Bulk {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(bulk: Bulk, at: &At, program: &Path) -> Result<Report<Bulk>, RunError> {
-    check_holders(bulk.holders)?;
+pub fn measure(bulk: Bulk, options: &At, program: &Path) -> Result<Report<Bulk>, RunError> {
+    raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
     let extend = Extend { leases, holders, seconds, runs, members, vs: None };
     let mut setting = None;
     let rounds = alternate(runs, &[Contender::Tenure], |_| {
-        let place = Place::find(at, program, members)?;
-        setting.get_or_insert_with(|| place.setting());
-        on_one_thread(extend.round(&Tenure::at(&place).with_frame(frame), &place.pids()))
+        let deployment = Deployment::find(options, program, members)?;
+        setting.get_or_insert_with(|| deployment.environment());
+        on_one_thread(extend.round(&Tenure::at(&deployment).with_frame(frame), &deployment.pids()))
     })?;
-    let setting = setting.unwrap_or_else(super::Setting::unknown);
+    let setting = setting.unwrap_or_else(super::Environment::unknown);
     Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
 }

@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::closed_loop::{self, Act, Service};
 use super::in_turn::{Alike, in_turn};
 use super::rounds::Round;
-use super::{At, Contender, Report, check_holders};
+use super::{At, Contender, Report, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -47,10 +47,10 @@ impl fmt::Display for Claim {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(claim: Claim, at: &At, program: &Path) -> Result<Report<Claim>, RunError> {
-    check_holders(claim.holders)?;
+pub fn measure(claim: Claim, options: &At, program: &Path) -> Result<Report<Claim>, RunError> {
+    raise_file_limit(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);
-    let (rounds, setting) = in_turn(claim, turns, at, program)?;
+    let (rounds, setting) = in_turn(claim, turns, options, program)?;
     let ratio = rounds.more_than(claim.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
 }

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use super::At;
-use super::reach::Reach;
+use super::connector::Connector;
 use crate::RunError;
 use crate::embedded::TIED_FLAG;
 use crate::workload::Trust;
@@ -35,9 +35,9 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(250);
 pub(crate) struct Cluster {
     child: Child,
     /// Receives a member each time it starts or restarts.
-    started: Receiver<Member>,
-    members: Vec<Member>,
-    reach: Reach,
+    started: Receiver<MemberProcess>,
+    members: Vec<MemberProcess>,
+    connector: Connector,
     log: PathBuf,
     data: PathBuf,
     _folder: TempDir,
@@ -45,7 +45,7 @@ pub(crate) struct Cluster {
 
 /// The latest process of a member.
 #[derive(Clone, Debug)]
-pub(crate) struct Member {
+pub(crate) struct MemberProcess {
     pub(crate) id: u64,
     pub(crate) address: SocketAddr,
     pid: i32,
@@ -53,7 +53,7 @@ pub(crate) struct Member {
 
 /// The response of `/readyz`.
 #[derive(Deserialize)]
-struct Ready {
+struct Readiness {
     #[serde(default)]
     ready: bool,
     #[serde(default)]
@@ -68,16 +68,16 @@ impl Cluster {
     ///
     /// # Errors
     /// A member cannot be started, or is not ready within a minute.
-    pub(crate) fn start(program: &Path, members: u64, at: &At) -> Result<Cluster, RunError> {
+    pub(crate) fn start(program: &Path, members: u64, options: &At) -> Result<Cluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-")?;
         let log = folder.path().join("log");
         let data = folder.path().join("cluster");
         let mut child = Command::new(program)
             .args(["dev-cluster", "--restart", TIED_FLAG, "--members", &members.to_string()])
-            .args(["--observers", &at.observers.to_string(), "--data"])
+            .args(["--observers", &options.observers.to_string(), "--data"])
             .arg(&data)
-            .args(at.tls.then_some("--tls"))
-            .args(at.door.flags())
+            .args(options.tls.then_some("--tls"))
+            .args(options.door.flags())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
@@ -85,36 +85,39 @@ impl Cluster {
             .process_group(0)
             .spawn()?;
         let stdout = child.stdout.take();
-        let (tell, started) = channel();
+        let (sender, started) = channel();
         std::thread::spawn(move || {
             let rows = stdout.into_iter().flat_map(|stdout| BufReader::new(stdout).lines());
-            rows.map_while(Result::ok).filter_map(|row| member(&row)).try_for_each(|member| tell.send(member))
+            rows.map_while(Result::ok)
+                .filter_map(|row| member(&row))
+                .try_for_each(|member| sender.send(member))
         });
         let mut started_first = Vec::new();
-        let members = members + at.observers;
+        let members = members + options.observers;
         for _ in 0..members {
             match started.recv_timeout(PATIENCE) {
                 Ok(member) => started_first.push(member),
                 Err(_) => break,
             }
         }
-        let reach = reach(&started_first, at.tls.then_some(&data))?;
-        let cluster = Cluster { child, started, members: started_first, reach, log, data, _folder: folder };
+        let connector = connector(&started_first, options.tls.then_some(&data))?;
+        let cluster =
+            Cluster { child, started, members: started_first, connector, log, data, _folder: folder };
         if (cluster.members.len() as u64) < members {
             return Err(cluster.broken("a member did not start"));
         }
-        cluster.until_in_step()?;
+        cluster.wait_until_ready()?;
         Ok(cluster)
     }
 
     /// Waits until every member is ready.
-    pub(crate) fn until_in_step(&self) -> Result<(), RunError> {
+    pub(crate) fn wait_until_ready(&self) -> Result<(), RunError> {
         self.members.iter().try_for_each(|member| self.until_ready(member))
     }
 
     /// Connects clients to the cluster.
-    pub(crate) fn reach(&self) -> &Reach {
-        &self.reach
+    pub(crate) fn connector(&self) -> &Connector {
+        &self.connector
     }
 
     /// The parent of the members' data folders.
@@ -128,10 +131,10 @@ impl Cluster {
     }
 
     /// Waits for a leader and returns it.
-    pub(crate) fn leader(&self) -> Result<Member, RunError> {
+    pub(crate) fn leader(&self) -> Result<MemberProcess, RunError> {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
-            let leads = |member: &&Member| self.leader_of(member) == Some(member.id);
+            let leads = |member: &&MemberProcess| self.leader_of(member) == Some(member.id);
             if let Some(leader) = self.members.iter().find(leads) {
                 return Ok(leader.clone());
             }
@@ -141,7 +144,7 @@ impl Cluster {
     }
 
     /// Returns a follower, or the leader if it is the only member.
-    pub(crate) fn another_than_the_leader(&self) -> Result<Member, RunError> {
+    pub(crate) fn follower(&self) -> Result<MemberProcess, RunError> {
         let leader = self.leader()?;
         let other = self.members.iter().find(|member| member.id != leader.id);
         Ok(other.cloned().unwrap_or(leader))
@@ -154,14 +157,14 @@ impl Cluster {
     }
 
     /// Kills a member, and returns the time just before the signal.
-    pub(crate) fn kill(&self, member: &Member) -> Result<Instant, RunError> {
+    pub(crate) fn kill(&self, member: &MemberProcess) -> Result<Instant, RunError> {
         let at = Instant::now();
         kill(Pid::from_raw(member.pid), Signal::SIGKILL).map_err(std::io::Error::from)?;
         Ok(at)
     }
 
     /// Waits until the killed member has restarted and is ready.
-    pub(crate) fn until_back(&mut self) -> Result<(), RunError> {
+    pub(crate) fn wait_for_restart(&mut self) -> Result<(), RunError> {
         let back = self.next()?;
         self.until_ready(&back)?;
         self.members.retain(|member| member.id != back.id);
@@ -169,12 +172,12 @@ impl Cluster {
         Ok(())
     }
 
-    fn next(&self) -> Result<Member, RunError> {
+    fn next(&self) -> Result<MemberProcess, RunError> {
         let next = self.started.recv_timeout(PATIENCE);
         next.map_err(|_| self.broken("a member did not start"))
     }
 
-    fn until_ready(&self, member: &Member) -> Result<(), RunError> {
+    fn until_ready(&self, member: &MemberProcess) -> Result<(), RunError> {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
             if self.ready(member).is_some_and(|ready| ready.ready) {
@@ -185,16 +188,16 @@ impl Cluster {
         Err(self.broken(&format!("member {} was not ready within {PATIENCE:?}", member.id)))
     }
 
-    fn leader_of(&self, member: &Member) -> Option<u64> {
+    fn leader_of(&self, member: &MemberProcess) -> Option<u64> {
         self.ready(member)?.leader?.parse().ok()
     }
 
     /// Probes a member. Returns `None` if it does not answer or is not ready. The probe has its own
     /// thread, because the caller's thread may be running an async runtime.
-    fn ready(&self, member: &Member) -> Option<Ready> {
+    fn ready(&self, member: &MemberProcess) -> Option<Readiness> {
         let port = member.address.port();
-        let endpoint = self.reach.endpoints.iter().find(|endpoint| endpoint.port() == port)?;
-        let tls = self.reach.tls();
+        let endpoint = self.connector.endpoints.iter().find(|endpoint| endpoint.port() == port)?;
+        let tls = self.connector.tls();
         std::thread::scope(|scope| {
             let asked = scope.spawn(|| {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
@@ -205,8 +208,8 @@ impl Cluster {
     }
 
     fn broken(&self, why: &str) -> RunError {
-        let said = std::fs::read_to_string(&self.log).unwrap_or_default();
-        RunError::Broken(format!("{why}; cluster log:\n{}", said.trim_end()))
+        let log = std::fs::read_to_string(&self.log).unwrap_or_default();
+        RunError::Broken(format!("{why}; cluster log:\n{}", log.trim_end()))
     }
 }
 
@@ -217,17 +220,17 @@ impl Drop for Cluster {
 }
 
 /// Parses a row of `dev-cluster`'s output: member, clients, peers, pid, data.
-fn member(row: &str) -> Option<Member> {
+fn member(row: &str) -> Option<MemberProcess> {
     let mut cells = row.split('\t');
     let (id, address) = (cells.next()?.parse().ok()?, cells.next()?.parse().ok()?);
-    Some(Member { id, address, pid: cells.nth(1)?.parse().ok()? })
+    Some(MemberProcess { id, address, pid: cells.nth(1)?.parse().ok()? })
 }
 
 /// Builds the connector. With TLS, it uses the certificates that `dev-cluster` wrote to the folder
 /// `secured`.
-fn reach(members: &[Member], secured: Option<&PathBuf>) -> Result<Reach, RunError> {
+fn connector(members: &[MemberProcess], secured: Option<&PathBuf>) -> Result<Connector, RunError> {
     let scheme = if secured.is_some() { "https" } else { "http" };
-    let parse = |member: &Member| format!("{scheme}://{}", member.address).parse();
+    let parse = |member: &MemberProcess| format!("{scheme}://{}", member.address).parse();
     let endpoints: Result<_, _> = members.iter().map(parse).collect();
     let trust = secured.map(|data| {
         let folder = data.join("tls/1");
@@ -235,11 +238,11 @@ fn reach(members: &[Member], secured: Option<&PathBuf>) -> Result<Reach, RunErro
         let [cert, key] = operator;
         Trust { ca: folder.join("ca/client.crt"), own: Some((cert, key)) }
     });
-    Reach::new(endpoints.map_err(|_| RunError::Broken("a member has no address".into()))?, trust, None)
+    Connector::new(endpoints.map_err(|_| RunError::Broken("a member has no address".into()))?, trust, None)
 }
 
 /// Fetches `/readyz`.
-async fn readiness(endpoint: &Endpoint, tls: Option<&Tls>) -> Option<Ready> {
+async fn readiness(endpoint: &Endpoint, tls: Option<&Tls>) -> Option<Readiness> {
     let mut answer =
         fetch(std::slice::from_ref(endpoint), (tls, None), "/readyz", ANSWER_WITHIN).await.ok()?;
     let mut text = Vec::new();

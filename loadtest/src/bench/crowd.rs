@@ -11,7 +11,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::task::JoinHandle;
 
 use super::broken;
-use super::reach::Reach;
+use super::connector::Connector;
 use crate::RunError;
 
 /// A session returns to its preferred member one to two times this long after that member is back.
@@ -23,7 +23,7 @@ const WAVE: usize = 3;
 
 /// The waiters, and the number of grants that they received.
 pub(super) struct Crowd {
-    reach: Reach,
+    connector: Connector,
     patience: Duration,
     waiters: Vec<Waiter>,
     granted: Arc<AtomicU64>,
@@ -42,11 +42,11 @@ impl Crowd {
         leases: Range<usize>,
         each: usize,
         lease: impl Fn(usize) -> String,
-        reach: &Reach,
+        connector: &Connector,
         patience: Duration,
     ) -> Result<Crowd, RunError> {
         let mut crowd =
-            Crowd { reach: reach.clone(), patience, waiters: Vec::new(), granted: Arc::default() };
+            Crowd { connector: connector.clone(), patience, waiters: Vec::new(), granted: Arc::default() };
         let wanted = leases.flat_map(|number| std::iter::repeat_n(lease(number), each)).enumerate().collect();
         crowd.waiters = crowd.come(wanted).await?;
         Ok(crowd)
@@ -89,7 +89,7 @@ impl Crowd {
     }
 
     async fn comes(&self, number: usize, lease: String) -> Result<Waiter, RunError> {
-        let options = Options { home_after: HOME_AFTER, ..self.reach.options(number, self.patience) };
+        let options = Options { home_after: HOME_AFTER, ..self.connector.options(number, self.patience) };
         let session = Session::connect(options).await.map_err(broken)?;
         let acquire = Acquire::new(lease.clone(), format!("waiter-{number}"));
         let (waiting, granted) = (session.clone(), Arc::clone(&self.granted));

@@ -3,70 +3,71 @@
 use std::path::Path;
 
 use super::cluster::Cluster;
-use super::reach::Reach;
-use super::{At, Setting, broken};
+use super::connector::Connector;
+use super::{At, Environment, broken};
 use crate::RunError;
-use crate::embedded::{Door, Embedded};
+use crate::embedded::{Door, EmbeddedServer};
 
 /// The running servers of a benchmark.
-pub(crate) struct Place {
-    pub(crate) reach: Reach,
+pub(crate) struct Deployment {
+    pub(crate) connector: Connector,
     /// The protocol that clients use.
     pub(crate) door: Door,
-    own: Own,
+    processes: Processes,
 }
 
 /// The processes started for a benchmark. Dropping this stops them.
-enum Own {
+enum Processes {
     Nothing,
-    Node(Embedded),
+    Node(EmbeddedServer),
     Cluster(Box<Cluster>),
 }
 
-impl Place {
+impl Deployment {
     /// Uses the given endpoints. If there are none, starts a server or cluster from `program`.
-    pub(crate) fn find(at: &At, program: &Path, members: u64) -> Result<Place, RunError> {
-        if !at.endpoints.is_empty() {
-            let reach = Reach::new(at.endpoints.clone(), at.trust.clone(), at.token.clone())?;
-            return Ok(Place { reach, door: at.door, own: Own::Nothing });
+    pub(crate) fn find(options: &At, program: &Path, members: u64) -> Result<Deployment, RunError> {
+        if !options.endpoints.is_empty() {
+            let connector =
+                Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;
+            return Ok(Deployment { connector, door: options.door, processes: Processes::Nothing });
         }
-        let (reach, own) = if members > 1 || at.tls || at.observers > 0 {
-            let cluster = Cluster::start(program, members, at)?;
-            (cluster.reach().clone(), Own::Cluster(Box::new(cluster)))
+        let (connector, processes) = if members > 1 || options.tls || options.observers > 0 {
+            let cluster = Cluster::start(program, members, options)?;
+            (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
         } else {
-            let node = Embedded::start(program, at.door)?;
+            let node = EmbeddedServer::start(program, options.door)?;
             let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
-            (Reach::new(vec![endpoint], None, None)?, Own::Node(node))
+            (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
         };
-        Ok(Place { reach, door: at.door, own })
+        Ok(Deployment { connector, door: options.door, processes })
     }
 
     /// Waits until every member of a temporary cluster is ready.
-    pub(crate) fn until_in_step(&self) -> Result<(), RunError> {
-        match &self.own {
-            Own::Cluster(cluster) => cluster.until_in_step(),
-            Own::Nothing | Own::Node(_) => Ok(()),
+    pub(crate) fn wait_until_ready(&self) -> Result<(), RunError> {
+        match &self.processes {
+            Processes::Cluster(cluster) => cluster.wait_until_ready(),
+            Processes::Nothing | Processes::Node(_) => Ok(()),
         }
     }
 
     /// Whether the servers are external.
-    pub(crate) fn is_theirs(&self) -> bool {
-        matches!(self.own, Own::Nothing)
+    pub(crate) fn is_external(&self) -> bool {
+        matches!(self.processes, Processes::Nothing)
     }
 
     /// The server processes. Empty for external servers.
     pub(crate) fn pids(&self) -> Vec<u32> {
-        match &self.own {
-            Own::Nothing => Vec::new(),
-            Own::Node(node) => vec![node.pid()],
-            Own::Cluster(cluster) => cluster.pids(),
+        match &self.processes {
+            Processes::Nothing => Vec::new(),
+            Processes::Node(node) => vec![node.pid()],
+            Processes::Cluster(cluster) => cluster.pids(),
         }
     }
 
-    pub(crate) fn setting(&self) -> Setting {
-        let mut setting = Setting::of(&self.reach.endpoints);
+    pub(crate) fn environment(&self) -> Environment {
+        let mut setting = Environment::of(&self.connector.endpoints);
         setting.door = self.door;
-        setting.own_node = !self.is_theirs();
+        setting.own_node = !self.is_external();
         setting
     }
 }

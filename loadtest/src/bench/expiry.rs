@@ -31,9 +31,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::reach::Reach;
+use super::connector::Connector;
 use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
-use super::{At, Figure, Place, Report, broken};
+use super::{At, Deployment, Figure, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -73,13 +73,13 @@ impl fmt::Display for Expiry {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>, RunError> {
-    let place = Place::find(at, program, expiry.members)?;
+pub fn measure(expiry: Expiry, options: &At, program: &Path) -> Result<Report<Expiry>, RunError> {
+    let deployment = Deployment::find(options, program, expiry.members)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let (mut first_to_last, mut last_told, mut lateness) =
         (Latencies::default(), Latencies::default(), Latencies::default());
     runtime.block_on(async {
-        let crowd = Crowd::gather(expiry.leases, &place.reach).await?;
+        let crowd = Crowd::gather(expiry.leases, &deployment.connector).await?;
         for run in 0..expiry.runs {
             let end = crowd.end_at_once(run).await?;
             first_to_last.record(end.first_to_last);
@@ -101,14 +101,14 @@ pub fn measure(expiry: Expiry, at: &At, program: &Path) -> Result<Report<Expiry>
         "each wait was answered once".to_owned(),
         "nothing was free before its holder's deadline".to_owned(),
     ];
-    Ok(Report::new("expiry", expiry, place.setting(), figures, checked))
+    Ok(Report::new("expiry", expiry, deployment.environment(), figures, checked))
 }
 
 /// Pairs of sessions. One holds leases, and the other waits for them.
 struct Crowd {
     pairs: Vec<(Session, Session)>,
     leases: usize,
-    reach: Reach,
+    connector: Connector,
     prefix: String,
 }
 
@@ -119,20 +119,20 @@ struct End {
 }
 
 impl Crowd {
-    async fn gather(leases: usize, reach: &Reach) -> Result<Crowd, RunError> {
+    async fn gather(leases: usize, connector: &Connector) -> Result<Crowd, RunError> {
         let mut pairs = Vec::new();
         for at in 0..leases.div_ceil(SESSION_LEASES) {
-            pairs.push((reach.session(at, PATIENCE).await?, reach.session(at + 1, PATIENCE).await?));
+            pairs.push((connector.session(at, PATIENCE).await?, connector.session(at + 1, PATIENCE).await?));
         }
         let prefix = format!("bench/expiry/{}/", pairs[0].0.instance());
         sleep(GRACE_OVER).await;
-        Ok(Crowd { pairs, leases, reach: reach.clone(), prefix })
+        Ok(Crowd { pairs, leases, connector: connector.clone(), prefix })
     }
 
     /// Makes all leases expire at the same instant.
     async fn end_at_once(&self, run: u32) -> Result<End, RunError> {
         let prefix = format!("{}{run}/", self.prefix);
-        let ends = Ends::watch(self.reach.clone(), prefix.clone(), self.leases).await?;
+        let ends = Ends::watch(self.connector.clone(), prefix.clone(), self.leases).await?;
         let within = A_THOUSAND_WITHIN * (self.leases.div_ceil(SESSION_LEASES) as u32 + 4);
         let (mut grants, mut told) = (Vec::new(), JoinSet::new());
         for (at, (holder, waiter)) in self.pairs.iter().enumerate() {
@@ -191,12 +191,12 @@ struct Ends {
 
 impl Ends {
     /// Watches for `count` expiries under `prefix`. Returns once the watch is established.
-    async fn watch(reach: Reach, prefix: String, count: usize) -> Result<Ends, RunError> {
+    async fn watch(connector: Connector, prefix: String, count: usize) -> Result<Ends, RunError> {
         let (begun, begins) = oneshot::channel();
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
-                let session = reach.session(0, PATIENCE).await?;
+                let session = connector.session(0, PATIENCE).await?;
                 let watch = api::Watch {
                     namespace: api::NAMESPACE_DEFAULT.to_owned(),
                     prefix: Some(prefix),

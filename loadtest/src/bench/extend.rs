@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::closed_loop::{self, Act, Service};
 use super::in_turn::{Alike, in_turn};
 use super::rounds::Round;
-use super::{At, Contender, Report, check_holders};
+use super::{At, Contender, Report, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -48,8 +48,8 @@ impl fmt::Display for Extend {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(extend: Extend, at: &At, program: &Path) -> Result<Report<Extend>, RunError> {
-    check_holders(extend.holders)?;
+pub fn measure(extend: Extend, options: &At, program: &Path) -> Result<Report<Extend>, RunError> {
+    raise_file_limit(extend.holders)?;
     if extend.leases < extend.holders {
         return Err(RunError::Wrong(format!(
             "{} leases are too few for {} holders: use --leases {} or more, or fewer --holders",
@@ -57,7 +57,7 @@ pub fn measure(extend: Extend, at: &At, program: &Path) -> Result<Report<Extend>
         )));
     }
     let turns = (extend.runs, extend.members, extend.vs);
-    let (rounds, setting) = in_turn(extend, turns, at, program)?;
+    let (rounds, setting) = in_turn(extend, turns, options, program)?;
     let ratio = rounds.more_than(extend.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
 }

@@ -36,10 +36,10 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
+use super::connector::Connector;
 use super::crowd::{Crowd, HOME_AFTER};
-use super::reach::Reach;
 use super::requests::{expiry_lateness, granted};
-use super::{At, Figure, Report, Setting, broken};
+use super::{At, Environment, Figure, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -101,7 +101,7 @@ impl fmt::Display for Failover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Failover>, RunError> {
+pub fn measure(failover: Failover, options: &At, program: &Path) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
         return Err(RunError::Wrong("a single member cannot fail over: use --members 3, 5 or 7".into()));
     }
@@ -110,14 +110,14 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
             "there are no waiters to reconnect: use --holders 3 for two waiters per lease".into(),
         ));
     }
-    let mut cluster = Cluster::start(program, failover.members, at)?;
-    let reach = cluster.reach().clone();
+    let mut cluster = Cluster::start(program, failover.members, options)?;
+    let connector = cluster.connector().clone();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let (mut gap, mut late) = (Latencies::default(), Latencies::default());
     let (lost, granted, connections, elections) = runtime.block_on(async {
-        let fleet = Fleet::claim(failover.leases, &reach).await?;
+        let fleet = Fleet::claim(failover.leases, &connector).await?;
         let mut crowd =
-            Crowd::gather(0..failover.leases, failover.holders - 1, lease, &reach, PATIENCE).await?;
+            Crowd::gather(0..failover.leases, failover.holders - 1, lease, &connector, PATIENCE).await?;
         let connections = (fleet.beats.len() + crowd.len()) as u64;
         let before = tokio::task::block_in_place(|| cluster.term())?;
         for run in 0..failover.runs {
@@ -130,7 +130,7 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
                     let killed = cluster.kill(&leader)?;
                     gap.record(fleet.recover(killed).await?);
                     late.record(short.await.map_err(broken)??);
-                    tokio::task::block_in_place(|| cluster.until_back())?;
+                    tokio::task::block_in_place(|| cluster.wait_for_restart())?;
                 }
                 Fault::Reconnect => {
                     sleep(BETWEEN_WAVES).await;
@@ -166,7 +166,7 @@ pub fn measure(failover: Failover, at: &At, program: &Path) -> Result<Report<Fai
     if failover.fault == Fault::Kill {
         figures.insert("late_ms", Figure::percentiles(&late));
     }
-    Ok(Report::new("failover", failover, Setting::of(&reach.endpoints), figures, checked))
+    Ok(Report::new("failover", failover, Environment::of(&connector.endpoints), figures, checked))
 }
 
 fn lease(number: usize) -> String {
@@ -220,10 +220,10 @@ impl Seen {
 
 impl Fleet {
     /// Claims all leases, with the sessions spread evenly over the members.
-    async fn claim(leases: usize, reach: &Reach) -> Result<Fleet, RunError> {
+    async fn claim(leases: usize, connector: &Connector) -> Result<Fleet, RunError> {
         let mut beats = Vec::new();
         for first in (0..leases).step_by(SESSION_LEASES) {
-            let options = Options { home_after: HOME_AFTER, ..reach.options(beats.len(), PATIENCE) };
+            let options = Options { home_after: HOME_AFTER, ..connector.options(beats.len(), PATIENCE) };
             let session = Session::connect(options).await.map_err(broken)?;
             let claim = |number| Claim { ttl: TTL, ..Claim::new(lease(number), "holder") };
             let steps = (first..leases.min(first + SESSION_LEASES)).map(|number| Step::Claim(claim(number)));

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::{At, Figure, Figures, Report, Setting, extend, memory};
+use super::{At, Environment, Figure, Figures, Report, extend, memory};
 use crate::RunError;
 use crate::chart::{Chart, Series};
 
@@ -62,7 +62,7 @@ impl fmt::Display for Growth {
 /// A check failed, or the benchmark could not run.
 pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunError> {
     let mut table = Table::default();
-    let mut setting = Setting::unknown();
+    let mut setting = Environment::unknown();
     let mut checked = Vec::new();
     for leases in sizes(growth.leases, LEASES_TIMES) {
         let extends = extended(growth, leases, program)?;
@@ -79,10 +79,10 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
     let tls = At { tls: true, ..At::default() };
     for connections in sizes(growth.connections, CONNECTIONS_TIMES) {
         table.add("connections", connections as f64);
-        for (name, at) in
+        for (name, options) in
             [("rss_bytes_per_connection", &At::default()), ("rss_bytes_per_connection_tls", &tls)]
         {
-            let filled = filled(BESIDE, connections, at, program)?;
+            let filled = filled(BESIDE, connections, options, program)?;
             table.add(name, figure(&filled, "rss_bytes_per_connection")?);
         }
     }
@@ -121,10 +121,10 @@ fn extended(growth: Growth, leases: usize, program: &Path) -> Result<Report<exte
 fn filled(
     leases: usize,
     holders: usize,
-    at: &At,
+    options: &At,
     program: &Path,
 ) -> Result<Report<memory::Memory>, RunError> {
-    memory::measure(memory::Memory { leases, holders, members: 1 }, at, program)
+    memory::measure(memory::Memory { leases, holders, members: 1 }, options, program)
 }
 
 fn figure<P>(report: &Report<P>, name: &str) -> Result<f64, RunError> {
@@ -219,7 +219,7 @@ mod tests {
             table.add("server_cpu_us_per_op", cpu);
         }
         let run = Growth { leases: 10_000, holders: 512, connections: 1_000, seconds: 1, runs: 1 };
-        let setting = Setting::unknown();
+        let setting = Environment::unknown();
         let report = Report::new("growth", run, setting, table.figures(), Vec::new());
         let charts = charts(&report);
         let (_, cpu) = charts.iter().find(|(file, _)| *file == "growth-cpu.svg").unwrap();

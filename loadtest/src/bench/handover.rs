@@ -32,8 +32,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::reach::Reach;
-use super::{At, Figure, Place, Report, broken};
+use super::connector::Connector;
+use super::{At, Deployment, Figure, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -75,11 +75,11 @@ impl fmt::Display for Handover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Handover>, RunError> {
-    let place = Place::find(at, program, handover.members)?;
+pub fn measure(handover: Handover, options: &At, program: &Path) -> Result<Report<Handover>, RunError> {
+    let deployment = Deployment::find(options, program, handover.members)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (grant, confirmed) = runtime.block_on(async {
-        let mut line = Line::form(handover, &place.reach).await?;
+        let mut line = Line::form(handover, &deployment.connector).await?;
         let times = line.measure(handover).await?;
         line.disperse().await?;
         Ok::<_, RunError>(times)
@@ -91,7 +91,7 @@ pub fn measure(handover: Handover, at: &At, program: &Path) -> Result<Report<Han
         "each grant came from the queue".to_owned(),
         "tokens rose".to_owned(),
     ];
-    Ok(Report::new("handover", handover, place.setting(), figures, checked))
+    Ok(Report::new("handover", handover, deployment.environment(), figures, checked))
 }
 
 /// A client that alternates between waiting and holding.
@@ -123,12 +123,12 @@ struct Line {
 
 impl Line {
     /// Makes one client the holder and queues all others.
-    async fn form(handover: Handover, reach: &Reach) -> Result<Line, RunError> {
+    async fn form(handover: Handover, connector: &Connector) -> Result<Line, RunError> {
         let count = handover.waiters + 1;
         let mut sessions: Vec<Session> = Vec::new();
         // At least two sessions, so that a single waiter does not share the holder's session.
         for first in 0..count.div_ceil(SESSION_WAITERS).max(2) {
-            sessions.push(reach.session(first, CALL_WITHIN).await?);
+            sessions.push(connector.session(first, CALL_WITHIN).await?);
         }
         let member = |number: usize| {
             let session = sessions[number % sessions.len()].clone();

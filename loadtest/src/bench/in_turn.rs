@@ -6,7 +6,7 @@ use super::closed_loop::Service;
 use super::etcd::Etcd;
 use super::rounds::{Round, Rounds, alternate};
 use super::tenure::Tenure;
-use super::{At, Contender, Place, Setting, beside, on_one_thread, services};
+use super::{At, Contender, Deployment, Environment, beside, on_one_thread, services};
 use crate::RunError;
 use crate::etcd::servers::Servers;
 
@@ -23,21 +23,21 @@ pub(super) type Turns = (u32, u64, Option<Contender>);
 pub(super) fn in_turn<B: Alike>(
     bench: B,
     (runs, members, vs): Turns,
-    at: &At,
+    options: &At,
     program: &Path,
-) -> Result<(Rounds, Setting), RunError> {
+) -> Result<(Rounds, Environment), RunError> {
     let other = beside(vs)?;
     let mut setting = None;
     let rounds = alternate(runs, &services(vs), |service| match service {
         Contender::Tenure => {
-            let place = Place::find(at, program, members)?;
-            setting.get_or_insert_with(|| place.setting());
-            on_one_thread(bench.round(&Tenure::at(&place), &place.pids()))
+            let deployment = Deployment::find(options, program, members)?;
+            setting.get_or_insert_with(|| deployment.environment());
+            on_one_thread(bench.round(&Tenure::at(&deployment), &deployment.pids()))
         }
         Contender::Etcd => {
             let servers = Servers::start()?;
             on_one_thread(bench.round(&Etcd::at(&servers), &servers.pids()))
         }
     })?;
-    Ok((rounds, setting.unwrap_or_else(Setting::unknown).beside(other)))
+    Ok((rounds, setting.unwrap_or_else(Environment::unknown).beside(other)))
 }

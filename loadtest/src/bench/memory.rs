@@ -27,10 +27,12 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::agents::Agents;
+use super::connector::Connector;
 use super::cost::Cost;
-use super::reach::Reach;
 use super::requests::{claim_all, count_held, padded_claims, wait};
-use super::{AT_ONCE, At, Door, Figure, Figures, Place, Report, broken, check_holders, on_one_thread};
+use super::{
+    AT_ONCE, At, Deployment, Door, Figure, Figures, Report, broken, on_one_thread, raise_file_limit,
+};
 use crate::RunError;
 
 /// Number of connections and of leases created before the first sample.
@@ -67,40 +69,40 @@ impl fmt::Display for Memory {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(memory: Memory, at: &At, program: &Path) -> Result<Report<Memory>, RunError> {
-    check_holders(memory.holders)?;
-    let place = Place::find(at, program, memory.members)?;
-    let figures = on_one_thread(look(memory, &place))?;
+pub fn measure(memory: Memory, options: &At, program: &Path) -> Result<Report<Memory>, RunError> {
+    raise_file_limit(memory.holders)?;
+    let deployment = Deployment::find(options, program, memory.members)?;
+    let figures = on_one_thread(look(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
-    let stood = match at.door {
+    let stood = match options.door {
         Door::Session => format!("each of {connections} waits was still pending at the end"),
         Door::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
     let checked =
         vec![stood, format!("{} leases are held according to the service", memory.leases + WARM_UP + 1)];
-    Ok(Report::new("memory", memory, place.setting(), figures, checked))
+    Ok(Report::new("memory", memory, deployment.environment(), figures, checked))
 }
 
-async fn look(memory: Memory, place: &Place) -> Result<Figures, RunError> {
-    let reach = &place.reach;
+async fn look(memory: Memory, deployment: &Deployment) -> Result<Figures, RunError> {
+    let connector = &deployment.connector;
     let prefix = super::prefix("memory");
-    let owner = reach.session(0, WITHIN).await?;
+    let owner = connector.session(0, WITHIN).await?;
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.into_result().map_err(broken)?;
-    let mut crowd = match place.door {
+    let mut crowd = match deployment.door {
         Door::Session => Crowd::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() }),
-        Door::Juju => Crowd::Agents(Agents::new(reach)?),
+        Door::Juju => Crowd::Agents(Agents::new(connector)?),
     };
-    crowd.come(reach, WARM_UP).await?;
-    let mut owners = vec![claim(reach, "few", WARM_UP).await?];
-    let before = rss(place).await?;
-    crowd.come(reach, memory.holders).await?;
-    let connected = rss(place).await?;
+    crowd.come(connector, WARM_UP).await?;
+    let mut owners = vec![claim(connector, "few", WARM_UP).await?];
+    let before = rss(deployment).await?;
+    crowd.come(connector, memory.holders).await?;
+    let connected = rss(deployment).await?;
     for first in (0..memory.leases).step_by(SESSION_LEASES) {
         let count = SESSION_LEASES.min(memory.leases - first);
-        owners.push(claim(reach, &first.to_string(), count).await?);
+        owners.push(claim(connector, &first.to_string(), count).await?);
     }
-    let full = rss(place).await?;
+    let full = rss(deployment).await?;
     crowd.check().await?;
     let counted = count_held(&owner).await?;
     let granted = (memory.leases + WARM_UP + 1) as u64;
@@ -122,7 +124,7 @@ async fn look(memory: Memory, place: &Place) -> Result<Figures, RunError> {
         ("leases", Figure::Count(memory.leases as u64)),
     ]);
     if memory.leases > 0 {
-        let per_lease = slope(&connected, &full, memory.leases * place.pids().len());
+        let per_lease = slope(&connected, &full, memory.leases * deployment.pids().len());
         figures.insert("rss_bytes_per_lease", per_lease);
     }
     Ok(figures)
@@ -135,10 +137,10 @@ enum Crowd {
 }
 
 impl Crowd {
-    async fn come(&mut self, reach: &Reach, count: usize) -> Result<(), RunError> {
+    async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
         match self {
-            Crowd::Waiters(waiters) => waiters.come(reach, count).await,
-            Crowd::Agents(agents) => agents.come(reach, count).await,
+            Crowd::Waiters(waiters) => waiters.come(connector, count).await,
+            Crowd::Agents(agents) => agents.come(connector, count).await,
         }
     }
 
@@ -159,10 +161,10 @@ struct Waiters {
 }
 
 impl Waiters {
-    async fn come(&mut self, reach: &Reach, count: usize) -> Result<(), RunError> {
+    async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
         let numbers = self.sessions.len()..self.sessions.len() + count;
         let come =
-            stream::iter(numbers).map(|number| reach.session(number, WITHIN)).buffer_unordered(AT_ONCE);
+            stream::iter(numbers).map(|number| connector.session(number, WITHIN)).buffer_unordered(AT_ONCE);
         let came: Vec<Session> = come.try_collect().await?;
         for session in &came {
             let (session, wait) = (session.clone(), wait(&self.wanted));
@@ -184,14 +186,14 @@ impl Waiters {
 }
 
 /// Opens a session and claims `count` leases on it.
-async fn claim(reach: &Reach, group: &str, count: usize) -> Result<Session, RunError> {
-    let session = reach.session(0, WITHIN).await?;
+async fn claim(connector: &Connector, group: &str, count: usize) -> Result<Session, RunError> {
+    let session = connector.session(0, WITHIN).await?;
     claim_all(&session, padded_claims(group, count, TTL), FRAME_STEPS).await?;
     Ok(session)
 }
 
-async fn rss(place: &Place) -> Result<Cost, RunError> {
+async fn rss(deployment: &Deployment) -> Result<Cost, RunError> {
     sleep(SETTLE).await;
-    Cost::of(&place.pids())
+    Cost::of(&deployment.pids())
         .ok_or_else(|| RunError::Wrong("cannot read the memory of external servers: omit --endpoints".into()))
 }

@@ -32,10 +32,10 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::cluster::Cluster;
+use super::connector::Connector;
 use super::cost::Cost;
-use super::reach::Reach;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{At, Figure, Figures, Report, Setting, broken};
+use super::{At, Environment, Figure, Figures, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -81,9 +81,9 @@ impl fmt::Display for Million {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(million: Million, at: &At, program: &Path) -> Result<Report<Million>, RunError> {
-    let mut cluster = Cluster::start(program, million.members, at)?;
-    let setting = Setting::of(&cluster.reach().endpoints);
+pub fn measure(million: Million, options: &At, program: &Path) -> Result<Report<Million>, RunError> {
+    let mut cluster = Cluster::start(program, million.members, options)?;
+    let setting = Environment::of(&cluster.connector().endpoints);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let figures = runtime.block_on(run(million, &mut cluster))?;
     let checked = vec![
@@ -95,11 +95,11 @@ pub fn measure(million: Million, at: &At, program: &Path) -> Result<Report<Milli
 }
 
 async fn run(million: Million, cluster: &mut Cluster) -> Result<Figures, RunError> {
-    let reach = cluster.reach().clone();
+    let connector = cluster.connector().clone();
     let mut figures = Figures::new();
     let within = ALL_WITHIN + EACH_WITHIN * million.leases as u32;
     let began = Instant::now();
-    let fleet = Fleet::claim(million.leases, within, &reach).await?;
+    let fleet = Fleet::claim(million.leases, within, &connector).await?;
     let claimed = Instant::now();
     figures.insert("claims_per_s", per_second(million.leases, claimed - began));
     let ((), quiet) = fleet
@@ -109,7 +109,7 @@ async fn run(million: Million, cluster: &mut Cluster) -> Result<Figures, RunErro
         })
         .await?;
     add(&mut figures, ["extend_p50_ms", "extend_p99_ms", "extend_max_ms"], &quiet);
-    let (made, snapshots) = fleet.beside(fill_log(&reach, cluster)).await?;
+    let (made, snapshots) = fleet.beside(fill_log(&connector, cluster)).await?;
     figures.insert("snapshots", Figure::Count(made as u64));
     add(&mut figures, ["snapshot_p50_ms", "snapshot_p99_ms", "snapshot_max_ms"], &snapshots);
     figures.insert("restart_ready_s", Figure::Number(restart(cluster)?.as_secs_f64()));
@@ -157,16 +157,16 @@ struct Fleet {
 
 impl Fleet {
     /// Claims all leases. The probes' claims are interleaved with the bulk frames.
-    async fn claim(leases: usize, within: Duration, reach: &Reach) -> Result<Fleet, RunError> {
+    async fn claim(leases: usize, within: Duration, connector: &Connector) -> Result<Fleet, RunError> {
         let (mut many, mut others) = (Vec::new(), Vec::new());
         for number in 0..SESSIONS {
-            let session = reach.session(number, PATIENCE).await?;
+            let session = connector.session(number, PATIENCE).await?;
             let part = (leases + SESSIONS - 1 - number) / SESSIONS;
             many.push(tokio::spawn(claim(session, format!("many{number}"), part, FRAME_STEPS, within)));
         }
         let frames = leases.div_ceil(SESSIONS * FRAME_STEPS).max(1);
         for number in 0..OTHERS {
-            let session = reach.session(number, PATIENCE).await?;
+            let session = connector.session(number, PATIENCE).await?;
             let frame = OTHERS_LEASES.div_ceil(frames);
             let claims = claim(session, format!("other{number}"), OTHERS_LEASES, frame, OTHERS_TTL);
             others.push(tokio::spawn(claims));
@@ -274,8 +274,8 @@ async fn extend_in_turn(owner: Owner, stop: Arc<AtomicBool>) -> Result<Vec<Durat
 }
 
 /// Fills the log until each member has taken its snapshots. Returns their total number.
-async fn fill_log(reach: &Reach, cluster: &Cluster) -> Result<usize, RunError> {
-    let session = reach.session(0, PATIENCE).await?;
+async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, RunError> {
+    let session = connector.session(0, PATIENCE).await?;
     let mut seen = snapshots(cluster.data())?;
     let before = seen.len();
     let wanted = before + SNAPSHOTS_EACH * cluster.pids().len();
@@ -317,9 +317,9 @@ fn snapshots(data: &Path) -> Result<BTreeSet<PathBuf>, RunError> {
 /// Kills a member, a follower if possible. Returns the time until it is ready again.
 fn restart(cluster: &mut Cluster) -> Result<Duration, RunError> {
     tokio::task::block_in_place(|| {
-        let member = cluster.another_than_the_leader()?;
+        let member = cluster.follower()?;
         let killed = cluster.kill(&member)?;
-        cluster.until_back()?;
+        cluster.wait_for_restart()?;
         Ok(killed.elapsed())
     })
 }

@@ -18,14 +18,15 @@ use crate::credential::Credential;
 pub use crate::embedded::Door;
 pub use crate::target::Contender;
 use crate::workload::Trust;
-use deployment::Place;
-pub use report::{Figure, Figures, Report, Setting};
+use deployment::Deployment;
+pub use report::{Environment, Figure, Figures, Report};
 
 mod agents;
 pub mod bulk;
 pub mod claim;
 mod closed_loop;
 mod cluster;
+mod connector;
 mod cost;
 mod crowd;
 mod deployment;
@@ -39,7 +40,6 @@ mod in_turn;
 pub mod memory;
 pub mod million;
 pub mod overload;
-mod reach;
 mod report;
 mod requests;
 mod rounds;
@@ -91,7 +91,7 @@ fn prefix(bench: &str) -> String {
 ///
 /// # Errors
 /// The hard limit is too low.
-fn check_holders(holders: usize) -> Result<(), RunError> {
+fn raise_file_limit(holders: usize) -> Result<(), RunError> {
     crate::runner::raise_descriptors(holders).map_err(|error| RunError::Wrong(error.to_string()))
 }
 

@@ -14,7 +14,7 @@ pub type Figures = BTreeMap<&'static str, Figure>;
 
 /// The environment of a benchmark, which a reader needs to interpret its results.
 #[derive(Clone, Debug, Serialize)]
-pub struct Setting {
+pub struct Environment {
     version: &'static str,
     build: &'static str,
     processors: usize,
@@ -28,10 +28,10 @@ pub struct Setting {
     beside: Option<String>,
 }
 
-impl Setting {
+impl Environment {
     /// Describes this build and machine, with temporary servers at `endpoints`.
-    pub(crate) fn of(endpoints: &[Endpoint]) -> Setting {
-        Setting {
+    pub(crate) fn of(endpoints: &[Endpoint]) -> Environment {
+        Environment {
             version: env!("CARGO_PKG_VERSION"),
             build: if cfg!(debug_assertions) { "debug" } else { "release" },
             processors: std::thread::available_parallelism().map_or(0, usize::from),
@@ -44,17 +44,17 @@ impl Setting {
     }
 
     /// A placeholder for a run without rounds.
-    pub(crate) fn unknown() -> Setting {
-        Setting::of(&[])
+    pub(crate) fn unknown() -> Environment {
+        Environment::of(&[])
     }
 
     /// Adds the version of the compared service.
-    pub(crate) fn beside(self, other: Option<String>) -> Setting {
-        Setting { beside: other, ..self }
+    pub(crate) fn beside(self, other: Option<String>) -> Environment {
+        Environment { beside: other, ..self }
     }
 }
 
-impl fmt::Display for Setting {
+impl fmt::Display for Environment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = match (self.own_node, self.endpoints.len()) {
             (false, _) => self.endpoints.join(", "),
@@ -83,7 +83,7 @@ pub struct Report<P> {
     /// Its parameters.
     pub run: P,
     /// Its environment.
-    pub setting: Setting,
+    pub setting: Environment,
     /// The results, by service and then by name.
     pub results: BTreeMap<&'static str, Figures>,
     /// The factor by which Tenure beats the compared service in the main result, if there is a
@@ -99,7 +99,7 @@ impl<P> Report<P> {
     pub(super) fn new(
         bench: &'static str,
         run: P,
-        setting: Setting,
+        setting: Environment,
         figures: Figures,
         checked: Vec<String>,
     ) -> Self {

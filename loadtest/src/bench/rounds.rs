@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use super::cost::Cost;
-use super::{Figure, Figures, Report, Setting};
+use super::{Environment, Figure, Figures, Report};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
@@ -125,7 +125,13 @@ impl Rounds {
 
     /// Builds the report, without a ratio. Its checks are `first`, the final check against the
     /// service, and any failures.
-    pub(super) fn report<P>(self, bench: &'static str, run: P, setting: Setting, first: &str) -> Report<P> {
+    pub(super) fn report<P>(
+        self,
+        bench: &'static str,
+        run: P,
+        setting: Environment,
+        first: &str,
+    ) -> Report<P> {
         let count = |name: &str| self.results.get(name)?.get("lost").map(Figure::size);
         let lost = count(Contender::Tenure.name()).unwrap_or_default();
         let asked = format!(

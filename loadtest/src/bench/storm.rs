@@ -28,7 +28,7 @@ use super::cost::Cost;
 use super::etcd::Etcd;
 use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Contender, Door, Figure, Place, Report, beside, broken, on_one_thread, services};
+use super::{At, Contender, Deployment, Door, Figure, Report, beside, broken, on_one_thread, services};
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
@@ -82,7 +82,7 @@ impl fmt::Display for Storm {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, RunError> {
+pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Storm>, RunError> {
     if storm.seconds * 2 < storm.ttl_s {
         return Err(RunError::Wrong(format!(
             "{} s is too short to extend every lease with a ttl of {} s: use --seconds {} or more, or \
@@ -92,7 +92,7 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
             storm.ttl_s.div_ceil(2)
         )));
     }
-    if at.door == Door::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
+    if options.door == Door::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
         return Err(RunError::Wrong(format!(
             "--ttl {}: Juju takes claims of {} s to {} s; use a value in this range",
             storm.ttl_s,
@@ -104,20 +104,20 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
     let mut setting = None;
     let rounds = alternate(storm.runs, &services(storm.vs), |service| match service {
         Contender::Tenure => {
-            let at = At { observers: storm.observers, ..at.clone() };
-            let place = Place::find(&at, program, storm.members)?;
-            setting.get_or_insert_with(|| place.setting());
-            let juju = (place.door == Door::Juju).then(agents::login);
+            let options = At { observers: storm.observers, ..options.clone() };
+            let deployment = Deployment::find(&options, program, storm.members)?;
+            setting.get_or_insert_with(|| deployment.environment());
+            let juju = (deployment.door == Door::Juju).then(agents::login);
             let arena = Arena {
-                endpoints: place.reach.endpoints.iter().map(ToString::to_string).collect(),
-                trust: place.reach.trust.clone(),
-                token: place.reach.token.clone(),
+                endpoints: deployment.connector.endpoints.iter().map(ToString::to_string).collect(),
+                trust: deployment.connector.trust.clone(),
+                token: deployment.connector.token.clone(),
                 juju: juju.clone(),
-                pids: place.pids(),
+                pids: deployment.pids(),
             };
-            let held = || on_one_thread(held(&Tenure::at(&place), juju.as_ref()));
+            let held = || on_one_thread(held(&Tenure::at(&deployment), juju.as_ref()));
             let round = round(storm, service, arena, held, program)?;
-            place.until_in_step()?;
+            deployment.wait_until_ready()?;
             Ok(round)
         }
         Contender::Etcd => {
@@ -128,8 +128,8 @@ pub fn measure(storm: Storm, at: &At, program: &Path) -> Result<Report<Storm>, R
             round(storm, service, arena, held, program)
         }
     })?;
-    let setting = setting.unwrap_or_else(super::Setting::unknown).beside(other);
-    let check = match at.door {
+    let setting = setting.unwrap_or_else(super::Environment::unknown).beside(other);
+    let check = match options.door {
         Door::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
                  was ready at the end"

@@ -7,9 +7,9 @@ use api::{Held, List};
 use client::{Claim, Failure, Grant, Session, Step, Stepped};
 
 use super::closed_loop::{Holder, Service, Trouble};
-use super::reach::Reach;
+use super::connector::Connector;
 use super::requests::claim_all;
-use super::{Place, broken};
+use super::{Deployment, broken};
 use crate::RunError;
 
 /// The ttl of every lease. It is long enough that none expires between two extends.
@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The Tenure servers under test.
 #[derive(Clone)]
 pub(super) struct Tenure {
-    reach: Reach,
+    connector: Connector,
     is_left_tidy: bool,
     /// If set, each extend request is a bulk frame of this many leases.
     frame: Option<usize>,
@@ -32,8 +32,12 @@ pub(super) struct Tenure {
 
 impl Tenure {
     /// On external servers, holders release their leases at the end.
-    pub(super) fn at(place: &Place) -> Tenure {
-        Tenure { reach: place.reach.clone(), is_left_tidy: place.is_theirs(), frame: None }
+    pub(super) fn at(deployment: &Deployment) -> Tenure {
+        Tenure {
+            connector: deployment.connector.clone(),
+            is_left_tidy: deployment.is_external(),
+            frame: None,
+        }
     }
 
     pub(super) fn with_frame(self, frame: usize) -> Tenure {
@@ -46,7 +50,7 @@ impl Tenure {
         namespace: &str,
         prefix: &str,
     ) -> Result<BTreeMap<String, Held>, RunError> {
-        let session = self.reach.session(0, PATIENCE).await?;
+        let session = self.connector.session(0, PATIENCE).await?;
         let mut held = BTreeMap::new();
         let mut after = None;
         loop {
@@ -73,7 +77,7 @@ impl Service for Tenure {
     type Holder = OneSession;
 
     async fn connect(&self, number: usize) -> Result<OneSession, RunError> {
-        let session = self.reach.session(number, PATIENCE).await?;
+        let session = self.connector.session(number, PATIENCE).await?;
         let holder = format!("holder-{number}");
         Ok(OneSession {
             session,

@@ -19,7 +19,7 @@ use tokio::time::{Instant as Tick, sleep, sleep_until};
 
 use self::wire::{Answered, Wire};
 use crate::RunError;
-use crate::bench::reach::Reach;
+use crate::bench::connector::Connector;
 use crate::bench::{broken, on_one_thread};
 use crate::latency::Latencies;
 
@@ -42,7 +42,7 @@ const ON_THEIR_WAY_MAX: usize = 500_000;
 /// The parameters of the flood.
 #[derive(Clone)]
 pub(super) struct Flood {
-    pub(super) reach: Reach,
+    pub(super) connector: Connector,
     pub(super) claimers: usize,
     /// Claims per frame.
     pub(super) frame: usize,
@@ -178,7 +178,7 @@ impl Flood {
             on_one_thread(async {
                 let mut wires = Vec::new();
                 for number in thread * each..(thread + 1) * each {
-                    let endpoint = &self.reach.endpoints[number % self.reach.endpoints.len()];
+                    let endpoint = &self.connector.endpoints[number % self.connector.endpoints.len()];
                     // Leases of the previous phase are still held. The timestamp makes the names
                     // unique.
                     let prefix = format!("{}{number}/{:x}/", self.prefix, crate::clock::now().0);

@@ -14,7 +14,7 @@ use tokio::time::timeout_at;
 
 use super::Overload;
 use crate::RunError;
-use crate::bench::reach::Reach;
+use crate::bench::connector::Connector;
 use crate::bench::requests::claim_all;
 use crate::bench::{broken, on_one_thread};
 
@@ -55,11 +55,16 @@ pub(super) struct Kept {
 
 impl Keepers {
     /// Claims all leases, and begins to extend them.
-    pub(super) fn gather(reach: &Reach, overload: Overload, prefix: String) -> Result<Keepers, RunError> {
-        let reach = reach.clone();
+    pub(super) fn gather(
+        connector: &Connector,
+        overload: Overload,
+        prefix: String,
+    ) -> Result<Keepers, RunError> {
+        let connector = connector.clone();
         let (stop, stopped) = watch::channel(false);
         let (ready, is_ready) = mpsc::channel();
-        let thread = std::thread::spawn(move || on_one_thread(keep(reach, overload, prefix, ready, stopped)));
+        let thread =
+            std::thread::spawn(move || on_one_thread(keep(connector, overload, prefix, ready, stopped)));
         match is_ready.recv() {
             Ok(()) => Ok(Keepers { thread, stop }),
             Err(_) => Err(Keepers { thread, stop }
@@ -77,7 +82,7 @@ impl Keepers {
 }
 
 async fn keep(
-    reach: Reach,
+    connector: Connector,
     overload: Overload,
     prefix: String,
     ready: mpsc::Sender<()>,
@@ -87,7 +92,7 @@ async fn keep(
     let kept = Rc::new(RefCell::new(Kept { prefix: prefix.clone(), ..Kept::default() }));
     let (mut loops, mut sessions) = (JoinSet::new(), Vec::new());
     for number in 0..overload.holders {
-        let session = reach.session(number, PATIENCE).await?;
+        let session = connector.session(number, PATIENCE).await?;
         let names =
             (number..overload.leases).step_by(overload.holders).map(|lease| format!("{prefix}{lease}"));
         let extends = session.with_deadline(ttl);

@@ -33,7 +33,7 @@ use super::closed_loop::Service;
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Figure, Place, Report, broken, check_holders, on_one_thread};
+use super::{At, Deployment, Figure, Report, broken, on_one_thread, raise_file_limit};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
@@ -81,29 +81,33 @@ impl fmt::Display for Overload {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(overload: Overload, at: &At, program: &Path) -> Result<Report<Overload>, RunError> {
-    check_holders(overload.holders + overload.claimers)?;
-    let place = Place::find(at, program, overload.members)?;
-    if place.reach.endpoints.iter().any(client::Endpoint::is_tls) {
+pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Report<Overload>, RunError> {
+    raise_file_limit(overload.holders + overload.claimers)?;
+    let deployment = Deployment::find(options, program, overload.members)?;
+    if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
         return Err(RunError::Wrong(
             "the overload benchmark needs plain connections: omit --tls and https://".into(),
         ));
     }
     let prefix = super::prefix("overload");
-    let keepers = Keepers::gather(&place.reach, overload, format!("{prefix}kept/"))?;
+    let keepers = Keepers::gather(&deployment.connector, overload, format!("{prefix}kept/"))?;
     let before = quiet();
-    let flood =
-        Flood { reach: place.reach.clone(), claimers: overload.claimers, frame: overload.frame, prefix };
+    let flood = Flood {
+        connector: deployment.connector.clone(),
+        claimers: overload.claimers,
+        frame: overload.frame,
+        prefix,
+    };
     let saturates_at = flood.saturate(SATURATES_IN)?;
-    let cost = Cost::of(&place.pids());
+    let cost = Cost::of(&deployment.pids());
     let begun = Instant::now();
     let offered = flood.offer(saturates_at * TIMES_TOO_MUCH, Duration::from_secs(overload.seconds))?;
     let during = (begun, Instant::now());
-    let flooded = Cost::of(&place.pids());
+    let flooded = Cost::of(&deployment.pids());
     std::thread::sleep(Duration::from_secs(overload.settle_s));
     let after = quiet();
     let kept = keepers.stop()?;
-    let held = on_one_thread(Tenure::at(&place).held(&kept.prefix))?;
+    let held = on_one_thread(Tenure::at(&deployment).held(&kept.prefix))?;
 
     let wrong = kept.believes.iter().filter(|(name, token)| held.get(name) != Some(token)).count() as u64;
     let mut round = Round {
@@ -122,12 +126,12 @@ pub fn measure(overload: Overload, at: &At, program: &Path) -> Result<Report<Ove
         round.add("server_cpu_s", Figure::Number(flooded.cpu_since(&cost).as_secs_f64()));
         round.add_memory(&flooded);
     }
-    report(overload, &place, round, &offered)
+    report(overload, &deployment, round, &offered)
 }
 
 fn report(
     overload: Overload,
-    place: &Place,
+    deployment: &Deployment,
     round: Round,
     offered: &Offered,
 ) -> Result<Report<Overload>, RunError> {
@@ -140,7 +144,7 @@ fn report(
     }
     let rounds = super::rounds::alternate(1, &[Contender::Tenure], |_| Ok(round.clone()))?;
     let mut report =
-        rounds.report("overload", overload, place.setting(), "each extend returned its own grant");
+        rounds.report("overload", overload, deployment.environment(), "each extend returned its own grant");
     report.checked.push(format!("{distinct} claims were granted, each with a distinct token"));
     Ok(report)
 }

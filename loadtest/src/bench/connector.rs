@@ -13,7 +13,7 @@ use crate::workload::Trust;
 
 /// Endpoints and credentials, for this process and its children.
 #[derive(Clone)]
-pub(crate) struct Reach {
+pub(crate) struct Connector {
     pub(crate) endpoints: Vec<Endpoint>,
     /// TLS file paths for child processes.
     pub(crate) trust: Option<Trust>,
@@ -25,7 +25,7 @@ pub(crate) struct Reach {
     clock: Arc<dyn Clock>,
 }
 
-impl Reach {
+impl Connector {
     /// Loads the TLS files and parses the token.
     ///
     /// # Errors
@@ -34,11 +34,11 @@ impl Reach {
         endpoints: Vec<Endpoint>,
         trust: Option<Trust>,
         token: Option<Credential>,
-    ) -> Result<Reach, RunError> {
+    ) -> Result<Connector, RunError> {
         let tls = trust.clone().map(load_tls).transpose().map_err(RunError::Wrong)?;
         let bearer = token.as_ref().map(Credential::bearer).transpose();
         let bearer = bearer.map_err(|error| RunError::Wrong(error.to_string()))?;
-        Ok(Reach { endpoints, trust, token, tls, bearer, clock: Arc::new(HolderClock::start()?) })
+        Ok(Connector { endpoints, trust, token, tls, bearer, clock: Arc::new(HolderClock::start()?) })
     }
 
     /// The TLS configuration, if any.
