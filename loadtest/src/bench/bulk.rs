@@ -14,8 +14,8 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use super::comparison::Benchmark;
 use super::extend::Extend;
-use super::in_turn::Alike;
 use super::rounds::alternate;
 use super::tenure::Tenure;
 use super::{At, Contender, Deployment, Report, on_one_thread, raise_file_limit};

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::closed_loop::{self, Act, Service};
-use super::in_turn::{Alike, in_turn};
+use super::closed_loop::{self, Operation, Service};
+use super::comparison::{Benchmark, compare};
 use super::rounds::Round;
 use super::{At, Contender, Report, raise_file_limit};
 use crate::RunError;
@@ -50,17 +50,17 @@ impl fmt::Display for Claim {
 pub fn measure(claim: Claim, options: &At, program: &Path) -> Result<Report<Claim>, RunError> {
     raise_file_limit(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);
-    let (rounds, setting) = in_turn(claim, turns, options, program)?;
-    let ratio = rounds.more_than(claim.vs, "ops_per_s");
+    let (rounds, setting) = compare(claim, turns, options, program)?;
+    let ratio = rounds.ratio(claim.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
 }
 
-impl Alike for Claim {
+impl Benchmark for Claim {
     async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
         let prefix = super::prefix("claim");
         let holders = closed_loop::connect(service, self.holders).await?;
         let each = self.leases.div_ceil(self.holders);
         let lasts = Duration::from_secs(self.seconds);
-        closed_loop::round(service, holders, Act::Claim(each), &prefix, lasts, pids).await
+        closed_loop::round(service, holders, Operation::Claim(each), &prefix, lasts, pids).await
     }
 }

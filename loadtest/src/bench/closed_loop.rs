@@ -49,7 +49,7 @@ pub(super) trait Service {
 /// One connection to a service, and the leases claimed over it.
 pub(super) trait Holder: 'static {
     /// Claims a free lease.
-    fn claim(&mut self, name: String) -> impl Future<Output = Result<(), Trouble>>;
+    fn claim(&mut self, name: String) -> impl Future<Output = Result<(), RequestError>>;
 
     /// Claims many leases as fast as possible. This is setup, and is not measured.
     fn claim_all(&mut self, names: Vec<String>) -> impl Future<Output = Result<(), RunError>>;
@@ -58,10 +58,10 @@ pub(super) trait Holder: 'static {
     fn turns(&self) -> usize;
 
     /// Sends extend request number `turn`, and returns how many leases it extended.
-    fn extend(&mut self, turn: usize) -> impl Future<Output = Result<usize, Trouble>>;
+    fn extend(&mut self, turn: usize) -> impl Future<Output = Result<usize, RequestError>>;
 
     /// The leases that this holder believes it holds, with their tokens.
-    fn believes(&self) -> Vec<(String, u64)>;
+    fn held_leases(&self) -> Vec<(String, u64)>;
 
     /// Cleans up and disconnects.
     fn leave(self) -> impl Future<Output = ()>;
@@ -70,17 +70,17 @@ pub(super) trait Holder: 'static {
 /// A request was refused, failed, or has an unknown outcome. The final check determines which
 /// leases were lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Trouble(pub(super) String);
+pub(super) struct RequestError(pub(super) String);
 
-impl From<Trouble> for RunError {
-    fn from(trouble: Trouble) -> RunError {
-        RunError::Broken(trouble.0)
+impl From<RequestError> for RunError {
+    fn from(request_error: RequestError) -> RunError {
+        RunError::Broken(request_error.0)
     }
 }
 
 /// The operation that holders repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Act {
+pub(super) enum Operation {
     /// Extend the leases that they have.
     Extend,
     /// Claim new leases, at most this many per holder.
@@ -110,12 +110,12 @@ pub(super) async fn claim_all<H: Holder>(
 
 /// Latencies of successful requests, and the number of operations in them.
 #[derive(Default)]
-struct Answered {
+struct Responses {
     times: Latencies,
     done: u64,
 }
 
-impl Answered {
+impl Responses {
     fn take(&mut self, time: Duration, done: usize) {
         self.times.record(time);
         self.done += done as u64;
@@ -125,8 +125,8 @@ impl Answered {
 /// The counters of a running loop.
 struct Counters {
     /// Responses during the warm-up.
-    warming: Answered,
-    answered: Answered,
+    warming: Responses,
+    answered: Responses,
     errors: u64,
     why: Option<String>,
     from: Instant,
@@ -134,13 +134,13 @@ struct Counters {
 }
 
 impl Counters {
-    fn take(&mut self, sent: Instant, answer: Result<usize, Trouble>) {
+    fn take(&mut self, sent: Instant, answer: Result<usize, RequestError>) {
         let now = Instant::now();
         match answer {
             Ok(done) if now < self.from => self.warming.take(now - sent, done),
             Ok(done) if now <= self.until => self.answered.take(now - sent, done),
             Ok(_) => {}
-            Err(Trouble(why)) => {
+            Err(RequestError(why)) => {
                 self.errors += 1;
                 self.why.get_or_insert(why);
             }
@@ -152,12 +152,12 @@ impl Counters {
 pub(super) async fn round<S: Service>(
     service: &S,
     holders: Vec<S::Holder>,
-    act: Act,
+    operation: Operation,
     prefix: &str,
     lasts: Duration,
     pids: &[u32],
 ) -> Result<Round, RunError> {
-    let (holders, mut round) = run(holders, act, prefix, lasts, pids).await?;
+    let (holders, mut round) = run(holders, operation, prefix, lasts, pids).await?;
     check(service, &holders, prefix, &mut round).await?;
     for holder in holders {
         holder.leave().await;
@@ -172,27 +172,27 @@ pub(super) async fn round<S: Service>(
 /// reported.
 async fn run<H: Holder>(
     holders: Vec<H>,
-    act: Act,
+    operation: Operation,
     prefix: &str,
     lasts: Duration,
     pids: &[u32],
 ) -> Result<(Vec<H>, Round), RunError> {
-    let mut stretch = Stretch { begun: Instant::now(), before: Cost::of(pids) };
-    let from = stretch.begun + WARM_UP;
+    let mut start = WindowStart { begun: Instant::now(), before: Cost::of(pids) };
+    let from = start.begun + WARM_UP;
     let until = from + lasts;
-    let (warming, answered) = (Answered::default(), Answered::default());
+    let (warming, answered) = (Responses::default(), Responses::default());
     let counters = Counters { warming, answered, errors: 0, why: None, from, until };
     let counters = Rc::new(RefCell::new(counters));
     let mut loops = JoinSet::new();
     for (number, holder) in holders.into_iter().enumerate() {
         let prefix = format!("{prefix}{number}/");
-        loops.spawn_local(work(holder, act, prefix, Rc::clone(&counters)));
+        loops.spawn_local(work(holder, operation, prefix, Rc::clone(&counters)));
     }
     let mut all_back = pin!(loops.join_all());
     let mut back = done_by(&mut all_back, from).await;
     let warmed_up = back.is_none();
     if warmed_up {
-        stretch = Stretch { begun: Instant::now(), before: Cost::of(pids) };
+        start = WindowStart { begun: Instant::now(), before: Cost::of(pids) };
         back = done_by(&mut all_back, until).await;
     }
     // Sample the cost before waiting for the last responses.
@@ -201,7 +201,7 @@ async fn run<H: Holder>(
         Some(back) => back,
         None => all_back.await,
     };
-    let round = counters.borrow().round(warmed_up, &stretch, ended, after.as_ref())?;
+    let round = counters.borrow().round(warmed_up, &start, ended, after.as_ref())?;
     Ok((back, round))
 }
 
@@ -211,7 +211,7 @@ async fn done_by<F: Future + Unpin>(future: F, time: Instant) -> Option<F::Outpu
 }
 
 /// The start of the measured window, and the servers' resource usage at that time.
-struct Stretch {
+struct WindowStart {
     begun: Instant,
     before: Option<Cost>,
 }
@@ -220,19 +220,19 @@ impl Counters {
     fn round(
         &self,
         warmed_up: bool,
-        stretch: &Stretch,
+        start: &WindowStart,
         ended: Instant,
         after: Option<&Cost>,
     ) -> Result<Round, RunError> {
-        let Answered { times, done } = if warmed_up { &self.answered } else { &self.warming };
+        let Responses { times, done } = if warmed_up { &self.answered } else { &self.warming };
         if *done == 0 {
             let why = self.why.as_deref().unwrap_or("no request was answered: increase --seconds");
             return Err(RunError::Broken(format!("no operation succeeded: {why}")));
         }
         let mut round = Round { errors: self.errors, why: self.why.clone(), ..Round::default() };
-        round.add("ops_per_s", Figure::Number(*done as f64 / (ended - stretch.begun).as_secs_f64()));
+        round.add("ops_per_s", Figure::Number(*done as f64 / (ended - start.begun).as_secs_f64()));
         round.add_percentiles(percentile_names!(""), times);
-        if let (Some(before), Some(after)) = (&stretch.before, after) {
+        if let (Some(before), Some(after)) = (&start.before, after) {
             let micros = after.cpu_since(before).as_secs_f64() * 1e6;
             round.add("server_cpu_us_per_op", Figure::Number(micros / *done as f64));
             round.add_memory(after);
@@ -241,22 +241,27 @@ impl Counters {
     }
 }
 
-async fn work<H: Holder>(mut holder: H, act: Act, prefix: String, counters: Rc<RefCell<Counters>>) -> H {
+async fn work<H: Holder>(
+    mut holder: H,
+    operation: Operation,
+    prefix: String,
+    counters: Rc<RefCell<Counters>>,
+) -> H {
     let until = counters.borrow().until;
     let each = holder.turns();
-    let turns = match act {
-        Act::Extend if each == 0 => 0,
-        Act::Extend => usize::MAX,
-        Act::Claim(most) => most,
+    let turns = match operation {
+        Operation::Extend if each == 0 => 0,
+        Operation::Extend => usize::MAX,
+        Operation::Claim(most) => most,
     };
     for turn in 0..turns {
         let sent = Instant::now();
         if sent >= until {
             break;
         }
-        let answer = match act {
-            Act::Extend => holder.extend(turn % each).await,
-            Act::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
+        let answer = match operation {
+            Operation::Extend => holder.extend(turn % each).await,
+            Operation::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
         };
         let failed = answer.is_err();
         counters.borrow_mut().take(sent, answer);
@@ -275,8 +280,8 @@ async fn check<S: Service>(
     round: &mut Round,
 ) -> Result<(), RunError> {
     let held = service.held(prefix).await?;
-    for (name, token) in holders.iter().flat_map(Holder::believes) {
-        round.looked_at += 1;
+    for (name, token) in holders.iter().flat_map(Holder::held_leases) {
+        round.leases_checked += 1;
         round.lost += u64::from(held.get(&name) != Some(&token));
     }
     Ok(())

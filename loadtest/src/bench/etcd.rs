@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tonic::Status;
 
-use super::closed_loop::{Holder, Service, Trouble};
+use super::closed_loop::{Holder, RequestError, Service};
 use super::{broken, tenure};
 use crate::RunError;
 use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
@@ -26,13 +26,13 @@ impl Etcd {
 }
 
 impl Service for Etcd {
-    type Holder = OneClient;
+    type Holder = EtcdHolder;
 
-    async fn connect(&self, number: usize) -> Result<OneClient, RunError> {
+    async fn connect(&self, number: usize) -> Result<EtcdHolder, RunError> {
         let url = &self.urls[number % self.urls.len()];
         let mut client = Client::connect(url).await.map_err(broken)?;
         let keep_alive = client.keep_alive().await.map_err(broken)?;
-        Ok(OneClient { client, keep_alive, holder: format!("holder-{number}"), leases: Vec::new() })
+        Ok(EtcdHolder { client, keep_alive, holder: format!("holder-{number}"), leases: Vec::new() })
     }
 
     async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError> {
@@ -43,21 +43,21 @@ impl Service for Etcd {
 }
 
 /// A holder's connection, and the leases that it has.
-pub(super) struct OneClient {
+pub(super) struct EtcdHolder {
     client: Client,
     keep_alive: KeepAlive,
     holder: String,
     leases: Vec<(String, i64)>,
 }
 
-impl Holder for OneClient {
-    async fn claim(&mut self, name: String) -> Result<(), Trouble> {
+impl Holder for EtcdHolder {
+    async fn claim(&mut self, name: String) -> Result<(), RequestError> {
         match self.client.claim(&name, &self.holder, TTL_S).await.map_err(failed)? {
             ClaimOutcome::Created(id) => {
                 self.leases.push((name, id));
                 Ok(())
             }
-            ClaimOutcome::Held(_) => Err(Trouble(format!("{name} is already held"))),
+            ClaimOutcome::Held(_) => Err(RequestError(format!("{name} is already held"))),
         }
     }
 
@@ -72,21 +72,21 @@ impl Holder for OneClient {
         self.leases.len()
     }
 
-    async fn extend(&mut self, turn: usize) -> Result<usize, Trouble> {
+    async fn extend(&mut self, turn: usize) -> Result<usize, RequestError> {
         let (name, id) = &self.leases[turn];
         match self.keep_alive.extend(*id).await.map_err(failed)? {
             true => Ok(1),
-            false => Err(Trouble(format!("{name} has lost lease {id}"))),
+            false => Err(RequestError(format!("{name} has lost lease {id}"))),
         }
     }
 
-    fn believes(&self) -> Vec<(String, u64)> {
+    fn held_leases(&self) -> Vec<(String, u64)> {
         self.leases.iter().map(|(name, id)| (name.clone(), id.cast_unsigned())).collect()
     }
 
     async fn leave(self) {}
 }
 
-fn failed(status: Status) -> Trouble {
-    Trouble(status.to_string())
+fn failed(status: Status) -> RequestError {
+    RequestError(status.to_string())
 }

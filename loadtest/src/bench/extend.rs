@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::closed_loop::{self, Act, Service};
-use super::in_turn::{Alike, in_turn};
+use super::closed_loop::{self, Operation, Service};
+use super::comparison::{Benchmark, compare};
 use super::rounds::Round;
 use super::{At, Contender, Report, raise_file_limit};
 use crate::RunError;
@@ -57,17 +57,17 @@ pub fn measure(extend: Extend, options: &At, program: &Path) -> Result<Report<Ex
         )));
     }
     let turns = (extend.runs, extend.members, extend.vs);
-    let (rounds, setting) = in_turn(extend, turns, options, program)?;
-    let ratio = rounds.more_than(extend.vs, "ops_per_s");
+    let (rounds, setting) = compare(extend, turns, options, program)?;
+    let ratio = rounds.ratio(extend.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
 }
 
-impl Alike for Extend {
+impl Benchmark for Extend {
     async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
         let prefix = super::prefix("extend");
         let mut holders = closed_loop::connect(service, self.holders).await?;
         closed_loop::claim_all(&mut holders, self.leases, &prefix).await?;
         let lasts = Duration::from_secs(self.seconds);
-        closed_loop::round(service, holders, Act::Extend, &prefix, lasts, pids).await
+        closed_loop::round(service, holders, Operation::Extend, &prefix, lasts, pids).await
     }
 }

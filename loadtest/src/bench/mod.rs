@@ -26,6 +26,7 @@ pub mod bulk;
 pub mod claim;
 mod closed_loop;
 mod cluster;
+mod comparison;
 mod connector;
 mod cost;
 mod crowd;
@@ -36,7 +37,6 @@ pub mod extend;
 pub mod failover;
 pub mod growth;
 pub mod handover;
-mod in_turn;
 pub mod memory;
 pub mod million;
 pub mod overload;
@@ -75,7 +75,7 @@ fn services(vs: Option<Contender>) -> Vec<Contender> {
 ///
 /// # Errors
 /// The service is not installed.
-fn beside(vs: Option<Contender>) -> Result<Option<String>, RunError> {
+fn compared_version(vs: Option<Contender>) -> Result<Option<String>, RunError> {
     match vs {
         Some(Contender::Etcd) => crate::etcd::servers::version().map(Some),
         Some(Contender::Tenure) | None => Ok(None),

@@ -39,7 +39,7 @@ pub(super) struct Round {
     /// The cause of the first loss or error.
     pub(super) why: Option<String>,
     /// Number of leases covered by the final check.
-    pub(super) looked_at: u64,
+    pub(super) leases_checked: u64,
 }
 
 impl Round {
@@ -67,9 +67,9 @@ pub(super) struct Rounds {
     /// The results of each service: sums for losses and errors, and medians for the rest.
     pub(super) results: BTreeMap<&'static str, Figures>,
     /// The first cause of a loss or error for each service.
-    pub(super) troubles: Vec<String>,
+    pub(super) failures: Vec<String>,
     /// Number of leases checked in all of Tenure's rounds.
-    pub(super) looked_at: u64,
+    pub(super) leases_checked: u64,
 }
 
 /// Runs `runs` rounds of each service, alternating between them.
@@ -84,18 +84,18 @@ pub(super) fn alternate(
             all.entry(service.name()).or_default().push(round(*service)?);
         }
     }
-    let troubles = all.iter().filter_map(|(service, rounds)| {
+    let failures = all.iter().filter_map(|(service, rounds)| {
         let why = rounds.iter().find_map(|round| round.why.as_ref())?;
         Some(format!("{service}: {why}"))
     });
-    let troubles = troubles.collect();
+    let failures = failures.collect();
     let ours = all.get(Contender::Tenure.name());
-    let looked_at = ours.map_or(0, |rounds| rounds.iter().map(|round| round.looked_at).sum());
-    let results = all.into_iter().map(|(service, rounds)| (service, together(&rounds))).collect();
-    Ok(Rounds { results, troubles, looked_at })
+    let leases_checked = ours.map_or(0, |rounds| rounds.iter().map(|round| round.leases_checked).sum());
+    let results = all.into_iter().map(|(service, rounds)| (service, aggregate(&rounds))).collect();
+    Ok(Rounds { results, failures, leases_checked })
 }
 
-fn together(rounds: &[Round]) -> Figures {
+fn aggregate(rounds: &[Round]) -> Figures {
     let names = rounds.first().into_iter().flat_map(|round| round.figures.keys());
     let mut figures: BTreeMap<_, _> = names
         .filter_map(|name| {
@@ -117,7 +117,7 @@ fn median(figures: &[&Figure]) -> Option<Figure> {
 
 impl Rounds {
     /// Tenure's result divided by the other service's.
-    pub(super) fn more_than(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
+    pub(super) fn ratio(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
         let of = |service: Contender| Some(self.results.get(service.name())?.get(figure)?.size());
         let (ours, theirs) = (of(Contender::Tenure)?, of(other?)?);
         (theirs > 0.0).then(|| ours / theirs)
@@ -136,16 +136,16 @@ impl Rounds {
         let lost = count(Contender::Tenure.name()).unwrap_or_default();
         let asked = format!(
             "of {} leases, all but {lost} are held as granted, according to the service",
-            self.looked_at
+            self.leases_checked
         );
         let mut checked = vec![first.to_owned(), asked];
-        checked.extend(self.troubles);
+        checked.extend(self.failures);
         Report { bench, run, setting, results: self.results, ratio: None, checked }
     }
 
     /// The other service's result divided by Tenure's. Use it where lower is better.
-    pub(super) fn less_than(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
-        self.more_than(other, figure).filter(|ratio| *ratio > 0.0).map(f64::recip)
+    pub(super) fn inverse_ratio(&self, other: Option<Contender>, figure: &str) -> Option<f64> {
+        self.ratio(other, figure).filter(|ratio| *ratio > 0.0).map(f64::recip)
     }
 }
 
@@ -167,8 +167,8 @@ mod tests {
         assert_eq!(turns, ["tenure", "etcd", "tenure", "etcd", "tenure", "etcd"]);
         assert_eq!(rounds.results["tenure"]["ops_per_s"], Figure::Number(7.0));
         assert_eq!(rounds.results["etcd"]["lost"], Figure::Count(3));
-        assert_eq!(rounds.more_than(Some(Contender::Etcd), "ops_per_s"), Some(3.5));
-        assert_eq!(rounds.less_than(Some(Contender::Etcd), "ops_per_s"), Some(1.0 / 3.5));
-        assert_eq!(rounds.more_than(None, "ops_per_s"), None);
+        assert_eq!(rounds.ratio(Some(Contender::Etcd), "ops_per_s"), Some(3.5));
+        assert_eq!(rounds.inverse_ratio(Some(Contender::Etcd), "ops_per_s"), Some(1.0 / 3.5));
+        assert_eq!(rounds.ratio(None, "ops_per_s"), None);
     }
 }

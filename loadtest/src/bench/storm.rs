@@ -28,7 +28,9 @@ use super::cost::Cost;
 use super::etcd::Etcd;
 use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Contender, Deployment, Door, Figure, Report, beside, broken, on_one_thread, services};
+use super::{
+    At, Contender, Deployment, Door, Figure, Report, broken, compared_version, on_one_thread, services,
+};
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
@@ -100,7 +102,7 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
             CLAIM_SECONDS.end()
         )));
     }
-    let other = beside(storm.vs)?;
+    let other = compared_version(storm.vs)?;
     let mut setting = None;
     let rounds = alternate(storm.runs, &services(storm.vs), |service| match service {
         Contender::Tenure => {
@@ -139,7 +141,7 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
                  Juju protocol has no tokens"
         }
     };
-    let ratio = rounds.less_than(storm.vs, "all_held_s");
+    let ratio = rounds.inverse_ratio(storm.vs, "all_held_s");
     Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 
@@ -349,7 +351,7 @@ impl Seen {
             lost: self.lost.max(wrong),
             errors: self.errors,
             why: self.why,
-            looked_at: self.grants.len() as u64,
+            leases_checked: self.grants.len() as u64,
             ..Round::default()
         };
         let verdict = self.checker.finish(end);
@@ -403,6 +405,6 @@ mod tests {
         assert_eq!(seen.all_held, Some(Nanos(900)));
         let held = by_token(BTreeMap::from([("a0000".to_owned(), 7), ("a0001".to_owned(), 9)]));
         let round = seen.round(Contender::Tenure, Nanos(900), Nanos(0), &held, Nanos(1_000)).unwrap();
-        assert_eq!((round.lost, round.looked_at), (1, 2), "the service lists a different grant");
+        assert_eq!((round.lost, round.leases_checked), (1, 2), "the service lists a different grant");
     }
 }

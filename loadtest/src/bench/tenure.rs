@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::{Held, List};
 use client::{Claim, Failure, Grant, Session, Step, Stepped};
 
-use super::closed_loop::{Holder, Service, Trouble};
+use super::closed_loop::{Holder, RequestError, Service};
 use super::connector::Connector;
 use super::requests::claim_all;
 use super::{Deployment, broken};
@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub(super) struct Tenure {
     connector: Connector,
-    is_left_tidy: bool,
+    release_at_end: bool,
     /// If set, each extend request is a bulk frame of this many leases.
     frame: Option<usize>,
 }
@@ -35,7 +35,7 @@ impl Tenure {
     pub(super) fn at(deployment: &Deployment) -> Tenure {
         Tenure {
             connector: deployment.connector.clone(),
-            is_left_tidy: deployment.is_external(),
+            release_at_end: deployment.is_external(),
             frame: None,
         }
     }
@@ -74,16 +74,16 @@ impl Tenure {
 }
 
 impl Service for Tenure {
-    type Holder = OneSession;
+    type Holder = TenureHolder;
 
-    async fn connect(&self, number: usize) -> Result<OneSession, RunError> {
+    async fn connect(&self, number: usize) -> Result<TenureHolder, RunError> {
         let session = self.connector.session(number, PATIENCE).await?;
         let holder = format!("holder-{number}");
-        Ok(OneSession {
+        Ok(TenureHolder {
             session,
             holder,
             grants: Vec::new(),
-            is_left_tidy: self.is_left_tidy,
+            release_at_end: self.release_at_end,
             frame: self.frame,
         })
     }
@@ -95,30 +95,30 @@ impl Service for Tenure {
 }
 
 /// A holder's session, and the grants that it has.
-pub(super) struct OneSession {
+pub(super) struct TenureHolder {
     session: Session,
     holder: String,
     grants: Vec<Grant>,
-    is_left_tidy: bool,
+    release_at_end: bool,
     /// If set, each extend request is a bulk frame of this many leases.
     frame: Option<usize>,
 }
 
-impl OneSession {
-    fn asked(&self, name: String) -> Claim {
+impl TenureHolder {
+    fn new_claim(&self, name: String) -> Claim {
         Claim { ttl: TTL, ..Claim::new(name, self.holder.as_str()) }
     }
 
     /// Extends up to `count` leases in one frame, starting at index `first`.
-    async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, Trouble> {
+    async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, RequestError> {
         let grants = &self.grants[first..self.grants.len().min(first + count)];
         let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
-        let done = self.session.bulk(steps).await.map_err(trouble)?;
+        let done = self.session.bulk(steps).await.map_err(request_error)?;
         for (grant, step) in grants.iter().zip(done) {
-            match step.into_result().map_err(trouble)? {
+            match step.into_result().map_err(request_error)? {
                 Stepped::Granted(extended) => check_token(grant, &extended)?,
                 Stepped::Released => {
-                    return Err(Trouble("an extend was answered as a release".into()));
+                    return Err(RequestError("an extend was answered as a release".into()));
                 }
             }
         }
@@ -126,15 +126,15 @@ impl OneSession {
     }
 }
 
-impl Holder for OneSession {
-    async fn claim(&mut self, name: String) -> Result<(), Trouble> {
-        let grant = self.session.claim(self.asked(name)).await.into_result().map_err(trouble)?;
+impl Holder for TenureHolder {
+    async fn claim(&mut self, name: String) -> Result<(), RequestError> {
+        let grant = self.session.claim(self.new_claim(name)).await.into_result().map_err(request_error)?;
         self.grants.push(grant);
         Ok(())
     }
 
     async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
-        let claims = names.into_iter().map(|name| self.asked(name));
+        let claims = names.into_iter().map(|name| self.new_claim(name));
         let grants = claim_all(&self.session, claims, FRAME_STEPS).await?;
         self.grants.extend(grants);
         Ok(())
@@ -144,21 +144,21 @@ impl Holder for OneSession {
         self.grants.len().div_ceil(self.frame.unwrap_or(1))
     }
 
-    async fn extend(&mut self, turn: usize) -> Result<usize, Trouble> {
+    async fn extend(&mut self, turn: usize) -> Result<usize, RequestError> {
         if let Some(frame) = self.frame {
             return self.extend_many(turn * frame, frame).await;
         }
         let grant = &self.grants[turn];
-        let extended = self.session.extend(grant, TTL).await.into_result().map_err(trouble)?;
+        let extended = self.session.extend(grant, TTL).await.into_result().map_err(request_error)?;
         check_token(grant, &extended).map(|()| 1)
     }
 
-    fn believes(&self) -> Vec<(String, u64)> {
+    fn held_leases(&self) -> Vec<(String, u64)> {
         self.grants.iter().map(|grant| (grant.name().to_owned(), grant.token())).collect()
     }
 
     async fn leave(self) {
-        if self.is_left_tidy {
+        if self.release_at_end {
             for grants in self.grants.chunks(FRAME_STEPS) {
                 // If this fails, the leases expire at their ttl.
                 drop(self.session.bulk(grants.iter().cloned().map(Step::Release).collect()).await);
@@ -169,13 +169,13 @@ impl Holder for OneSession {
 }
 
 /// Checks that an extend returned the requested grant.
-fn check_token(asked: &Grant, answered: &Grant) -> Result<(), Trouble> {
+fn check_token(asked: &Grant, answered: &Grant) -> Result<(), RequestError> {
     match asked.token() == answered.token() && asked.name() == answered.name() {
         true => Ok(()),
-        false => Err(Trouble(format!("an extend of {asked:?} returned {answered:?}"))),
+        false => Err(RequestError(format!("an extend of {asked:?} returned {answered:?}"))),
     }
 }
 
-fn trouble(failure: Failure) -> Trouble {
-    Trouble(failure.to_string())
+fn request_error(failure: Failure) -> RequestError {
+    RequestError(failure.to_string())
 }

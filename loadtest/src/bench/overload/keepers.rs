@@ -50,7 +50,7 @@ pub(super) struct Kept {
     pub(super) errors: u64,
     pub(super) why: Option<String>,
     /// The leases that they believe they hold, with their tokens.
-    pub(super) believes: Vec<(String, u64)>,
+    pub(super) held_leases: Vec<(String, u64)>,
 }
 
 impl Keepers {
@@ -122,8 +122,8 @@ async fn extend(
     kept: Rc<RefCell<Kept>>,
     mut stop: watch::Receiver<bool>,
 ) {
-    let believes = (grant.name().to_owned(), grant.token());
-    kept.borrow_mut().believes.push(believes);
+    let held_leases = (grant.name().to_owned(), grant.token());
+    kept.borrow_mut().held_leases.push(held_leases);
     let mut due = Instant::now() + grant.extend_after();
     while timeout_at(due.into(), stop.wait_for(|stop| *stop)).await.is_err() {
         let answer = session.extend(&grant, ttl).await.into_result();

@@ -109,12 +109,12 @@ pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Repor
     let kept = keepers.stop()?;
     let held = on_one_thread(Tenure::at(&deployment).held(&kept.prefix))?;
 
-    let wrong = kept.believes.iter().filter(|(name, token)| held.get(name) != Some(token)).count() as u64;
+    let wrong = kept.held_leases.iter().filter(|(name, token)| held.get(name) != Some(token)).count() as u64;
     let mut round = Round {
         lost: kept.lost.max(wrong),
         errors: kept.errors + offered.failed,
         why: kept.why.or_else(|| offered.why.clone()),
-        looked_at: kept.believes.len() as u64,
+        leases_checked: kept.held_leases.len() as u64,
         ..Round::default()
     };
     round.add("saturates_at_per_s", Figure::Number(saturates_at));

@@ -6,27 +6,27 @@ use super::closed_loop::Service;
 use super::etcd::Etcd;
 use super::rounds::{Round, Rounds, alternate};
 use super::tenure::Tenure;
-use super::{At, Contender, Deployment, Environment, beside, on_one_thread, services};
+use super::{At, Contender, Deployment, Environment, compared_version, on_one_thread, services};
 use crate::RunError;
 use crate::etcd::servers::Servers;
 
 /// A benchmark that can run against any service.
-pub(super) trait Alike: Copy {
+pub(super) trait Benchmark: Copy {
     /// Runs one round with all clients on this thread. `pids` are the server processes.
     async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError>;
 }
 
 /// The number of rounds, the number of members to start, and the service to compare with.
-pub(super) type Turns = (u32, u64, Option<Contender>);
+pub(super) type Schedule = (u32, u64, Option<Contender>);
 
 /// Runs all rounds. Returns their results and the environment.
-pub(super) fn in_turn<B: Alike>(
+pub(super) fn compare<B: Benchmark>(
     bench: B,
-    (runs, members, vs): Turns,
+    (runs, members, vs): Schedule,
     options: &At,
     program: &Path,
 ) -> Result<(Rounds, Environment), RunError> {
-    let other = beside(vs)?;
+    let other = compared_version(vs)?;
     let mut setting = None;
     let rounds = alternate(runs, &services(vs), |service| match service {
         Contender::Tenure => {
