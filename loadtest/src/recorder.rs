@@ -91,8 +91,8 @@ impl Recorder {
         }
     }
 
-    fn receive(&mut self, workers: &Workers, patience: Duration) -> Result<(), RunError> {
-        let Some(first) = workers.next_event(patience)? else { return Ok(()) };
+    fn receive(&mut self, workers: &Workers, time_limit: Duration) -> Result<(), RunError> {
+        let Some(first) = workers.next_event(time_limit)? else { return Ok(()) };
         self.observe(&first);
         for message in workers.inbox.try_iter().take(BURST_MAX) {
             self.observe(&message.into_event()?);

@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use juju::agent::{Connection, Login, Request, TlsConnector};
 
 use super::connector::Connector;
-use super::{AT_ONCE, broken};
+use super::{CONCURRENCY, broken};
 use crate::RunError;
 use crate::targets::juju::connect;
 
@@ -24,7 +24,7 @@ pub(super) fn login() -> Login {
 /// Agents that are logged in.
 pub(super) struct Agents {
     tls: TlsConnector,
-    links: Vec<Connection>,
+    connections: Vec<Connection>,
 }
 
 impl Agents {
@@ -35,30 +35,32 @@ impl Agents {
     pub(super) fn new(connector: &Connector) -> Result<Agents, RunError> {
         let ca = connector.trust.as_ref().map(|trust| trust.ca.as_path());
         let tls = juju::agent::connector(ca).map_err(RunError::Wrong)?;
-        Ok(Agents { tls, links: Vec::new() })
+        Ok(Agents { tls, connections: Vec::new() })
     }
 
     /// Logs in `count` more agents, spread over the members. Must run in a `LocalSet`.
-    pub(super) async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
-        let numbers = self.links.len()..self.links.len() + count;
-        let come = stream::iter(numbers).map(|number| self.one(connector, number)).buffer_unordered(AT_ONCE);
-        let came: Vec<Connection> = come.try_collect().await?;
-        self.links.extend(came);
+    pub(super) async fn add(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
+        let numbers = self.connections.len()..self.connections.len() + count;
+        let connecting =
+            stream::iter(numbers).map(|number| self.log_in(connector, number)).buffer_unordered(CONCURRENCY);
+        let connected: Vec<Connection> = connecting.try_collect().await?;
+        self.connections.extend(connected);
         Ok(())
     }
 
-    async fn one(&self, connector: &Connector, number: usize) -> Result<Connection, RunError> {
+    async fn log_in(&self, connector: &Connector, number: usize) -> Result<Connection, RunError> {
         let endpoint = &connector.endpoints[number % connector.endpoints.len()];
         let login = login();
-        let link = connect(endpoint, &self.tls, &login.model).await.map_err(broken)?;
-        link.log_in(&login).await.map_err(broken)?.map_err(broken)?;
-        Ok(link)
+        let connection = connect(endpoint, &self.tls, &login.model).await.map_err(broken)?;
+        connection.log_in(&login).await.map_err(broken)?.map_err(broken)?;
+        Ok(connection)
     }
 
     /// Checks that every agent is still logged in. A server answers pings only after a login.
     pub(super) async fn check(&self) -> Result<(), RunError> {
-        let pings = stream::iter(&self.links).map(|link| link.call(Request::Ping, Some(PONG_WITHIN)));
-        let mut pings = pings.buffer_unordered(AT_ONCE);
+        let pings = stream::iter(&self.connections)
+            .map(|connection| connection.call(Request::Ping, Some(PONG_WITHIN)));
+        let mut pings = pings.buffer_unordered(CONCURRENCY);
         while let Some(pong) = pings.next().await {
             let gone = |why: String| RunError::Broken(format!("an agent is no longer logged in: {why}"));
             pong.map_err(|error| gone(format!("{error:?}")))?

@@ -32,7 +32,7 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// Delay after a failed request.
 const PAUSE: Duration = Duration::from_millis(10);
 /// Number of holders that connect, or claim their leases, concurrently.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 
 /// A service that can be measured.
 pub(super) trait Service {
@@ -89,7 +89,7 @@ pub(super) enum Operation {
 
 /// Opens a connection for each holder, in order and with bounded concurrency.
 pub(super) async fn connect<S: Service>(service: &S, holders: usize) -> Result<Vec<S::Holder>, RunError> {
-    stream::iter(0..holders).map(|number| service.connect(number)).buffered(AT_ONCE).try_collect().await
+    stream::iter(0..holders).map(|number| service.connect(number)).buffered(CONCURRENCY).try_collect().await
 }
 
 /// Claims `leases` leases, spread evenly over the holders.
@@ -104,7 +104,7 @@ pub(super) async fn claim_all<H: Holder>(
         holder.claim_all(names.collect())
     });
     let takes: Vec<_> = takes.collect();
-    stream::iter(takes).buffer_unordered(AT_ONCE).try_collect::<()>().await?;
+    stream::iter(takes).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
     Ok(())
 }
 

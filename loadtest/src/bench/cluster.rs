@@ -23,11 +23,11 @@ use crate::embedded::TIED_FLAG;
 use crate::workload::Trust;
 
 /// Timeout for the cluster to start, for a member to catch up, and for an election.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time allowed for a graceful stop before the cluster is killed.
 const STOP_MAX: Duration = Duration::from_secs(15);
 /// Interval between readiness probes.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of one readiness probe. The next poll retries it.
 const ANSWER_WITHIN: Duration = Duration::from_millis(250);
 
@@ -95,7 +95,7 @@ impl Cluster {
         let mut started_first = Vec::new();
         let members = members + options.observers;
         for _ in 0..members {
-            match started.recv_timeout(PATIENCE) {
+            match started.recv_timeout(TIMEOUT) {
                 Ok(member) => started_first.push(member),
                 Err(_) => break,
             }
@@ -133,14 +133,14 @@ impl Cluster {
     /// Waits for a leader and returns it.
     pub(crate) fn leader(&self) -> Result<MemberProcess, RunError> {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < TIMEOUT {
             let leads = |member: &&MemberProcess| self.leader_of(member) == Some(member.id);
             if let Some(leader) = self.members.iter().find(leads) {
                 return Ok(leader.clone());
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
-        Err(self.broken(&format!("no leader was elected within {PATIENCE:?}")))
+        Err(self.broken(&format!("no leader was elected within {TIMEOUT:?}")))
     }
 
     /// Returns a follower, or the leader if it is the only member.
@@ -173,19 +173,19 @@ impl Cluster {
     }
 
     fn next(&self) -> Result<MemberProcess, RunError> {
-        let next = self.started.recv_timeout(PATIENCE);
+        let next = self.started.recv_timeout(TIMEOUT);
         next.map_err(|_| self.broken("a member did not start"))
     }
 
     fn until_ready(&self, member: &MemberProcess) -> Result<(), RunError> {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < TIMEOUT {
             if self.ready(member).is_some_and(|ready| ready.ready) {
                 return Ok(());
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
-        Err(self.broken(&format!("member {} was not ready within {PATIENCE:?}", member.id)))
+        Err(self.broken(&format!("member {} was not ready within {TIMEOUT:?}", member.id)))
     }
 
     fn leader_of(&self, member: &MemberProcess) -> Option<u64> {

@@ -46,7 +46,7 @@ const ALONE_EVERY: Duration = Duration::from_millis(23);
 const ALONE_TTL: Duration = Duration::from_secs(1);
 /// How long claims, waits and extends of a thousand leases may take.
 const A_THOUSAND_WITHIN: Duration = Duration::from_millis(500);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// A new leader pauses the lease clock for a grace period. Waiting this long keeps it out of the
 /// results.
 const GRACE_OVER: Duration = Duration::from_secs(1);
@@ -79,16 +79,16 @@ pub fn measure(expiry: Expiry, options: &At, program: &Path) -> Result<Report<Ex
     let (mut first_to_last, mut last_told, mut lateness) =
         (Latencies::default(), Latencies::default(), Latencies::default());
     runtime.block_on(async {
-        let crowd = Crowd::gather(expiry.leases, &deployment.connector).await?;
+        let sessions = SessionPairs::start(expiry.leases, &deployment.connector).await?;
         for run in 0..expiry.runs {
-            let end = crowd.end_at_once(run).await?;
+            let end = sessions.expire_together(run).await?;
             first_to_last.record(end.first_to_last);
             last_told.record(end.last_told);
-            for late in crowd.end_alone(run).await? {
+            for late in sessions.expire_singly(run).await? {
                 lateness.record(late);
             }
         }
-        crowd.disperse().await;
+        sessions.close().await;
         Ok::<_, RunError>(())
     })?;
     let figures = BTreeMap::from([
@@ -105,7 +105,7 @@ pub fn measure(expiry: Expiry, options: &At, program: &Path) -> Result<Report<Ex
 }
 
 /// Pairs of sessions. One holds leases, and the other waits for them.
-struct Crowd {
+struct SessionPairs {
     pairs: Vec<(Session, Session)>,
     leases: usize,
     connector: Connector,
@@ -113,35 +113,35 @@ struct Crowd {
 }
 
 /// Timings of one mass expiry.
-struct End {
+struct MassExpiry {
     first_to_last: Duration,
     last_told: Duration,
 }
 
-impl Crowd {
-    async fn gather(leases: usize, connector: &Connector) -> Result<Crowd, RunError> {
+impl SessionPairs {
+    async fn start(leases: usize, connector: &Connector) -> Result<SessionPairs, RunError> {
         let mut pairs = Vec::new();
         for at in 0..leases.div_ceil(SESSION_LEASES) {
-            pairs.push((connector.session(at, PATIENCE).await?, connector.session(at + 1, PATIENCE).await?));
+            pairs.push((connector.session(at, TIMEOUT).await?, connector.session(at + 1, TIMEOUT).await?));
         }
         let prefix = format!("bench/expiry/{}/", pairs[0].0.instance());
         sleep(GRACE_OVER).await;
-        Ok(Crowd { pairs, leases, connector: connector.clone(), prefix })
+        Ok(SessionPairs { pairs, leases, connector: connector.clone(), prefix })
     }
 
     /// Makes all leases expire at the same instant.
-    async fn end_at_once(&self, run: u32) -> Result<End, RunError> {
+    async fn expire_together(&self, run: u32) -> Result<MassExpiry, RunError> {
         let prefix = format!("{}{run}/", self.prefix);
-        let ends = Ends::watch(self.connector.clone(), prefix.clone(), self.leases).await?;
+        let ends = ExpiryWatch::watch(self.connector.clone(), prefix.clone(), self.leases).await?;
         let within = A_THOUSAND_WITHIN * (self.leases.div_ceil(SESSION_LEASES) as u32 + 4);
-        let (mut grants, mut told) = (Vec::new(), JoinSet::new());
+        let (mut grants, mut waits) = (Vec::new(), JoinSet::new());
         for (at, (holder, waiter)) in self.pairs.iter().enumerate() {
             let numbers = at * SESSION_LEASES..self.leases.min((at + 1) * SESSION_LEASES);
             let claims = numbers
                 .map(|number| Claim { ttl: within, ..Claim::new(format!("{prefix}{number}"), "holder") });
             let claims: Vec<Claim> = claims.collect();
             grants.push(granted(holder, claims.iter().cloned().map(Step::Claim).collect()).await?);
-            claims.iter().for_each(|claim| drop(told.spawn(wait_until_free(waiter.clone(), claim.clone()))));
+            claims.iter().for_each(|claim| drop(waits.spawn(wait_until_free(waiter.clone(), claim.clone()))));
         }
         // Later than every current deadline, because an extend never shortens a grant.
         let deadline = Instant::now() + within;
@@ -150,32 +150,32 @@ impl Crowd {
             granted(holder, grants.into_iter().map(|grant| Step::Extend(grant, ttl)).collect()).await?;
         }
         let mut last_told = Duration::ZERO;
-        while let Some(at) = told.join_next().await {
+        while let Some(at) = waits.join_next().await {
             last_told = last_told.max(lateness(at.map_err(broken)??, deadline, within)?);
         }
-        Ok(End { first_to_last: ends.first_to_last().await?, last_told })
+        Ok(MassExpiry { first_to_last: ends.first_to_last().await?, last_told })
     }
 
     /// Makes leases expire one at a time, and returns how late each was.
-    async fn end_alone(&self, run: u32) -> Result<Vec<Duration>, RunError> {
+    async fn expire_singly(&self, run: u32) -> Result<Vec<Duration>, RunError> {
         let (holder, waiter) = &self.pairs[0];
-        let mut told = JoinSet::new();
+        let mut waits = JoinSet::new();
         for number in 0..ALONE {
             let name = format!("{}{run}/alone/{number}", self.prefix);
             let claim = Claim { ttl: ALONE_TTL, ..Claim::new(name, "holder") };
             let asked = Instant::now();
             holder.claim(claim.clone()).await.into_result().map_err(broken)?;
-            told.spawn(expiry_lateness(waiter.clone(), claim, asked + ALONE_TTL));
+            waits.spawn(expiry_lateness(waiter.clone(), claim, asked + ALONE_TTL));
             sleep(ALONE_EVERY).await;
         }
         let mut late = Vec::new();
-        while let Some(ended) = told.join_next().await {
+        while let Some(ended) = waits.join_next().await {
             late.push(ended.map_err(broken)??);
         }
         Ok(late)
     }
 
-    async fn disperse(self) {
+    async fn close(self) {
         for (holder, waiter) in self.pairs {
             holder.close().await;
             waiter.close().await;
@@ -185,18 +185,18 @@ impl Crowd {
 
 /// A watch that counts expiries. It has its own thread, so that the responses to the waits cannot
 /// delay it.
-struct Ends {
+struct ExpiryWatch {
     thread: JoinHandle<Result<Duration, RunError>>,
 }
 
-impl Ends {
+impl ExpiryWatch {
     /// Watches for `count` expiries under `prefix`. Returns once the watch is established.
-    async fn watch(connector: Connector, prefix: String, count: usize) -> Result<Ends, RunError> {
+    async fn watch(connector: Connector, prefix: String, count: usize) -> Result<ExpiryWatch, RunError> {
         let (begun, begins) = oneshot::channel();
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
-                let session = connector.session(0, PATIENCE).await?;
+                let session = connector.session(0, TIMEOUT).await?;
                 let watch = api::Watch {
                     namespace: api::NAMESPACE_DEFAULT.to_owned(),
                     prefix: Some(prefix),
@@ -206,7 +206,7 @@ impl Ends {
                 let _ = begun.send(());
                 let (mut ended, mut times) = (BTreeSet::new(), Vec::new());
                 while ended.len() < count {
-                    let event = timeout(PATIENCE, watcher.next()).await;
+                    let event = timeout(TIMEOUT, watcher.next()).await;
                     let event = event.map_err(|_| broken(format!("only {} leases ended", ended.len())))?;
                     let Some(event) = event.transpose().map_err(broken)? else { break };
                     let What::Ended(end) = event.what else { continue };
@@ -223,10 +223,12 @@ impl Ends {
             })
         });
         match begins.await {
-            Ok(()) => Ok(Ends { thread }),
-            Err(_) => {
-                Err(Ends { thread }.first_to_last().await.err().unwrap_or_else(|| broken("the watch ended")))
-            }
+            Ok(()) => Ok(ExpiryWatch { thread }),
+            Err(_) => Err(ExpiryWatch { thread }
+                .first_to_last()
+                .await
+                .err()
+                .unwrap_or_else(|| broken("the watch ended"))),
         }
     }
 

@@ -37,8 +37,8 @@ use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
 use super::connector::Connector;
-use super::crowd::{Crowd, HOME_AFTER};
 use super::requests::{expiry_lateness, granted};
+use super::waiters::{HOME_AFTER, WaiterPool};
 use super::{At, Environment, Figure, Report, broken};
 use crate::RunError;
 use crate::latency::Latencies;
@@ -51,7 +51,7 @@ const TTL: Duration = Duration::from_secs(15);
 /// The ttl of the unextended lease. It runs out while there is no leader, or soon after.
 const SHORT: Duration = Duration::from_secs(1);
 /// Timeout of a request, including retries.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay before each kill. Every session returns to its preferred member, so the runs are
 /// independent.
 const QUIET: Duration = Duration::from_secs(3);
@@ -116,16 +116,16 @@ pub fn measure(failover: Failover, options: &At, program: &Path) -> Result<Repor
     let (mut gap, mut late) = (Latencies::default(), Latencies::default());
     let (lost, granted, connections, elections) = runtime.block_on(async {
         let fleet = Fleet::claim(failover.leases, &connector).await?;
-        let mut crowd =
-            Crowd::gather(0..failover.leases, failover.holders - 1, lease, &connector, PATIENCE).await?;
-        let connections = (fleet.beats.len() + crowd.len()) as u64;
+        let mut pool =
+            WaiterPool::start(0..failover.leases, failover.holders - 1, lease, &connector, TIMEOUT).await?;
+        let connections = (fleet.extenders.len() + pool.len()) as u64;
         let before = tokio::task::block_in_place(|| cluster.term())?;
         for run in 0..failover.runs {
             match failover.fault {
                 Fault::Kill => {
                     sleep(QUIET).await;
                     let leader = tokio::task::block_in_place(|| cluster.leader())?;
-                    fleet.go_on();
+                    fleet.reset_gaps();
                     let short = fleet.start_expiry(run).await?;
                     let killed = cluster.kill(&leader)?;
                     gap.record(fleet.recover(killed).await?);
@@ -134,14 +134,14 @@ pub fn measure(failover: Failover, options: &At, program: &Path) -> Result<Repor
                 }
                 Fault::Reconnect => {
                     sleep(BETWEEN_WAVES).await;
-                    fleet.go_on();
-                    crowd.stir(run as usize).await?;
+                    fleet.reset_gaps();
+                    pool.reconnect_wave(run as usize).await?;
                     gap.record(fleet.recover(Instant::now()).await?);
                 }
             }
         }
         let elections = tokio::task::block_in_place(|| cluster.term())? - before;
-        let granted = crowd.disperse().await;
+        let granted = pool.close().await;
         let lost = fleet.lost().await?;
         if granted > lost {
             return Err(RunError::Broken(format!(
@@ -175,26 +175,26 @@ fn lease(number: usize) -> String {
 
 /// All holders.
 struct Fleet {
-    beats: Vec<Beat>,
+    extenders: Vec<Extender>,
 }
 
 /// One session, which extends its leases in turn.
-struct Beat {
+struct Extender {
     session: Session,
     grants: Vec<Grant>,
-    seen: Arc<Seen>,
+    state: Arc<ExtenderState>,
     task: JoinHandle<()>,
 }
 
 /// State shared with a session's extend loop.
 #[derive(Default)]
-struct Seen {
-    pulse: Mutex<Pulse>,
+struct ExtenderState {
+    progress: Mutex<Progress>,
     stop: AtomicBool,
 }
 
 #[derive(Default)]
-struct Pulse {
+struct Progress {
     /// When the last successful extend was sent, and when it was answered.
     sent: Option<Instant>,
     answered: Option<Instant>,
@@ -204,38 +204,38 @@ struct Pulse {
     is_over: bool,
 }
 
-impl Pulse {
-    fn beat(&mut self, sent: Instant, answered: Instant) {
+impl Progress {
+    fn record(&mut self, sent: Instant, answered: Instant) {
         let before = self.answered.replace(answered).unwrap_or(sent);
         self.gap = self.gap.max(answered - before);
         self.sent = Some(sent);
     }
 }
 
-impl Seen {
-    fn pulse(&self) -> MutexGuard<'_, Pulse> {
-        self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
+impl ExtenderState {
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Fleet {
     /// Claims all leases, with the sessions spread evenly over the members.
     async fn claim(leases: usize, connector: &Connector) -> Result<Fleet, RunError> {
-        let mut beats = Vec::new();
+        let mut extenders = Vec::new();
         for first in (0..leases).step_by(SESSION_LEASES) {
-            let options = Options { home_after: HOME_AFTER, ..connector.options(beats.len(), PATIENCE) };
+            let options = Options { home_after: HOME_AFTER, ..connector.options(extenders.len(), TIMEOUT) };
             let session = Session::connect(options).await.map_err(broken)?;
             let claim = |number| Claim { ttl: TTL, ..Claim::new(lease(number), "holder") };
             let steps = (first..leases.min(first + SESSION_LEASES)).map(|number| Step::Claim(claim(number)));
             let grants = granted(&session, steps.collect()).await?;
-            beats.push(Beat::start(session, grants));
+            extenders.push(Extender::start(session, grants));
         }
-        Ok(Fleet { beats })
+        Ok(Fleet { extenders })
     }
 
     /// Claims a lease that is never extended. The returned task measures how late it expires.
     async fn start_expiry(&self, run: u32) -> Result<JoinHandle<Result<Duration, RunError>>, RunError> {
-        let [holder, .., waiter] = self.beats.as_slice() else {
+        let [holder, .., waiter] = self.extenders.as_slice() else {
             return Err(RunError::Wrong("at least two sessions are needed: use more --leases".into()));
         };
         let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
@@ -245,26 +245,26 @@ impl Fleet {
     }
 
     /// Forgets the gaps so far.
-    fn go_on(&self) {
-        self.beats.iter().for_each(|beat| beat.seen.pulse().gap = Duration::ZERO);
+    fn reset_gaps(&self) {
+        self.extenders.iter().for_each(|extender| extender.state.progress().gap = Duration::ZERO);
     }
 
     /// Waits until each session has completed an extend sent after `killed`. Returns the longest
     /// gap.
     async fn recover(&self, killed: Instant) -> Result<Duration, RunError> {
         let mut longest = Duration::ZERO;
-        for beat in &self.beats {
+        for extender in &self.extenders {
             let is_over = || {
-                let pulse = beat.seen.pulse();
-                pulse.sent.is_some_and(|sent| sent > killed) || pulse.is_over
+                let progress = extender.state.progress();
+                progress.sent.is_some_and(|sent| sent > killed) || progress.is_over
             };
             while !is_over() {
-                if killed.elapsed() > PATIENCE {
-                    return Err(RunError::Broken(format!("a session had no extend for {PATIENCE:?}")));
+                if killed.elapsed() > TIMEOUT {
+                    return Err(RunError::Broken(format!("a session had no extend for {TIMEOUT:?}")));
                 }
                 sleep(PAUSE).await;
             }
-            longest = longest.max(beat.seen.pulse().gap);
+            longest = longest.max(extender.state.progress().gap);
         }
         Ok(longest)
     }
@@ -272,45 +272,45 @@ impl Fleet {
     /// Counts the leases that are no longer held under their original tokens.
     async fn lost(self) -> Result<u64, RunError> {
         let mut lost = 0;
-        for beat in self.beats {
-            beat.seen.stop.store(true, Ordering::Release);
-            let ended = timeout(PATIENCE, beat.task).await;
+        for extender in self.extenders {
+            extender.state.stop.store(true, Ordering::Release);
+            let ended = timeout(TIMEOUT, extender.task).await;
             ended
                 .map_err(|_| RunError::Broken("a session did not end".into()))?
                 .map_err(std::io::Error::from)?;
-            for grant in &beat.grants {
-                let lease = beat.session.get(grant.namespace(), grant.name()).await.into_result();
+            for grant in &extender.grants {
+                let lease = extender.session.get(grant.namespace(), grant.name()).await.into_result();
                 let held = lease.map_err(broken)?.held;
                 let is_lost = held.is_none_or(|held| held.token != grant.token()) || !grant.is_held();
                 lost += u64::from(is_lost);
             }
-            beat.session.close().await;
+            extender.session.close().await;
         }
         Ok(lost)
     }
 }
 
-impl Beat {
-    fn start(session: Session, grants: Vec<Grant>) -> Beat {
-        let seen = Arc::new(Seen::default());
-        let task = tokio::spawn(extend_in_turn(session.clone(), grants.clone(), Arc::clone(&seen)));
-        Beat { session, grants, seen, task }
+impl Extender {
+    fn start(session: Session, grants: Vec<Grant>) -> Extender {
+        let state = Arc::new(ExtenderState::default());
+        let task = tokio::spawn(extend_in_turn(session.clone(), grants.clone(), Arc::clone(&state)));
+        Extender { session, grants, state, task }
     }
 }
 
-async fn extend_in_turn(session: Session, grants: Vec<Grant>, seen: Arc<Seen>) {
+async fn extend_in_turn(session: Session, grants: Vec<Grant>, state: Arc<ExtenderState>) {
     for grant in grants.iter().cycle() {
         let sent = Instant::now();
         match session.extend(grant, TTL).await {
-            Outcome::Done(_) => seen.pulse().beat(sent, Instant::now()),
+            Outcome::Done(_) => state.progress().record(sent, Instant::now()),
             Outcome::Refused(_) => {
-                seen.pulse().is_over = true;
+                state.progress().is_over = true;
                 return;
             }
             // The next extend will show whether the lease is still held.
             Outcome::Unavailable(_) | Outcome::Unknown(_) => {}
         }
-        if seen.stop.load(Ordering::Acquire) {
+        if state.stop.load(Ordering::Acquire) {
             return;
         }
         sleep(PAUSE).await;

@@ -26,7 +26,7 @@ const LEAST: usize = 1_000;
 const LEASES_TIMES: usize = 10;
 const CONNECTIONS_TIMES: usize = 4;
 /// Number of connections while leases are measured, and vice versa.
-const BESIDE: usize = 1;
+const UNMEASURED: usize = 1;
 /// Names of the results taken from the `extend` benchmark.
 const EXTEND: [&str; 4] = ["extend_p99_ms", "extend_p50_ms", "server_cpu_us_per_op", "extends_per_s"];
 
@@ -65,7 +65,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
     let mut setting = Environment::unknown();
     let mut checked = Vec::new();
     for leases in sizes(growth.leases, LEASES_TIMES) {
-        let extends = extended(growth, leases, program)?;
+        let extends = measure_extends(growth, leases, program)?;
         table.add("leases", leases as f64);
         let names = ["p99_ms", "p50_ms", "server_cpu_us_per_op", "ops_per_s"];
         for (name, of_extend) in EXTEND.into_iter().zip(names) {
@@ -73,7 +73,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         }
         checked.extend(extends.checked.into_iter().skip(1));
         setting = extends.setting;
-        let filled = filled(leases, BESIDE, &At::default(), program)?;
+        let filled = measure_memory(leases, UNMEASURED, &At::default(), program)?;
         table.add("rss_bytes_per_lease", figure(&filled, "rss_bytes_per_lease")?);
     }
     let tls = At { tls: true, ..At::default() };
@@ -82,7 +82,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         for (name, options) in
             [("rss_bytes_per_connection", &At::default()), ("rss_bytes_per_connection_tls", &tls)]
         {
-            let filled = filled(BESIDE, connections, options, program)?;
+            let filled = measure_memory(UNMEASURED, connections, options, program)?;
             table.add(name, figure(&filled, "rss_bytes_per_connection")?);
         }
     }
@@ -97,7 +97,11 @@ fn sizes(most: usize, times: usize) -> Vec<usize> {
 }
 
 /// Runs the `extend` benchmark at one size.
-fn extended(growth: Growth, leases: usize, program: &Path) -> Result<Report<extend::Extend>, RunError> {
+fn measure_extends(
+    growth: Growth,
+    leases: usize,
+    program: &Path,
+) -> Result<Report<extend::Extend>, RunError> {
     let extend = extend::Extend {
         leases,
         holders: growth.holders.min(leases),
@@ -118,7 +122,7 @@ fn extended(growth: Growth, leases: usize, program: &Path) -> Result<Report<exte
 }
 
 /// Runs the `memory` benchmark at one size.
-fn filled(
+fn measure_memory(
     leases: usize,
     holders: usize,
     options: &At,

@@ -46,7 +46,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// Delay after the queue has formed. It only reduces noise.
 const IDLE_AGAIN: Duration = Duration::from_secs(1);
 /// Timeout of a handover.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// The sessions' default request timeout.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 /// Longer than any run.
@@ -79,9 +79,9 @@ pub fn measure(handover: Handover, options: &At, program: &Path) -> Result<Repor
     let deployment = Deployment::find(options, program, handover.members)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (grant, confirmed) = runtime.block_on(async {
-        let mut line = Line::form(handover, &deployment.connector).await?;
-        let times = line.measure(handover).await?;
-        line.disperse().await?;
+        let mut queue = Queue::form(handover, &deployment.connector).await?;
+        let times = queue.measure(handover).await?;
+        queue.close().await?;
         Ok::<_, RunError>(times)
     })?;
     let figures = [("release_to_grant_ms", &grant), ("release_to_confirmed_ms", &confirmed)];
@@ -96,57 +96,65 @@ pub fn measure(handover: Handover, options: &At, program: &Path) -> Result<Repor
 
 /// A client that alternates between waiting and holding.
 #[derive(Clone)]
-struct Member {
+struct Client {
     session: Session,
     instance: u64,
 }
 
 /// The response to an acquire.
-struct Woken {
+struct AcquireResult {
     number: usize,
     at: Instant,
     answer: Result<Reply, Failure>,
 }
 
-struct Line {
+struct Queue {
     lease: String,
     sessions: Vec<Session>,
-    members: Vec<Member>,
+    clients: Vec<Client>,
     /// The number of the current holder, and its token.
     holder: (usize, u64),
     seqs: u64,
-    tell: UnboundedSender<Woken>,
-    woken: UnboundedReceiver<Woken>,
+    sender: UnboundedSender<AcquireResult>,
+    woken: UnboundedReceiver<AcquireResult>,
     /// The task of each client's pending acquire, by client number.
     waiting: BTreeMap<usize, AbortHandle>,
 }
 
-impl Line {
+impl Queue {
     /// Makes one client the holder and queues all others.
-    async fn form(handover: Handover, connector: &Connector) -> Result<Line, RunError> {
+    async fn form(handover: Handover, connector: &Connector) -> Result<Queue, RunError> {
         let count = handover.waiters + 1;
         let mut sessions: Vec<Session> = Vec::new();
         // At least two sessions, so that a single waiter does not share the holder's session.
         for first in 0..count.div_ceil(SESSION_WAITERS).max(2) {
             sessions.push(connector.session(first, CALL_WITHIN).await?);
         }
-        let member = |number: usize| {
+        let client = |number: usize| {
             let session = sessions[number % sessions.len()].clone();
-            Member { session, instance: instance_of(number) }
+            Client { session, instance: instance_of(number) }
         };
-        let members: Vec<Member> = (0..count).map(member).collect();
-        let (tell, woken) = unbounded_channel();
+        let clients: Vec<Client> = (0..count).map(client).collect();
+        let (sender, woken) = unbounded_channel();
         let lease = format!("bench/handover/{}", sessions[0].instance());
-        let mut line =
-            Line { lease, sessions, members, holder: (0, 0), seqs: 0, tell, woken, waiting: BTreeMap::new() };
-        line.queue(0);
-        let Woken { answer, .. } = line.next_woken().await?;
-        line.holder.1 = granted(answer)?.token;
+        let mut queue = Queue {
+            lease,
+            sessions,
+            clients,
+            holder: (0, 0),
+            seqs: 0,
+            sender,
+            woken,
+            waiting: BTreeMap::new(),
+        };
+        queue.queue(0);
+        let AcquireResult { answer, .. } = queue.next_result().await?;
+        queue.holder.1 = granted(answer)?.token;
         for number in 1..count {
-            line.queue(number);
+            queue.queue(number);
         }
-        line.settle().await?;
-        Ok(line)
+        queue.settle().await?;
+        Ok(queue)
     }
 
     async fn measure(&mut self, handover: Handover) -> Result<(Latencies, Latencies), RunError> {
@@ -167,11 +175,11 @@ impl Line {
         let (session, release) = self.release();
         let (holder, token) = self.holder;
         let released_at = Instant::now();
-        let (released, woken) = tokio::join!(session.call(release, PATIENCE), self.next_woken());
+        let (released, woken) = tokio::join!(session.call(release, TIMEOUT), self.next_result());
         if !matches!(released, Ok(Reply::Released(_))) {
             return Err(RunError::Broken(format!("unexpected response to a release: {released:?}")));
         }
-        let Woken { number, at, answer } = woken?;
+        let AcquireResult { number, at, answer } = woken?;
         let grant = granted(answer)?;
         if grant.confirmed {
             return Err(RunError::Broken(format!(
@@ -187,9 +195,9 @@ impl Line {
         self.holder = (number, grant.token);
         // The former holder must be at the end of the queue before the next release.
         self.queue(holder);
-        self.see(holder).await?;
+        self.sync(holder).await?;
         match self.woken.try_recv() {
-            Ok(Woken { answer, .. }) => {
+            Ok(AcquireResult { answer, .. }) => {
                 Err(RunError::Broken(format!("one release woke two waiters: the second received {answer:?}")))
             }
             Err(_) => Ok((at - released_at, confirmed_after)),
@@ -199,14 +207,14 @@ impl Line {
     /// The current holder's session, and the call that releases its grant.
     fn release(&self) -> (Session, Call) {
         let (holder, token) = self.holder;
-        let Member { session, instance } = self.members[holder].clone();
+        let Client { session, instance } = self.clients[holder].clone();
         let (namespace, name) = (api::NAMESPACE_DEFAULT.to_owned(), self.lease.clone());
         let release = api::Release { namespace, name, token, instance: Some(instance), deadline_ms: None };
         (session, Call::Release(release))
     }
 
     async fn confirm(&self, number: usize, token: u64) -> Result<(), RunError> {
-        let Member { session, instance } = &self.members[number];
+        let Client { session, instance } = &self.clients[number];
         let extend = Call::Extend(api::Extend {
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
             name: self.lease.clone(),
@@ -215,7 +223,7 @@ impl Line {
             ttl_ms: Some(TTL_MS),
             deadline_ms: None,
         });
-        let grant = granted(session.call(extend, PATIENCE).await)?;
+        let grant = granted(session.call(extend, TIMEOUT).await)?;
         if grant.confirmed {
             Ok(())
         } else {
@@ -223,10 +231,10 @@ impl Line {
         }
     }
 
-    /// Queues a client. [`Line::next_woken`] returns its grant.
+    /// Queues a client. [`Queue::next_result`] returns its grant.
     fn queue(&mut self, number: usize) {
         self.seqs += 1;
-        let Member { session, instance } = self.members[number].clone();
+        let Client { session, instance } = self.clients[number].clone();
         let acquire = Call::Acquire(api::Acquire {
             namespace: api::NAMESPACE_DEFAULT.to_owned(),
             name: self.lease.clone(),
@@ -237,21 +245,21 @@ impl Line {
             value: None,
             timeout_ms: None,
         });
-        let tell = self.tell.clone();
+        let sender = self.sender.clone();
         let task = tokio::spawn(async move {
             let answer = session.call(acquire, DAY).await;
             // Read the clock first, so that the channel is not measured.
             let at = Instant::now();
-            let _ = tell.send(Woken { number, at, answer });
+            let _ = sender.send(AcquireResult { number, at, answer });
         });
         self.waiting.insert(number, task.abort_handle());
     }
 
     /// Waits until the cluster has processed everything that this client's session has sent.
-    async fn see(&self, number: usize) -> Result<(), RunError> {
+    async fn sync(&self, number: usize) -> Result<(), RunError> {
         // Let a spawned acquire run, so that it is sent before the read.
         tokio::task::yield_now().await;
-        let session = &self.members[number].session;
+        let session = &self.clients[number].session;
         session.get(api::NAMESPACE_DEFAULT, &self.lease).await.into_result().map_err(broken)?;
         Ok(())
     }
@@ -259,33 +267,33 @@ impl Line {
     /// Waits until all clients are queued, and then until the server is idle again.
     async fn settle(&self) -> Result<(), RunError> {
         for number in 0..self.sessions.len() {
-            self.see(number).await?;
+            self.sync(number).await?;
         }
         tokio::time::sleep(IDLE_AGAIN).await;
         Ok(())
     }
 
-    async fn next_woken(&mut self) -> Result<Woken, RunError> {
-        match timeout(PATIENCE, self.woken.recv()).await {
+    async fn next_result(&mut self) -> Result<AcquireResult, RunError> {
+        match timeout(TIMEOUT, self.woken.recv()).await {
             Ok(Some(woken)) => Ok(woken),
-            _ => Err(RunError::Broken(format!("no waiter was granted the lease within {PATIENCE:?}"))),
+            _ => Err(RunError::Broken(format!("no waiter was granted the lease within {TIMEOUT:?}"))),
         }
     }
 
     /// Cleans up, in case the servers are external. The queue is emptied before the release, or the
     /// lease would pass from waiter to waiter. Closing the sessions is not enough, because the
     /// server notices that only later. So each acquire is cancelled, and a read confirms it.
-    async fn disperse(self) -> Result<(), RunError> {
+    async fn close(self) -> Result<(), RunError> {
         self.waiting.values().for_each(AbortHandle::abort);
         // A task cancels its acquire when it ends. The reads must be sent after that.
         while !self.waiting.values().all(AbortHandle::is_finished) {
             tokio::task::yield_now().await;
         }
         for number in 0..self.sessions.len() {
-            self.see(number).await?;
+            self.sync(number).await?;
         }
         let (session, release) = self.release();
-        let released = session.call(release, PATIENCE).await;
+        let released = session.call(release, TIMEOUT).await;
         for session in self.sessions {
             session.close().await;
         }

@@ -31,7 +31,7 @@ use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{
-    AT_ONCE, At, Deployment, Door, Figure, Figures, Report, broken, on_one_thread, raise_file_limit,
+    At, CONCURRENCY, Deployment, Door, Figure, Figures, Report, broken, on_one_thread, raise_file_limit,
 };
 use crate::RunError;
 
@@ -72,7 +72,7 @@ impl fmt::Display for Memory {
 pub fn measure(memory: Memory, options: &At, program: &Path) -> Result<Report<Memory>, RunError> {
     raise_file_limit(memory.holders)?;
     let deployment = Deployment::find(options, program, memory.members)?;
-    let figures = on_one_thread(look(memory, &deployment))?;
+    let figures = on_one_thread(sample(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
     let stood = match options.door {
         Door::Session => format!("each of {connections} waits was still pending at the end"),
@@ -83,27 +83,27 @@ pub fn measure(memory: Memory, options: &At, program: &Path) -> Result<Report<Me
     Ok(Report::new("memory", memory, deployment.environment(), figures, checked))
 }
 
-async fn look(memory: Memory, deployment: &Deployment) -> Result<Figures, RunError> {
+async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunError> {
     let connector = &deployment.connector;
     let prefix = super::prefix("memory");
     let owner = connector.session(0, WITHIN).await?;
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.into_result().map_err(broken)?;
-    let mut crowd = match deployment.door {
-        Door::Session => Crowd::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() }),
-        Door::Juju => Crowd::Agents(Agents::new(connector)?),
+    let mut clients = match deployment.door {
+        Door::Session => Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() }),
+        Door::Juju => Clients::Agents(Agents::new(connector)?),
     };
-    crowd.come(connector, WARM_UP).await?;
+    clients.add(connector, WARM_UP).await?;
     let mut owners = vec![claim(connector, "few", WARM_UP).await?];
     let before = rss(deployment).await?;
-    crowd.come(connector, memory.holders).await?;
+    clients.add(connector, memory.holders).await?;
     let connected = rss(deployment).await?;
     for first in (0..memory.leases).step_by(SESSION_LEASES) {
         let count = SESSION_LEASES.min(memory.leases - first);
         owners.push(claim(connector, &first.to_string(), count).await?);
     }
     let full = rss(deployment).await?;
-    crowd.check().await?;
+    clients.check().await?;
     let counted = count_held(&owner).await?;
     let granted = (memory.leases + WARM_UP + 1) as u64;
     if counted != granted {
@@ -131,24 +131,24 @@ async fn look(memory: Memory, deployment: &Deployment) -> Result<Figures, RunErr
 }
 
 /// The connected clients.
-enum Crowd {
+enum Clients {
     Waiters(Waiters),
     Agents(Agents),
 }
 
-impl Crowd {
-    async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
+impl Clients {
+    async fn add(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
         match self {
-            Crowd::Waiters(waiters) => waiters.come(connector, count).await,
-            Crowd::Agents(agents) => agents.come(connector, count).await,
+            Clients::Waiters(waiters) => waiters.add(connector, count).await,
+            Clients::Agents(agents) => agents.add(connector, count).await,
         }
     }
 
     /// Checks that all clients are still connected and idle.
     async fn check(&mut self) -> Result<(), RunError> {
         match self {
-            Crowd::Waiters(waiters) => waiters.check(),
-            Crowd::Agents(agents) => agents.check().await,
+            Clients::Waiters(waiters) => waiters.check(),
+            Clients::Agents(agents) => agents.check().await,
         }
     }
 }
@@ -161,16 +161,17 @@ struct Waiters {
 }
 
 impl Waiters {
-    async fn come(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
+    async fn add(&mut self, connector: &Connector, count: usize) -> Result<(), RunError> {
         let numbers = self.sessions.len()..self.sessions.len() + count;
-        let come =
-            stream::iter(numbers).map(|number| connector.session(number, WITHIN)).buffer_unordered(AT_ONCE);
-        let came: Vec<Session> = come.try_collect().await?;
-        for session in &came {
+        let connecting = stream::iter(numbers)
+            .map(|number| connector.session(number, WITHIN))
+            .buffer_unordered(CONCURRENCY);
+        let connected: Vec<Session> = connecting.try_collect().await?;
+        for session in &connected {
             let (session, wait) = (session.clone(), wait(&self.wanted));
             self.waits.spawn(async move { format!("{:?}", session.call(wait, TTL).await) });
         }
-        self.sessions.extend(came);
+        self.sessions.extend(connected);
         Ok(())
     }
 

@@ -43,10 +43,10 @@ use crate::latency::Latencies;
 const SESSIONS: usize = 8;
 const FRAME_STEPS: usize = 2_000;
 /// Number of probe sessions, and leases per probe.
-const OTHERS: usize = 16;
-const OTHERS_LEASES: usize = 256;
-const OTHERS_PAUSE: Duration = Duration::from_millis(4);
-const OTHERS_TTL: Duration = Duration::from_secs(3_600);
+const PROBES: usize = 16;
+const PROBE_LEASES: usize = 256;
+const PROBE_PAUSE: Duration = Duration::from_millis(4);
+const PROBE_TTL: Duration = Duration::from_secs(3_600);
 /// The load that fills the log: claims per frame, bytes per value, and the interval between frames.
 const FILLER_STEPS: usize = 400;
 const FILLER_VALUE: usize = 1_000;
@@ -57,7 +57,7 @@ const SNAPSHOTS_WITHIN: Duration = Duration::from_secs(180);
 const GONE_WITHIN: Duration = Duration::from_secs(120);
 /// Number of snapshots to wait for, per member.
 const SNAPSHOTS_EACH: usize = 1;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Time allowed to claim or extend all leases: a fixed part, and a part per lease.
 const ALL_WITHIN: Duration = Duration::from_secs(60);
 const EACH_WITHIN: Duration = Duration::from_micros(60);
@@ -73,7 +73,7 @@ pub struct Million {
 
 impl fmt::Display for Million {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} leases, with {OTHERS} probe sessions that extend their own", self.leases)
+        write!(f, "{} leases, with {PROBES} probe sessions that extend their own", self.leases)
     }
 }
 
@@ -103,13 +103,13 @@ async fn run(million: Million, cluster: &mut Cluster) -> Result<Figures, RunErro
     let claimed = Instant::now();
     figures.insert("claims_per_s", per_second(million.leases, claimed - began));
     let ((), quiet) = fleet
-        .beside(async {
+        .with_probes(async {
             sleep(QUIET).await;
             Ok(())
         })
         .await?;
     add(&mut figures, ["extend_p50_ms", "extend_p99_ms", "extend_max_ms"], &quiet);
-    let (made, snapshots) = fleet.beside(fill_log(&connector, cluster)).await?;
+    let (made, snapshots) = fleet.with_probes(fill_log(&connector, cluster)).await?;
     figures.insert("snapshots", Figure::Count(made as u64));
     add(&mut figures, ["snapshot_p50_ms", "snapshot_p99_ms", "snapshot_max_ms"], &snapshots);
     figures.insert("restart_ready_s", Figure::Number(restart(cluster)?.as_secs_f64()));
@@ -125,7 +125,7 @@ async fn run(million: Million, cluster: &mut Cluster) -> Result<Figures, RunErro
         return Err(RunError::Broken(format!("{} leases were not extended in time", million.leases)));
     }
     fleet.check_count(million.leases).await?;
-    let (gone, expiry) = fleet.beside(fleet.expire(deadline)).await?;
+    let (gone, expiry) = fleet.with_probes(fleet.expire(deadline)).await?;
     figures.insert("expired_s", Figure::Number(gone.as_secs_f64()));
     add(&mut figures, ["expiry_p50_ms", "expiry_p99_ms", "expiry_max_ms"], &expiry);
     Ok(figures)
@@ -151,44 +151,44 @@ struct Owner {
 
 /// All holders: the bulk sessions and the probes.
 struct Fleet {
-    many: Vec<Owner>,
-    others: Vec<Owner>,
+    bulk: Vec<Owner>,
+    probes: Vec<Owner>,
 }
 
 impl Fleet {
     /// Claims all leases. The probes' claims are interleaved with the bulk frames.
     async fn claim(leases: usize, within: Duration, connector: &Connector) -> Result<Fleet, RunError> {
-        let (mut many, mut others) = (Vec::new(), Vec::new());
+        let (mut bulk, mut probes) = (Vec::new(), Vec::new());
         for number in 0..SESSIONS {
-            let session = connector.session(number, PATIENCE).await?;
+            let session = connector.session(number, TIMEOUT).await?;
             let part = (leases + SESSIONS - 1 - number) / SESSIONS;
-            many.push(tokio::spawn(claim(session, format!("many{number}"), part, FRAME_STEPS, within)));
+            bulk.push(tokio::spawn(claim(session, format!("many{number}"), part, FRAME_STEPS, within)));
         }
         let frames = leases.div_ceil(SESSIONS * FRAME_STEPS).max(1);
-        for number in 0..OTHERS {
-            let session = connector.session(number, PATIENCE).await?;
-            let frame = OTHERS_LEASES.div_ceil(frames);
-            let claims = claim(session, format!("other{number}"), OTHERS_LEASES, frame, OTHERS_TTL);
-            others.push(tokio::spawn(claims));
+        for number in 0..PROBES {
+            let session = connector.session(number, TIMEOUT).await?;
+            let frame = PROBE_LEASES.div_ceil(frames);
+            let claims = claim(session, format!("other{number}"), PROBE_LEASES, frame, PROBE_TTL);
+            probes.push(tokio::spawn(claims));
         }
-        let mut fleet = Fleet { many: Vec::new(), others: Vec::new() };
-        for task in many {
-            fleet.many.push(task.await.map_err(broken)??);
+        let mut fleet = Fleet { bulk: Vec::new(), probes: Vec::new() };
+        for task in bulk {
+            fleet.bulk.push(task.await.map_err(broken)??);
         }
-        for task in others {
-            fleet.others.push(task.await.map_err(broken)??);
+        for task in probes {
+            fleet.probes.push(task.await.map_err(broken)??);
         }
         Ok(fleet)
     }
 
     /// Runs the probes until `work` completes. Returns its result and their latencies.
-    async fn beside<T>(
+    async fn with_probes<T>(
         &self,
         work: impl Future<Output = Result<T, RunError>>,
     ) -> Result<(T, Latencies), RunError> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
-        for owner in &self.others {
+        for owner in &self.probes {
             tasks.spawn(extend_in_turn(owner.clone(), Arc::clone(&stop)));
         }
         let done = work.await;
@@ -202,7 +202,7 @@ impl Fleet {
 
     /// Extends all bulk leases to the same deadline.
     async fn extend_to(&self, deadline: Instant) -> Result<(), RunError> {
-        let extends = self.many.iter().map(async |owner| {
+        let extends = self.bulk.iter().map(async |owner| {
             for grants in owner.grants.chunks(FRAME_STEPS) {
                 let ttl = deadline.saturating_duration_since(Instant::now());
                 let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), ttl)).collect();
@@ -243,7 +243,7 @@ impl Fleet {
 
     /// Asks the service how many bulk leases are held.
     async fn counted(&self) -> Result<u64, RunError> {
-        Ok(count_held(&self.many[0].session).await? - (OTHERS * OTHERS_LEASES) as u64)
+        Ok(count_held(&self.bulk[0].session).await? - (PROBES * PROBE_LEASES) as u64)
     }
 }
 
@@ -266,16 +266,16 @@ async fn extend_in_turn(owner: Owner, stop: Arc<AtomicBool>) -> Result<Vec<Durat
             break;
         }
         let sent = Instant::now();
-        owner.session.extend(grant, OTHERS_TTL).await.into_result().map_err(broken)?;
+        owner.session.extend(grant, PROBE_TTL).await.into_result().map_err(broken)?;
         took.push(sent.elapsed());
-        sleep(OTHERS_PAUSE).await;
+        sleep(PROBE_PAUSE).await;
     }
     Ok(took)
 }
 
 /// Fills the log until each member has taken its snapshots. Returns their total number.
 async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, RunError> {
-    let session = connector.session(0, PATIENCE).await?;
+    let session = connector.session(0, TIMEOUT).await?;
     let mut seen = snapshots(cluster.data())?;
     let before = seen.len();
     let wanted = before + SNAPSHOTS_EACH * cluster.pids().len();
@@ -283,7 +283,7 @@ async fn fill_log(connector: &Connector, cluster: &Cluster) -> Result<usize, Run
     while seen.len() < wanted {
         let claims = (0..FILLER_STEPS).map(|number| {
             let (name, value) = (format!("filler/{number}"), Some("x".repeat(FILLER_VALUE)));
-            Step::Claim(Claim { ttl: OTHERS_TTL, value, ..Claim::new(name, "filler") })
+            Step::Claim(Claim { ttl: PROBE_TTL, value, ..Claim::new(name, "filler") })
         });
         let grants = granted(&session, claims.collect()).await?;
         session.bulk(grants.into_iter().map(Step::Release).collect()).await.map_err(broken)?;

@@ -29,7 +29,6 @@ mod cluster;
 mod comparison;
 mod connector;
 mod cost;
-mod crowd;
 mod deployment;
 mod etcd;
 pub mod expiry;
@@ -45,9 +44,10 @@ mod requests;
 mod rounds;
 pub mod storm;
 mod tenure;
+mod waiters;
 
 /// Number of connections that are opened concurrently.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 
 /// Selects the servers to measure.
 #[derive(Clone, Debug, Default)]

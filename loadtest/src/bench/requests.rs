@@ -10,7 +10,7 @@ use super::broken;
 use crate::RunError;
 
 /// How long to keep retrying or waiting.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Delay before retrying a step with an unknown outcome.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// # Errors
 /// A step was refused, or did not succeed within a minute.
 pub(super) async fn granted(session: &Session, steps: Vec<Step>) -> Result<Vec<Grant>, RunError> {
-    let ends = Instant::now() + PATIENCE;
+    let ends = Instant::now() + TIMEOUT;
     let again_after = |failure: Failure| {
         let pause = again_after(&failure).filter(|_| Instant::now() < ends);
         pause.ok_or_else(|| broken(failure))
@@ -115,7 +115,7 @@ pub(super) async fn expiry_lateness(
 
 /// Waits until the claim's lease is free, and returns the time of the response.
 pub(super) async fn wait_until_free(session: Session, claim: Claim) -> Result<Instant, RunError> {
-    match session.call(wait(&claim), PATIENCE).await {
+    match session.call(wait(&claim), TIMEOUT).await {
         Ok(Reply::Free(_)) => Ok(Instant::now()),
         other => Err(broken(format!("unexpected response to a wait: {other:?}"))),
     }

@@ -44,11 +44,11 @@ use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
 /// How long the processes have to start before the first holder connects.
 const START_IN: Duration = Duration::from_secs(1);
 /// How long it may take until all leases are held.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// The prefix of all lease names.
 const PREFIX: &str = "a";
 /// How often to check for the end of the storm while no events arrive.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay between the storm and the steady state is the ttl divided by this.
 const SETTLES_IN: u32 = 12;
 
@@ -110,7 +110,7 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
             let deployment = Deployment::find(&options, program, storm.members)?;
             setting.get_or_insert_with(|| deployment.environment());
             let juju = (deployment.door == Door::Juju).then(agents::login);
-            let arena = Arena {
+            let target = RoundTarget {
                 endpoints: deployment.connector.endpoints.iter().map(ToString::to_string).collect(),
                 trust: deployment.connector.trust.clone(),
                 token: deployment.connector.token.clone(),
@@ -118,16 +118,16 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
                 pids: deployment.pids(),
             };
             let held = || on_one_thread(held(&Tenure::at(&deployment), juju.as_ref()));
-            let round = round(storm, service, arena, held, program)?;
+            let round = round(storm, service, target, held, program)?;
             deployment.wait_until_ready()?;
             Ok(round)
         }
         Contender::Etcd => {
             let servers = Servers::start()?;
             let (endpoints, pids) = (servers.urls.clone(), servers.pids());
-            let arena = Arena { endpoints, trust: None, token: None, juju: None, pids };
+            let target = RoundTarget { endpoints, trust: None, token: None, juju: None, pids };
             let held = || on_one_thread(Etcd::at(&servers).held(PREFIX)).map(by_token);
-            round(storm, service, arena, held, program)
+            round(storm, service, target, held, program)
         }
     })?;
     let setting = setting.unwrap_or_else(super::Environment::unknown).beside(other);
@@ -146,7 +146,7 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
 }
 
 /// The servers of one round.
-struct Arena {
+struct RoundTarget {
     endpoints: Vec<String>,
     trust: Option<Trust>,
     token: Option<Credential>,
@@ -158,28 +158,28 @@ struct Arena {
 
 /// Identifies a grant by its token, or by its holder if the protocol has no tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Mark {
+enum GrantId {
     Token(u64),
     Holder(String),
 }
 
-fn by_token(held: BTreeMap<String, u64>) -> BTreeMap<String, Mark> {
-    held.into_iter().map(|(lease, token)| (lease, Mark::Token(token))).collect()
+fn by_token(held: BTreeMap<String, u64>) -> BTreeMap<String, GrantId> {
+    held.into_iter().map(|(lease, token)| (lease, GrantId::Token(token))).collect()
 }
 
 /// Asks Tenure for the current grant of each lease.
-async fn held(tenure: &Tenure, juju: Option<&Login>) -> Result<BTreeMap<String, Mark>, RunError> {
+async fn held(tenure: &Tenure, juju: Option<&Login>) -> Result<BTreeMap<String, GrantId>, RunError> {
     let Some(login) = juju else { return tenure.held(PREFIX).await.map(by_token) };
     let namespace = JujuNamespace::ApplicationLeadership.of_model(&login.model);
     let held = tenure.list(&namespace, PREFIX).await?;
-    Ok(held.into_iter().map(|(lease, held)| (lease, Mark::Holder(held.holder))).collect())
+    Ok(held.into_iter().map(|(lease, held)| (lease, GrantId::Holder(held.holder))).collect())
 }
 
 fn round(
     storm: Storm,
     contender: Contender,
-    arena: Arena,
-    held: impl FnOnce() -> Result<BTreeMap<String, Mark>, RunError>,
+    target: RoundTarget,
+    held: impl FnOnce() -> Result<BTreeMap<String, GrantId>, RunError>,
     program: &Path,
 ) -> Result<Round, RunError> {
     let ttl = Duration::from_secs(storm.ttl_s);
@@ -193,31 +193,31 @@ fn round(
     };
     let holders = make_holders(storm.leases, storm.holders)?;
     let namespace = api::NAMESPACE_DEFAULT.to_owned();
-    let Arena { endpoints, trust, token, juju, pids } = arena;
+    let RoundTarget { endpoints, trust, token, juju, pids } = target;
     let workload = Workload { endpoints, trust, token, juju, namespace, holders, pace };
     let start = clock::now().plus(START_IN);
     let mut shares = workload.split(workload.processes_default(), start)?;
     shares.iter_mut().for_each(|share| share.service = contender);
-    let mut seen = Seen::new(&workload);
+    let mut observations = Observations::new(&workload);
     let before = Cost::of(&pids);
     let mut workers = Workers::start(shares, program)?;
-    let patience = start.plus(PATIENCE);
-    seen.until(&workers, patience, |seen| seen.all_held.is_some())?;
-    let Some(all_held) = seen.all_held else {
+    let deadline = start.plus(TIMEOUT);
+    observations.until(&workers, deadline, |observations| observations.all_held.is_some())?;
+    let Some(all_held) = observations.all_held else {
         return Err(RunError::Broken(format!(
-            "{} of {} leases were held after {PATIENCE:?}, with {} errors{}",
-            seen.first_claims,
+            "{} of {} leases were held after {TIMEOUT:?}, with {} errors{}",
+            observations.first_claims,
             storm.leases,
-            seen.errors,
-            seen.why.as_ref().map_or_else(String::new, |why| format!(": {why}"))
+            observations.errors,
+            observations.why.as_ref().map_or_else(String::new, |why| format!(": {why}"))
         )));
     };
     let stormed = Cost::of(&pids);
     let settled = all_held.plus(ttl / SETTLES_IN);
-    seen.until(&workers, settled, |_| false)?;
-    seen.steady = true;
+    observations.until(&workers, settled, |_| false)?;
+    observations.steady = true;
     let ends = settled.plus(Duration::from_secs(storm.seconds));
-    seen.until(&workers, ends, |_| false)?;
+    observations.until(&workers, ends, |_| false)?;
     let steady = Cost::of(&pids);
     // Read while the holders still extend, so that their beliefs and the list describe the same
     // moment.
@@ -225,9 +225,9 @@ fn round(
     let end = clock::now();
     workers.stop();
     for event in workers.remaining_events(end) {
-        seen.see(&event);
+        observations.observe(&event);
     }
-    let mut round = seen.round(contender, all_held, start, &held, end)?;
+    let mut round = observations.round(contender, all_held, start, &held, end)?;
     if let (Some(before), Some(stormed), Some(steady)) = (before, stormed, steady) {
         round.add("storm_server_cpu_s", Figure::Number(stormed.cpu_since(&before).as_secs_f64()));
         round.add("steady_server_cpu_s", Figure::Number(steady.cpu_since(&stormed).as_secs_f64()));
@@ -237,14 +237,14 @@ fn round(
 }
 
 /// A summary of the holders' events so far.
-struct Seen {
+struct Observations {
     checker: Checker,
     holders: Vec<String>,
     leases: usize,
     /// Whether grants have tokens.
     tokens: Tokens,
     /// The latest grant of each claimed lease.
-    grants: BTreeMap<String, (Nanos, Mark)>,
+    grants: BTreeMap<String, (Nanos, GrantId)>,
     first_claims: usize,
     /// The latest time at which a lease was claimed for the first time.
     last_claim: Nanos,
@@ -258,9 +258,9 @@ struct Seen {
     why: Option<String>,
 }
 
-impl Seen {
-    fn new(workload: &Workload) -> Seen {
-        Seen {
+impl Observations {
+    fn new(workload: &Workload) -> Observations {
+        Observations {
             checker: Checker::new(&workload.holders, workload.tokens()),
             holders: workload.holders.clone(),
             leases: workload.leases(),
@@ -284,17 +284,17 @@ impl Seen {
         &mut self,
         workers: &Workers,
         time: Nanos,
-        enough: impl Fn(&Seen) -> bool,
+        enough: impl Fn(&Observations) -> bool,
     ) -> Result<(), RunError> {
         while !enough(self) && clock::now() < time {
-            if let Some(event) = workers.next_event(LOOK_EVERY.min(time.since(clock::now())))? {
-                self.see(&event);
+            if let Some(event) = workers.next_event(POLL_INTERVAL.min(time.since(clock::now())))? {
+                self.observe(&event);
             }
         }
         Ok(())
     }
 
-    fn see(&mut self, event: &Event) {
+    fn observe(&mut self, event: &Event) {
         self.checker.observe(event);
         let lease = lease_of(&self.holders[event.holder as usize]);
         match &event.kind {
@@ -302,14 +302,14 @@ impl Seen {
             EventKind::Disconnected => self.connections = self.connections.saturating_sub(1),
             EventKind::Claimed { token, took, .. } => {
                 self.claims.record(*took);
-                let mark = match self.tokens {
-                    Tokens::Reported => Mark::Token(*token),
-                    Tokens::Absent => Mark::Holder(self.holders[event.holder as usize].clone()),
+                let grant_id = match self.tokens {
+                    Tokens::Reported => GrantId::Token(*token),
+                    Tokens::Absent => GrantId::Holder(self.holders[event.holder as usize].clone()),
                 };
                 // Events from different processes arrive in any order, so compare their timestamps.
                 let before = self.grants.get(lease).map(|(at, _)| *at);
                 if before.is_none_or(|before| before <= event.at) {
-                    self.grants.insert(lease.to_owned(), (event.at, mark));
+                    self.grants.insert(lease.to_owned(), (event.at, grant_id));
                 }
                 if before.is_none() {
                     self.first_claims += 1;
@@ -342,7 +342,7 @@ impl Seen {
         contender: Contender,
         all_held: Nanos,
         start: Nanos,
-        held: &BTreeMap<String, Mark>,
+        held: &BTreeMap<String, GrantId>,
         end: Nanos,
     ) -> Result<Round, RunError> {
         let wrong =
@@ -388,23 +388,23 @@ mod tests {
         let namespace = api::NAMESPACE_DEFAULT.to_owned();
         let endpoints = Vec::new();
         let workload = Workload { endpoints, trust: None, token: None, juju: None, namespace, holders, pace };
-        let mut seen = Seen::new(&workload);
+        let mut observations = Observations::new(&workload);
         let claimed = |holder, at, token| Event {
             at: Nanos(at),
             holder,
             kind: EventKind::Claimed { token, until: Nanos(u64::MAX), took: Duration::from_millis(2) },
         };
-        seen.see(&claimed(2, 900, 8));
-        seen.see(&Event {
+        observations.observe(&claimed(2, 900, 8));
+        observations.observe(&Event {
             at: Nanos(950),
             holder: 3,
             kind: EventKind::Denied { took: Duration::from_millis(1) },
         });
-        assert_eq!(seen.all_held, None);
-        seen.see(&claimed(0, 700, 7));
-        assert_eq!(seen.all_held, Some(Nanos(900)));
+        assert_eq!(observations.all_held, None);
+        observations.observe(&claimed(0, 700, 7));
+        assert_eq!(observations.all_held, Some(Nanos(900)));
         let held = by_token(BTreeMap::from([("a0000".to_owned(), 7), ("a0001".to_owned(), 9)]));
-        let round = seen.round(Contender::Tenure, Nanos(900), Nanos(0), &held, Nanos(1_000)).unwrap();
+        let round = observations.round(Contender::Tenure, Nanos(900), Nanos(0), &held, Nanos(1_000)).unwrap();
         assert_eq!((round.lost, round.leases_checked), (1, 2), "the service lists a different grant");
     }
 }

@@ -19,7 +19,7 @@ const FRAME_STEPS: usize = 1_000;
 /// Leases per page of a list: the maximum allowed.
 const PAGE_LEASES: u64 = 1_000;
 /// Timeout of a request, including retries.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The Tenure servers under test.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ impl Tenure {
         namespace: &str,
         prefix: &str,
     ) -> Result<BTreeMap<String, Held>, RunError> {
-        let session = self.connector.session(0, PATIENCE).await?;
+        let session = self.connector.session(0, TIMEOUT).await?;
         let mut held = BTreeMap::new();
         let mut after = None;
         loop {
@@ -77,7 +77,7 @@ impl Service for Tenure {
     type Holder = TenureHolder;
 
     async fn connect(&self, number: usize) -> Result<TenureHolder, RunError> {
-        let session = self.connector.session(number, PATIENCE).await?;
+        let session = self.connector.session(number, TIMEOUT).await?;
         let holder = format!("holder-{number}");
         Ok(TenureHolder {
             session,

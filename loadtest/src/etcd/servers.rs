@@ -15,8 +15,8 @@ use super::client::Client;
 use crate::RunError;
 
 /// Timeout for the cluster to start.
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Returns the version of the installed etcd.
 ///
@@ -97,10 +97,10 @@ impl Servers {
                 if let Some(status) = ended {
                     return Err(self.broken(at, &format!("it exited ({status})")));
                 }
-                if began.elapsed() > PATIENCE {
-                    return Err(self.broken(at, &format!("timed out after {PATIENCE:?}")));
+                if began.elapsed() > TIMEOUT {
+                    return Err(self.broken(at, &format!("timed out after {TIMEOUT:?}")));
                 }
-                std::thread::sleep(LOOK_EVERY);
+                std::thread::sleep(POLL_INTERVAL);
             }
         }
         Ok(())

@@ -21,7 +21,7 @@ use crate::bench::{broken, on_one_thread};
 /// Steps per frame for the initial claims.
 const FRAME_STEPS: usize = 1_000;
 /// How long claiming may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The running holders.
 pub(super) struct Keepers {
@@ -55,7 +55,7 @@ pub(super) struct Kept {
 
 impl Keepers {
     /// Claims all leases, and begins to extend them.
-    pub(super) fn gather(
+    pub(super) fn start(
         connector: &Connector,
         overload: Overload,
         prefix: String,
@@ -92,7 +92,7 @@ async fn keep(
     let kept = Rc::new(RefCell::new(Kept { prefix: prefix.clone(), ..Kept::default() }));
     let (mut loops, mut sessions) = (JoinSet::new(), Vec::new());
     for number in 0..overload.holders {
-        let session = connector.session(number, PATIENCE).await?;
+        let session = connector.session(number, TIMEOUT).await?;
         let names =
             (number..overload.leases).step_by(overload.holders).map(|lease| format!("{prefix}{lease}"));
         let extends = session.with_deadline(ttl);

@@ -90,7 +90,7 @@ pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Repor
         ));
     }
     let prefix = super::prefix("overload");
-    let keepers = Keepers::gather(&deployment.connector, overload, format!("{prefix}kept/"))?;
+    let keepers = Keepers::start(&deployment.connector, overload, format!("{prefix}kept/"))?;
     let before = quiet();
     let flood = Flood {
         connector: deployment.connector.clone(),

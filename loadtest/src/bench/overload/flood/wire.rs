@@ -73,14 +73,14 @@ impl Wire {
         Ok(Wire(Rc::new(Inner { prefix, frame, next: Cell::new(1), out, waiting })))
     }
 
-    /// Sends one frame of claims. Returns `None` if no response arrives within `patience`.
-    pub(super) async fn claim(&self, patience: Duration) -> Option<Answered> {
+    /// Sends one frame of claims. Returns `None` if no response arrives within `time_limit`.
+    pub(super) async fn claim(&self, time_limit: Duration) -> Option<Answered> {
         let id = self.0.next.get();
         self.0.next.set(id + 1);
         let (answer, answered) = oneshot::channel();
         self.0.waiting.borrow_mut().insert(id, answer);
         let sent = self.0.out.send(Message::text(self.claims(id)));
-        let answered = timeout(patience, answered).await.ok().and_then(Result::ok);
+        let answered = timeout(time_limit, answered).await.ok().and_then(Result::ok);
         self.0.waiting.borrow_mut().remove(&id);
         sent.ok().and(answered)
     }

@@ -17,14 +17,14 @@ use crate::RunError;
 /// A session returns to its preferred member one to two times this long after that member is back.
 pub(super) const HOME_AFTER: Duration = Duration::from_secs(1);
 /// Number of waiters that connect concurrently.
-const AT_ONCE: usize = 256;
+const CONCURRENCY: usize = 256;
 /// One in this many waiters reconnects in each wave.
 const WAVE: usize = 3;
 
 /// The waiters, and the number of grants that they received.
-pub(super) struct Crowd {
+pub(super) struct WaiterPool {
     connector: Connector,
-    patience: Duration,
+    time_limit: Duration,
     waiters: Vec<Waiter>,
     granted: Arc<AtomicU64>,
 }
@@ -36,24 +36,28 @@ struct Waiter {
     task: JoinHandle<()>,
 }
 
-impl Crowd {
+impl WaiterPool {
     /// Queues `each` waiters for every lease, spread evenly over the members.
-    pub(super) async fn gather(
+    pub(super) async fn start(
         leases: Range<usize>,
         each: usize,
         lease: impl Fn(usize) -> String,
         connector: &Connector,
-        patience: Duration,
-    ) -> Result<Crowd, RunError> {
-        let mut crowd =
-            Crowd { connector: connector.clone(), patience, waiters: Vec::new(), granted: Arc::default() };
+        time_limit: Duration,
+    ) -> Result<WaiterPool, RunError> {
+        let mut pool = WaiterPool {
+            connector: connector.clone(),
+            time_limit,
+            waiters: Vec::new(),
+            granted: Arc::default(),
+        };
         let wanted = leases.flat_map(|number| std::iter::repeat_n(lease(number), each)).enumerate().collect();
-        crowd.waiters = crowd.come(wanted).await?;
-        Ok(crowd)
+        pool.waiters = pool.add(wanted).await?;
+        Ok(pool)
     }
 
     /// Drops the connections of a third of the waiters, and reconnects them immediately.
-    pub(super) async fn stir(&mut self, wave: usize) -> Result<(), RunError> {
+    pub(super) async fn reconnect_wave(&mut self, wave: usize) -> Result<(), RunError> {
         let (gone, stay): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.waiters).into_iter().partition(|it| it.number % WAVE == wave % WAVE);
         self.waiters = stay;
@@ -62,8 +66,8 @@ impl Crowd {
             drop(waiter.session);
             (waiter.number, waiter.lease)
         });
-        let came = self.come(again.collect()).await?;
-        self.waiters.extend(came);
+        let connected = self.add(again.collect()).await?;
+        self.waiters.extend(connected);
         Ok(())
     }
 
@@ -73,9 +77,9 @@ impl Crowd {
     }
 
     /// Disconnects all waiters, and returns how many grants they received.
-    pub(super) async fn disperse(self) -> u64 {
+    pub(super) async fn close(self) -> u64 {
         stream::iter(self.waiters)
-            .for_each_concurrent(AT_ONCE, async |waiter| {
+            .for_each_concurrent(CONCURRENCY, async |waiter| {
                 waiter.task.abort();
                 waiter.session.close().await;
             })
@@ -83,13 +87,13 @@ impl Crowd {
         self.granted.load(Ordering::Acquire)
     }
 
-    async fn come(&self, wanted: Vec<(usize, String)>) -> Result<Vec<Waiter>, RunError> {
-        let come = |(number, lease)| self.comes(number, lease);
-        stream::iter(wanted).map(come).buffer_unordered(AT_ONCE).try_collect().await
+    async fn add(&self, wanted: Vec<(usize, String)>) -> Result<Vec<Waiter>, RunError> {
+        let connecting = |(number, lease)| self.connect_one(number, lease);
+        stream::iter(wanted).map(connecting).buffer_unordered(CONCURRENCY).try_collect().await
     }
 
-    async fn comes(&self, number: usize, lease: String) -> Result<Waiter, RunError> {
-        let options = Options { home_after: HOME_AFTER, ..self.connector.options(number, self.patience) };
+    async fn connect_one(&self, number: usize, lease: String) -> Result<Waiter, RunError> {
+        let options = Options { home_after: HOME_AFTER, ..self.connector.options(number, self.time_limit) };
         let session = Session::connect(options).await.map_err(broken)?;
         let acquire = Acquire::new(lease.clone(), format!("waiter-{number}"));
         let (waiting, granted) = (session.clone(), Arc::clone(&self.granted));
