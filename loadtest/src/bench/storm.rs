@@ -134,11 +134,11 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
     let check = match options.door {
         Door::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
-                 was ready at the end"
+             was ready at the end"
         }
         Door::Juju => {
             "no two holders believed in one lease at once, and every member was ready at the end; the \
-                 Juju protocol has no tokens"
+             Juju protocol has no tokens"
         }
     };
     let ratio = rounds.inverse_ratio(storm.vs, "all_held_s");

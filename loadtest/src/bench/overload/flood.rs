@@ -8,7 +8,7 @@
 //!   timer ── due frames, round-robin ──▶ writer tasks ──▶ server ──▶ reader tasks ──▶ counters
 //! ```
 
-mod wire;
+mod connection;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use tokio::time::{Instant as Tick, sleep, sleep_until};
 
-use self::wire::{Answered, Wire};
+use self::connection::{Connection, FrameOutcome};
 use crate::RunError;
 use crate::bench::connector::Connector;
 use crate::bench::{broken, on_one_thread};
@@ -26,9 +26,9 @@ use crate::latency::Latencies;
 /// Two threads, so that one core does not limit the offered load.
 const THREADS: usize = 2;
 /// The `nice` value of those threads.
-const LEAST_URGENT: i32 = 19;
+const NICENESS: i32 = 19;
 /// Frames in flight per connection in the closed loop.
-const EACH: usize = 2;
+const FRAMES_IN_FLIGHT: usize = 2;
 /// A claim's deadline: the service's own default.
 pub(super) const WITHIN: Duration = Duration::from_secs(5);
 /// Allowance for the time that a response spends in this process before it counts as late.
@@ -37,7 +37,7 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// Interval at which due frames are sent.
 const TICK: Duration = Duration::from_millis(2);
 /// Maximum claims in flight per thread. It bounds memory if a member stops responding.
-const ON_THEIR_WAY_MAX: usize = 500_000;
+const IN_FLIGHT_MAX: usize = 500_000;
 
 /// The parameters of the flood.
 #[derive(Clone)]
@@ -51,14 +51,14 @@ pub(super) struct Flood {
 
 /// The outcomes of the offered claims.
 #[derive(Default)]
-pub(super) struct Offered {
+pub(super) struct FloodResults {
     tokens: Vec<u64>,
     /// Claims rejected as `overloaded`.
     pub(super) overloaded: u64,
     /// Rejections that arrived after the deadline.
     pub(super) too_late: u64,
     /// Rejections without `retry_after_ms`.
-    pub(super) without_when: u64,
+    pub(super) without_retry_after: u64,
     /// Claims with no definite outcome within the deadline.
     pub(super) timed_out: u64,
     /// Claims with any other error.
@@ -70,7 +70,7 @@ pub(super) struct Offered {
     lasted: Duration,
 }
 
-impl Offered {
+impl FloodResults {
     /// Number of granted claims.
     pub(super) fn done(&self) -> u64 {
         self.tokens.len() as u64
@@ -90,15 +90,15 @@ impl Offered {
     }
 
     /// Records the response to a frame.
-    fn take(&mut self, took: Duration, answered: Answered) {
-        let Answered { granted, overloaded, without_when, other } = answered;
+    fn take(&mut self, took: Duration, answered: FrameOutcome) {
+        let FrameOutcome { granted, overloaded, without_retry_after, other } = answered;
         let late = took > WITHIN + SLACK;
         granted.iter().for_each(|_| self.claims.record(took));
         self.tokens.extend(granted);
         (0..overloaded).for_each(|_| self.refusals.record(took));
         self.overloaded += overloaded;
         self.too_late += if late { overloaded } else { 0 };
-        self.without_when += without_when;
+        self.without_retry_after += without_retry_after;
         for (code, why) in other {
             match code.as_str() {
                 "unknown" => self.timed_out += 1,
@@ -108,11 +108,11 @@ impl Offered {
         }
     }
 
-    fn add(mut self, other: Offered) -> Offered {
+    fn add(mut self, other: FloodResults) -> FloodResults {
         self.tokens.extend(other.tokens);
         self.overloaded += other.overloaded;
         self.too_late += other.too_late;
-        self.without_when += other.without_when;
+        self.without_retry_after += other.without_retry_after;
         self.timed_out += other.timed_out;
         self.failed += other.failed;
         self.why = self.why.or(other.why);
@@ -127,16 +127,16 @@ impl Offered {
 impl Flood {
     /// Measures grants per second with a fixed number of claims in flight.
     pub(super) fn saturate(&self, lasts: Duration) -> Result<f64, RunError> {
-        let granted = self.on_threads(|wires| async move {
+        let granted = self.on_threads(|connections| async move {
             let from = Instant::now() + WARM_UP;
             let until = from + lasts;
             let granted = Rc::new(Cell::new(0_u64));
             let mut loops = JoinSet::new();
-            for wire in (0..EACH).flat_map(|_| wires.clone()) {
+            for connection in (0..FRAMES_IN_FLIGHT).flat_map(|_| connections.clone()) {
                 let granted = Rc::clone(&granted);
                 loops.spawn_local(async move {
                     while Instant::now() < until {
-                        let Some(answered) = wire.claim(WITHIN).await else { break };
+                        let Some(answered) = connection.claim(WITHIN).await else { break };
                         let now = Instant::now();
                         if from <= now && now <= until {
                             granted.set(granted.get() + answered.granted.len() as u64);
@@ -159,32 +159,32 @@ impl Flood {
 
     /// Sends `per_s` claims a second regardless of the responses. Then waits until each is answered
     /// or has timed out.
-    pub(super) fn offer(&self, per_s: f64, lasts: Duration) -> Result<Offered, RunError> {
+    pub(super) fn offer(&self, per_s: f64, lasts: Duration) -> Result<FloodResults, RunError> {
         let each = per_s / THREADS as f64;
-        let parts = self.on_threads(|wires| offer(wires, (each, self.frame), lasts))?;
-        Ok(parts.into_iter().fold(Offered::default(), Offered::add))
+        let parts = self.on_threads(|connections| offer(connections, (each, self.frame), lasts))?;
+        Ok(parts.into_iter().fold(FloodResults::default(), FloodResults::add))
     }
 
     /// Runs `what` on each thread, with that thread's share of the connections.
     fn on_threads<T: Send, F: Future<Output = Result<T, RunError>>>(
         &self,
-        what: impl Fn(Vec<Wire>) -> F + Sync,
+        what: impl Fn(Vec<Connection>) -> F + Sync,
     ) -> Result<Vec<T>, RunError> {
         let each = self.claimers.div_ceil(THREADS);
         let one = |thread: usize| {
             // These threads model remote clients, which would not take CPU time from the servers or
             // the holders.
-            let _ = rustix::process::setpriority_process(None, LEAST_URGENT);
+            let _ = rustix::process::setpriority_process(None, NICENESS);
             on_one_thread(async {
-                let mut wires = Vec::new();
+                let mut connections = Vec::new();
                 for number in thread * each..(thread + 1) * each {
                     let endpoint = &self.connector.endpoints[number % self.connector.endpoints.len()];
                     // Leases of the previous phase are still held. The timestamp makes the names
                     // unique.
                     let prefix = format!("{}{number}/{:x}/", self.prefix, crate::clock::now().0);
-                    wires.push(Wire::open(endpoint, prefix, self.frame).await?);
+                    connections.push(Connection::open(endpoint, prefix, self.frame).await?);
                 }
-                what(wires).await
+                what(connections).await
             })
         };
         std::thread::scope(|scope| {
@@ -196,19 +196,23 @@ impl Flood {
     }
 }
 
-async fn offer(wires: Vec<Wire>, (per_s, frame): (f64, usize), lasts: Duration) -> Result<Offered, RunError> {
-    let offered = Rc::new(RefCell::new(Offered::default()));
+async fn offer(
+    connections: Vec<Connection>,
+    (per_s, frame): (f64, usize),
+    lasts: Duration,
+) -> Result<FloodResults, RunError> {
+    let offered = Rc::new(RefCell::new(FloodResults::default()));
     let mut calls = JoinSet::new();
     let begun = Instant::now();
     let mut sent = 0_u64;
     while begun.elapsed() < lasts {
         let due = (begun.elapsed().as_secs_f64() * per_s / frame as f64) as u64;
-        while sent < due && calls.len() < ON_THEIR_WAY_MAX / frame {
-            let wire = wires[sent as usize % wires.len()].clone();
+        while sent < due && calls.len() < IN_FLIGHT_MAX / frame {
+            let connection = connections[sent as usize % connections.len()].clone();
             let offered = Rc::clone(&offered);
             calls.spawn_local(async move {
                 let asked = Instant::now();
-                let answered = wire.claim(WITHIN + SLACK).await;
+                let answered = connection.claim(WITHIN + SLACK).await;
                 let mut offered = offered.borrow_mut();
                 match answered {
                     Some(answered) => offered.take(asked.elapsed(), answered),
@@ -222,7 +226,7 @@ async fn offer(wires: Vec<Wire>, (per_s, frame): (f64, usize), lasts: Duration) 
     }
     let lasted = begun.elapsed();
     while calls.join_next().await.is_some() {}
-    let mut offered = offered.replace(Offered::default());
+    let mut offered = offered.replace(FloodResults::default());
     (offered.sent, offered.lasted) = (sent * frame as u64, lasted);
     Ok(offered)
 }

@@ -19,7 +19,7 @@
 //! token may be granted twice.
 
 mod flood;
-mod keepers;
+mod holders;
 
 use std::fmt;
 use std::path::Path;
@@ -27,8 +27,8 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use self::flood::{Flood, Offered};
-use self::keepers::{Extended, Keepers};
+use self::flood::{Flood, FloodResults};
+use self::holders::{ExtendSample, Holders};
 use super::closed_loop::Service;
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
@@ -39,7 +39,7 @@ use crate::latency::Latencies;
 use crate::target::Contender;
 
 /// The offered load, as a multiple of the saturation rate.
-const TIMES_TOO_MUCH: f64 = 3.0;
+const OVERLOAD_FACTOR: f64 = 3.0;
 /// How long the saturation rate is measured, after one second of warm-up.
 const SATURATES_IN: Duration = Duration::from_secs(5);
 /// How long extends are measured before the overload, and again after it.
@@ -72,7 +72,7 @@ impl fmt::Display for Overload {
         write!(
             f,
             "{leases} leases kept by {holders} holders, while {claimers} connections claim at \
-             {TIMES_TOO_MUCH} times the saturation rate for {seconds} s"
+             {OVERLOAD_FACTOR} times the saturation rate for {seconds} s"
         )
     }
 }
@@ -90,7 +90,7 @@ pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Repor
         ));
     }
     let prefix = super::prefix("overload");
-    let keepers = Keepers::start(&deployment.connector, overload, format!("{prefix}kept/"))?;
+    let holders = Holders::start(&deployment.connector, overload, format!("{prefix}kept/"))?;
     let before = quiet();
     let flood = Flood {
         connector: deployment.connector.clone(),
@@ -101,26 +101,27 @@ pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Repor
     let saturates_at = flood.saturate(SATURATES_IN)?;
     let cost = Cost::of(&deployment.pids());
     let begun = Instant::now();
-    let offered = flood.offer(saturates_at * TIMES_TOO_MUCH, Duration::from_secs(overload.seconds))?;
+    let offered = flood.offer(saturates_at * OVERLOAD_FACTOR, Duration::from_secs(overload.seconds))?;
     let during = (begun, Instant::now());
     let flooded = Cost::of(&deployment.pids());
     std::thread::sleep(Duration::from_secs(overload.settle_s));
     let after = quiet();
-    let kept = keepers.stop()?;
-    let held = on_one_thread(Tenure::at(&deployment).held(&kept.prefix))?;
+    let results = holders.stop()?;
+    let held = on_one_thread(Tenure::at(&deployment).held(&results.prefix))?;
 
-    let wrong = kept.held_leases.iter().filter(|(name, token)| held.get(name) != Some(token)).count() as u64;
+    let wrong =
+        results.held_leases.iter().filter(|(name, token)| held.get(name) != Some(token)).count() as u64;
     let mut round = Round {
-        lost: kept.lost.max(wrong),
-        errors: kept.errors + offered.failed,
-        why: kept.why.or_else(|| offered.why.clone()),
-        leases_checked: kept.held_leases.len() as u64,
+        lost: results.lost.max(wrong),
+        errors: results.errors + offered.failed,
+        why: results.why.or_else(|| offered.why.clone()),
+        leases_checked: results.held_leases.len() as u64,
         ..Round::default()
     };
     round.add("saturates_at_per_s", Figure::Number(saturates_at));
-    round.add_percentiles(percentile_names!("before_"), &latencies(&kept.extends, before));
-    round.add_percentiles(percentile_names!("extend_"), &latencies(&kept.extends, during));
-    round.add_percentiles(percentile_names!("after_"), &latencies(&kept.extends, after));
+    round.add_percentiles(percentile_names!("before_"), &latencies(&results.extends, before));
+    round.add_percentiles(percentile_names!("extend_"), &latencies(&results.extends, during));
+    round.add_percentiles(percentile_names!("after_"), &latencies(&results.extends, after));
     add_offered(&mut round, &offered);
     if let (Some(cost), Some(flooded)) = (cost, flooded) {
         round.add("server_cpu_s", Figure::Number(flooded.cpu_since(&cost).as_secs_f64()));
@@ -133,7 +134,7 @@ fn report(
     overload: Overload,
     deployment: &Deployment,
     round: Round,
-    offered: &Offered,
+    offered: &FloodResults,
 ) -> Result<Report<Overload>, RunError> {
     let distinct = offered.distinct_tokens();
     if distinct != offered.done() {
@@ -157,20 +158,20 @@ fn quiet() -> (Instant, Instant) {
 }
 
 /// The latencies of the extends that were due in an interval.
-fn latencies(extends: &[Extended], (from, until): (Instant, Instant)) -> Latencies {
+fn latencies(extends: &[ExtendSample], (from, until): (Instant, Instant)) -> Latencies {
     let mut times = Latencies::default();
     let due = extends.iter().filter(|extended| from <= extended.due && extended.due < until);
     due.for_each(|extended| times.record(extended.took));
     times
 }
 
-fn add_offered(round: &mut Round, offered: &Offered) {
+fn add_offered(round: &mut Round, offered: &FloodResults) {
     round.add("offered_per_s", Figure::Number(offered.per_s()));
     round.add("claims_done", Figure::Count(offered.done()));
     round.add("claims_overloaded", Figure::Count(offered.overloaded));
     round.add("claims_timed_out", Figure::Count(offered.timed_out));
     round.add("refused_too_late", Figure::Count(offered.too_late));
-    round.add("refused_without_when", Figure::Count(offered.without_when));
+    round.add("refused_without_when", Figure::Count(offered.without_retry_after));
     round.add_percentiles(percentile_names!("refusal_"), &offered.refusals);
     round.add_percentiles(percentile_names!("claim_"), &offered.claims);
 }

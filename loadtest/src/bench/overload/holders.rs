@@ -24,14 +24,14 @@ const FRAME_STEPS: usize = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The running holders.
-pub(super) struct Keepers {
-    thread: JoinHandle<Result<Kept, RunError>>,
+pub(super) struct Holders {
+    thread: JoinHandle<Result<HolderResults, RunError>>,
     stop: watch::Sender<bool>,
 }
 
 /// One successful extend.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Extended {
+pub(super) struct ExtendSample {
     pub(super) due: Instant,
     /// Latency, counted from `due`.
     pub(super) took: Duration,
@@ -39,10 +39,10 @@ pub(super) struct Extended {
 
 /// The holders' measurements.
 #[derive(Default)]
-pub(super) struct Kept {
+pub(super) struct HolderResults {
     /// The prefix of their lease names.
     pub(super) prefix: String,
-    pub(super) extends: Vec<Extended>,
+    pub(super) extends: Vec<ExtendSample>,
     /// Leases lost because an extend was refused, or did not succeed before the holder's belief
     /// ended.
     pub(super) lost: u64,
@@ -53,21 +53,21 @@ pub(super) struct Kept {
     pub(super) held_leases: Vec<(String, u64)>,
 }
 
-impl Keepers {
+impl Holders {
     /// Claims all leases, and begins to extend them.
     pub(super) fn start(
         connector: &Connector,
         overload: Overload,
         prefix: String,
-    ) -> Result<Keepers, RunError> {
+    ) -> Result<Holders, RunError> {
         let connector = connector.clone();
         let (stop, stopped) = watch::channel(false);
         let (ready, is_ready) = mpsc::channel();
         let thread =
             std::thread::spawn(move || on_one_thread(keep(connector, overload, prefix, ready, stopped)));
         match is_ready.recv() {
-            Ok(()) => Ok(Keepers { thread, stop }),
-            Err(_) => Err(Keepers { thread, stop }
+            Ok(()) => Ok(Holders { thread, stop }),
+            Err(_) => Err(Holders { thread, stop }
                 .stop()
                 .err()
                 .unwrap_or_else(|| broken("the holders stopped early"))),
@@ -75,7 +75,7 @@ impl Keepers {
     }
 
     /// Stops the holders and returns their measurements.
-    pub(super) fn stop(self) -> Result<Kept, RunError> {
+    pub(super) fn stop(self) -> Result<HolderResults, RunError> {
         let _ = self.stop.send(true);
         self.thread.join().map_err(|_| broken("the holders' thread panicked"))?
     }
@@ -87,9 +87,9 @@ async fn keep(
     prefix: String,
     ready: mpsc::Sender<()>,
     mut stop: watch::Receiver<bool>,
-) -> Result<Kept, RunError> {
+) -> Result<HolderResults, RunError> {
     let ttl = Duration::from_secs(overload.ttl_s);
-    let kept = Rc::new(RefCell::new(Kept { prefix: prefix.clone(), ..Kept::default() }));
+    let results = Rc::new(RefCell::new(HolderResults { prefix: prefix.clone(), ..HolderResults::default() }));
     let (mut loops, mut sessions) = (JoinSet::new(), Vec::new());
     for number in 0..overload.holders {
         let session = connector.session(number, TIMEOUT).await?;
@@ -98,7 +98,7 @@ async fn keep(
         let extends = session.with_deadline(ttl);
         let claims = names.map(|name| Claim { ttl, ..Claim::new(name, "keeper") });
         for grant in claim_all(&session, claims, FRAME_STEPS).await? {
-            loops.spawn_local(extend(extends.clone(), grant, ttl, Rc::clone(&kept), stop.clone()));
+            loops.spawn_local(extend(extends.clone(), grant, ttl, Rc::clone(&results), stop.clone()));
         }
         sessions.push(session);
     }
@@ -110,7 +110,7 @@ async fn keep(
     while loops.join_next().await.is_some() {}
     // Do not release the leases: the final check reads them. They expire at their ttl.
     drop(sessions);
-    Ok(kept.take())
+    Ok(results.take())
 }
 
 /// Extends one lease until stopped. The schedule counts from when each extend was due, not from its
@@ -119,36 +119,36 @@ async fn extend(
     session: Session,
     mut grant: Grant,
     ttl: Duration,
-    kept: Rc<RefCell<Kept>>,
+    results: Rc<RefCell<HolderResults>>,
     mut stop: watch::Receiver<bool>,
 ) {
     let held_leases = (grant.name().to_owned(), grant.token());
-    kept.borrow_mut().held_leases.push(held_leases);
+    results.borrow_mut().held_leases.push(held_leases);
     let mut due = Instant::now() + grant.extend_after();
     while timeout_at(due.into(), stop.wait_for(|stop| *stop)).await.is_err() {
         let answer = session.extend(&grant, ttl).await.into_result();
         let took = due.elapsed();
-        let mut kept = kept.borrow_mut();
+        let mut results = results.borrow_mut();
         match answer {
             Ok(extended) if extended.token() == grant.token() && extended.name() == grant.name() => {
-                kept.extends.push(Extended { due, took });
+                results.extends.push(ExtendSample { due, took });
                 grant = extended;
             }
-            Ok(extended) => kept.note(format!("an extend of {grant:?} returned {extended:?}")),
+            Ok(extended) => results.note(format!("an extend of {grant:?} returned {extended:?}")),
             Err(failure @ Failure::Refused(_)) => {
-                kept.lost += 1;
-                return kept.note(format!("lost: {failure}"));
+                results.lost += 1;
+                return results.note(format!("lost: {failure}"));
             }
             Err(failure) => {
-                kept.lost += u64::from(!grant.is_held());
-                kept.note(failure.to_string());
+                results.lost += u64::from(!grant.is_held());
+                results.note(failure.to_string());
             }
         }
         due += grant.extend_after();
     }
 }
 
-impl Kept {
+impl HolderResults {
     fn note(&mut self, why: String) {
         self.errors += 1;
         self.why.get_or_insert(why);

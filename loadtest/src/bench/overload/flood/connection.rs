@@ -28,7 +28,7 @@ type Socket = WebSocketStream<TcpStream>;
 
 /// A connection. Clones share it.
 #[derive(Clone)]
-pub(super) struct Wire(Rc<Inner>);
+pub(super) struct Connection(Rc<Inner>);
 
 struct Inner {
     prefix: String,
@@ -36,24 +36,28 @@ struct Inner {
     frame: usize,
     next: Cell<u64>,
     out: mpsc::UnboundedSender<Message>,
-    waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<Answered>>>>,
+    waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<FrameOutcome>>>>,
 }
 
 /// The outcomes of the claims in one frame.
 #[derive(Debug, Default)]
-pub(super) struct Answered {
+pub(super) struct FrameOutcome {
     /// The granted tokens.
     pub(super) granted: Vec<u64>,
     pub(super) overloaded: u64,
     /// Overload rejections without `retry_after_ms`.
-    pub(super) without_when: u64,
+    pub(super) without_retry_after: u64,
     /// The code and message of every other error.
     pub(super) other: Vec<(String, String)>,
 }
 
-impl Wire {
+impl Connection {
     /// Connects. Must run in a `LocalSet`. Every claim uses a new name under `prefix`.
-    pub(super) async fn open(endpoint: &Endpoint, prefix: String, frame: usize) -> Result<Wire, RunError> {
+    pub(super) async fn open(
+        endpoint: &Endpoint,
+        prefix: String,
+        frame: usize,
+    ) -> Result<Connection, RunError> {
         let tcp = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
         tcp.set_nodelay(true)?;
         let url = format!("ws://{}:{}/v1/session", endpoint.host(), endpoint.port());
@@ -70,11 +74,11 @@ impl Wire {
             }
         });
         tokio::task::spawn_local(read(stream, Rc::clone(&waiting), frame));
-        Ok(Wire(Rc::new(Inner { prefix, frame, next: Cell::new(1), out, waiting })))
+        Ok(Connection(Rc::new(Inner { prefix, frame, next: Cell::new(1), out, waiting })))
     }
 
     /// Sends one frame of claims. Returns `None` if no response arrives within `time_limit`.
-    pub(super) async fn claim(&self, time_limit: Duration) -> Option<Answered> {
+    pub(super) async fn claim(&self, time_limit: Duration) -> Option<FrameOutcome> {
         let id = self.0.next.get();
         self.0.next.set(id + 1);
         let (answer, answered) = oneshot::channel();
@@ -104,7 +108,7 @@ impl Wire {
 
 async fn read(
     mut stream: SplitStream<Socket>,
-    waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<Answered>>>>,
+    waiting: Rc<RefCell<BTreeMap<u64, oneshot::Sender<FrameOutcome>>>>,
     frame: usize,
 ) {
     while let Some(Ok(message)) = stream.next().await {
@@ -112,7 +116,7 @@ async fn read(
         let Ok(Frame { id, reply }) = serde_json::from_str(text.as_str()) else { continue };
         if let Some(answer) = waiting.borrow_mut().remove(&id) {
             // The caller may have timed out.
-            let _ = answer.send(Answered::of(reply, frame));
+            let _ = answer.send(FrameOutcome::of(reply, frame));
         }
     }
 }
@@ -133,18 +137,18 @@ enum Reply {
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Step {
-    Granted(Granted),
+    Granted(Grant),
     Error(api::Problem),
 }
 
 #[derive(Deserialize)]
-struct Granted {
+struct Grant {
     token: String,
 }
 
-impl Answered {
-    fn of(reply: Reply, frame: usize) -> Answered {
-        let mut answered = Answered::default();
+impl FrameOutcome {
+    fn of(reply: Reply, frame: usize) -> FrameOutcome {
+        let mut answered = FrameOutcome::default();
         match reply {
             // The error applies to every claim in the frame.
             Reply::Error(problem) => (0..frame).for_each(|_| answered.refused(&problem)),
@@ -160,7 +164,7 @@ impl Answered {
         match problem.code {
             api::Code::Overloaded => {
                 self.overloaded += 1;
-                self.without_when += u64::from(problem.retry_after_ms.is_none());
+                self.without_retry_after += u64::from(problem.retry_after_ms.is_none());
             }
             code => self.other.push((code.to_string(), problem.to_string())),
         }
