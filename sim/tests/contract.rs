@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 /// Lists every file of the crates, with the text of Rust files.
 fn sources(root: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
-    let mut folders: Vec<PathBuf> =
-        ["api", "loadtest", "cli", "client", "input", "lease", "replica", "server", "sim", "tests"]
-            .map(|room| root.join(room))
-            .into();
+    let mut folders: Vec<PathBuf> = [
+        "api", "loadtest", "cli", "client", "clients", "clock", "input", "juju", "lease", "replica",
+        "server", "sim", "tests",
+    ]
+    .map(|name| root.join(name))
+    .into();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(&folder).unwrap() {
             let path = entry.unwrap().path();
