@@ -4,7 +4,7 @@
 //! Requests are forwarded at most once: a member that is not the leader rejects a forwarded
 //! request.
 
-use std::future::Future;
+use std::future::ready;
 use std::pin::Pin;
 
 use futures_channel::oneshot;
@@ -13,8 +13,8 @@ use crate::bootstrap;
 use crate::frame_answers::answer_slots;
 use crate::inbox::{InboundRequest, Stage};
 use crate::members::Unchanged;
-use crate::peer_messages::{PeerRequest, PeerResponse};
-use crate::response::{Answer, Unavailable};
+use crate::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
+use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::shared::Shared;
 
 /// Resolves to the response to a request.
@@ -26,48 +26,44 @@ impl Shared {
         match request {
             PeerRequest::Commands(commands) => {
                 let (slots, answers) = answer_slots(commands.len());
+                let commands = commands.into_iter().zip(slots);
                 self.push_peer_requests(
-                    commands
-                        .into_iter()
-                        .zip(slots)
-                        .map(|(command, slot)| InboundRequest::Command(command, slot)),
+                    commands.map(|(command, slot)| InboundRequest::Command(command, slot)),
                 );
                 Box::pin(async move { PeerResponse::Answers(answers.await) })
             }
             PeerRequest::ReadIndex => {
-                let (sender, index) = oneshot::channel();
-                self.push_peer_requests([InboundRequest::ReadIndex(Box::new(|index| {
-                    _ = sender.send(index)
-                }))]);
-                Box::pin(async move { PeerResponse::ReadIndex(index.await.unwrap_or_default()) })
+                self.ask_driver(InboundRequest::ReadIndex, PeerResponse::ReadIndex, None)
             }
             PeerRequest::Sync(request) => {
-                let (sender, response) = oneshot::channel();
-                self.push_peer_requests([InboundRequest::Sync(
-                    request,
-                    Box::new(|response| _ = sender.send(response)),
-                )]);
-                Box::pin(async move { PeerResponse::Sync(response.await.unwrap_or_default()) })
+                let request = |reply| InboundRequest::Sync(request, reply);
+                self.ask_driver(request, PeerResponse::Sync, SyncResponse::default())
             }
             PeerRequest::Members(change, deadline) => {
-                let (sender, changed) = oneshot::channel();
-                let reply = Box::new(|changed| _ = sender.send(changed));
-                self.push_peer_requests([InboundRequest::Members(change, deadline, reply)]);
-                Box::pin(
-                    async move { PeerResponse::Members(changed.await.unwrap_or(Err(Unchanged::Unknown))) },
-                )
+                let request = |reply| InboundRequest::Members(change, deadline, reply);
+                self.ask_driver(request, PeerResponse::Members, Err(Unchanged::Unknown))
             }
             PeerRequest::DataLost(had) => {
                 self.end_because(bootstrap::lost_entries(self.status().member, had));
-                Box::pin(std::future::ready(PeerResponse::BootstrapStage(self.bootstrap_stage())))
+                Box::pin(ready(PeerResponse::BootstrapStage(self.bootstrap_stage())))
             }
-            PeerRequest::Version => {
-                Box::pin(std::future::ready(PeerResponse::Version(lease::CLUSTER_VERSION_KNOWN)))
-            }
+            PeerRequest::Version => Box::pin(ready(PeerResponse::Version(lease::CLUSTER_VERSION_KNOWN))),
             PeerRequest::BootstrapStage => {
-                Box::pin(std::future::ready(PeerResponse::BootstrapStage(self.bootstrap_stage())))
+                Box::pin(ready(PeerResponse::BootstrapStage(self.bootstrap_stage())))
             }
         }
+    }
+
+    /// Puts a request into the inbox. The response is `fallback` if the driver drops it.
+    fn ask_driver<T: Send + 'static>(
+        &self,
+        request: impl FnOnce(ReplyFn<T>) -> InboundRequest,
+        response: fn(T) -> PeerResponse,
+        fallback: T,
+    ) -> PendingResponse {
+        let (sender, receiver) = oneshot::channel();
+        self.push_peer_requests([request(Box::new(|value| _ = sender.send(value)))]);
+        Box::pin(async move { response(receiver.await.unwrap_or(fallback)) })
     }
 
     fn push_peer_requests(&self, incoming: impl IntoIterator<Item = InboundRequest>) {

@@ -57,12 +57,7 @@ impl Shared {
         let due = self.clock.now().after(read.deadline);
         let mut inbox = self.inbox();
         let full = inbox.reads.len() + self.reads.load(Ordering::Relaxed) >= self.room_for_reads();
-        let refusal = match (inbox.stage, full) {
-            (Stage::Running, false) => None,
-            (Stage::Running, true) => Some(Unavailable::Overloaded { retry_after: RETRY_AFTER }),
-            _ => Some(Unavailable::Stopping),
-        };
-        if let Some(why) = refusal {
+        if let Some(why) = rejection(inbox.stage, full) {
             drop(inbox);
             return (read.reply)(Err(why));
         }
@@ -75,22 +70,17 @@ impl Shared {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
-        if inbox.stage != Stage::Running {
+        if let Some(why) = rejection(inbox.stage, state.waits.is_full()) {
             drop((state, inbox));
-            reply(Waited::Unavailable(Unavailable::Stopping));
-            return WaitId(id);
-        }
-        // A wait without a revision is not checked before a new barrier has passed. For a revision
-        // that is not applied here yet, the barrier shows whether it exists.
-        if state.waits.is_full() {
-            drop((state, inbox));
-            reply(Waited::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER }));
+            reply(Waited::Unavailable(why));
             return WaitId(id);
         }
         if lease::planted!(WaitAfterRead) && state.table.is_free(&key) {
             reply(Waited::Free(state.reading()));
             return WaitId(id);
         }
+        // A wait without a revision is not checked before a new barrier has passed. For a revision
+        // that is not applied here yet, the barrier shows whether it exists.
         state.waits.register(id, key, after, reply);
         let reading = state.reading();
         match after.is_some_and(|after| after <= reading.revision) {
@@ -119,14 +109,9 @@ impl Shared {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
-        if inbox.stage != Stage::Running {
+        if let Some(why) = rejection(inbox.stage, state.queue.len() >= lease::ACQUIRES_MAX) {
             drop((state, inbox));
-            reply(Answer::NotBegun(Unavailable::Stopping));
-            return WaitId(id);
-        }
-        if state.queue.len() >= lease::ACQUIRES_MAX {
-            drop((state, inbox));
-            reply(Answer::NotBegun(Unavailable::Overloaded { retry_after: RETRY_AFTER }));
+            reply(Answer::NotBegun(why));
             return WaitId(id);
         }
         state.queue.add(id, claim, None, None, reply);
@@ -169,14 +154,9 @@ impl Shared {
         let due = self.clock.now().after(lease::DEADLINE_DEFAULT);
         let mut state = self.state();
         let mut inbox = self.inbox();
-        if inbox.stage != Stage::Running {
+        if let Some(why) = rejection(inbox.stage, !state.events.has_room()) {
             drop((state, inbox));
-            reply(Err(Unwatchable::Unavailable(Unavailable::Stopping)));
-            return WaitId(id);
-        }
-        if !state.events.has_room() {
-            drop((state, inbox));
-            reply(Err(Unwatchable::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER })));
+            reply(Err(Unwatchable::Unavailable(why)));
             return WaitId(id);
         }
         state.events.reserve(id);
@@ -212,4 +192,12 @@ impl Shared {
 
 fn refuse(proposals: impl IntoIterator<Item = Proposal>, why: Unavailable) {
     proposals.into_iter().for_each(|proposal| (proposal.reply)(Answer::Unavailable(why)));
+}
+
+/// Why a request cannot be accepted, if the member is stopping or its queue `is_full`.
+fn rejection(stage: Stage, is_full: bool) -> Option<Unavailable> {
+    if stage != Stage::Running {
+        return Some(Unavailable::Stopping);
+    }
+    is_full.then_some(Unavailable::Overloaded { retry_after: RETRY_AFTER })
 }
