@@ -107,10 +107,10 @@ pub(crate) fn text<T, E>(
     parse(text).map_err(|_| from.damaged())
 }
 
-pub(crate) fn put_option<T>(thing: Option<&T>, to: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
-    to.push(u8::from(thing.is_some()));
-    if let Some(thing) = thing {
-        put(thing, to);
+pub(crate) fn put_option<T>(value: Option<&T>, to: &mut Vec<u8>, put: impl Fn(&T, &mut Vec<u8>)) {
+    to.push(u8::from(value.is_some()));
+    if let Some(value) = value {
+        put(value, to);
     }
 }
 
@@ -143,9 +143,9 @@ pub(crate) fn many<T>(
     from: &mut Reader<'_>,
     read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
 ) -> Result<Vec<T>, DecodeError> {
-    let mut things = Vec::new();
+    let mut values = Vec::new();
     for _ in 0..from.u32()? {
-        things.push(read(from)?);
+        values.push(read(from)?);
     }
-    Ok(things)
+    Ok(values)
 }

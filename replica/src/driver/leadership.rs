@@ -209,7 +209,7 @@ impl<E: Engine> Driver<E> {
         for waiter in waiters {
             match waiter {
                 BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
-                BarrierWaiter::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(why))),
+                BarrierWaiter::Watch(watch) => (watch.reply)(Err(Unwatchable::Unavailable(why))),
                 BarrierWaiter::Index(reply, _) => reply(None),
                 BarrierWaiter::Wait(id) => {
                     let reply = self.shared.state().waits.take(id);

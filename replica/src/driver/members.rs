@@ -32,23 +32,23 @@ pub(super) struct Changes {
 impl Changes {
     /// Collects the completed changes, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
-        for (changing, mut done) in std::mem::take(&mut self.under_way) {
+        for (pending, mut done) in std::mem::take(&mut self.under_way) {
             match done.as_mut().poll(cx) {
-                Poll::Pending => self.under_way.push((changing, done)),
-                Poll::Ready(changed) => self.ended.push((changing, changed)),
+                Poll::Pending => self.under_way.push((pending, done)),
+                Poll::Ready(result) => self.ended.push((pending, result)),
             }
         }
         !self.ended.is_empty()
     }
 
     fn take_overdue(&mut self, now: Mono) -> Vec<(PendingChange, ChangeResult)> {
-        let late = self.waiting.extract_if(.., |changing| changing.due <= now);
-        let mut over: Vec<_> = late.map(|changing| (changing, Err(Unchanged::NoLeader))).collect();
-        let under_way = self.under_way.extract_if(.., |(changing, _)| changing.due <= now);
-        over.extend(under_way.map(|(changing, _)| {
+        let late = self.waiting.extract_if(.., |pending| pending.due <= now);
+        let mut over: Vec<_> = late.map(|pending| (pending, Err(Unchanged::NoLeader))).collect();
+        let under_way = self.under_way.extract_if(.., |(pending, _)| pending.due <= now);
+        over.extend(under_way.map(|(pending, _)| {
             // A list has no effect, so its timeout only means that no leader responded.
-            let is_list = matches!(changing.change, MemberChange::List);
-            (changing, Err(if is_list { Unchanged::NoLeader } else { Unchanged::Unknown }))
+            let is_list = matches!(pending.change, MemberChange::List);
+            (pending, Err(if is_list { Unchanged::NoLeader } else { Unchanged::Unknown }))
         }));
         over
     }
@@ -59,44 +59,44 @@ impl Changes {
     }
 
     fn next_due(&self) -> Option<Mono> {
-        let all = self.waiting.iter().chain(self.under_way.iter().map(|(changing, _)| changing));
-        all.map(|changing| changing.due).min()
+        let all = self.waiting.iter().chain(self.under_way.iter().map(|(pending, _)| pending));
+        all.map(|pending| pending.due).min()
     }
 }
 
 impl<E: Engine> Driver<E> {
     /// Advances all membership changes.
     pub(super) fn change_members(&mut self, now: Mono) {
-        for (changing, changed) in std::mem::take(&mut self.changes.ended) {
-            match changed {
+        for (pending, result) in std::mem::take(&mut self.changes.ended) {
+            match result {
                 // Nothing was changed, so retry with the next leader.
-                Err(Unchanged::NoLeader) if !changing.is_forwarded => {
+                Err(Unchanged::NoLeader) if !pending.is_forwarded => {
                     self.changes.not_before = now.after(PAUSE);
-                    self.changes.waiting.push(changing);
+                    self.changes.waiting.push(pending);
                 }
-                changed => (changing.reply)(changed),
+                result => (pending.reply)(result),
             }
         }
-        for (changing, changed) in self.changes.take_overdue(now) {
-            (changing.reply)(changed);
+        for (pending, result) in self.changes.take_overdue(now) {
+            (pending.reply)(result);
         }
         if now < self.changes.not_before {
             return;
         }
-        for changing in std::mem::take(&mut self.changes.waiting) {
+        for pending in std::mem::take(&mut self.changes.waiting) {
             let done: ChangeFuture = match self.role {
-                Role::Leader => self.engine.change(changing.change.clone()),
-                _ if changing.is_forwarded => {
-                    (changing.reply)(Err(Unchanged::NoLeader));
+                Role::Leader => self.engine.change(pending.change.clone()),
+                _ if pending.is_forwarded => {
+                    (pending.reply)(Err(Unchanged::NoLeader));
                     continue;
                 }
-                Role::Follower(leader) => self.ask_change(leader, &changing, now),
+                Role::Follower(leader) => self.ask_change(leader, &pending, now),
                 Role::Leaderless => {
-                    self.changes.waiting.push(changing);
+                    self.changes.waiting.push(pending);
                     continue;
                 }
             };
-            self.changes.under_way.push((changing, done));
+            self.changes.under_way.push((pending, done));
             // The new future has not been polled yet.
             self.shared.poke();
         }
@@ -108,14 +108,15 @@ impl<E: Engine> Driver<E> {
         again.into_iter().chain(self.changes.next_due()).min()
     }
 
-    fn ask_change(&self, leader: u64, changing: &PendingChange, now: Mono) -> ChangeFuture {
-        let deadline = changing.due.since(now);
-        let ask = PeerRequest::Members(changing.change.clone(), deadline);
-        let asked = self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));
+    fn ask_change(&self, leader: u64, pending: &PendingChange, now: Mono) -> ChangeFuture {
+        let deadline = pending.due.since(now);
+        let ask = PeerRequest::Members(pending.change.clone(), deadline);
+        let response =
+            self.engine.ask(leader, encode_request(&ask), Duration::from_nanos(deadline.as_nanos()));
         Box::pin(async move {
-            match asked.await {
+            match response.await {
                 Ok(bytes) => match decode_response(&bytes) {
-                    Ok(PeerResponse::Members(changed)) => changed,
+                    Ok(PeerResponse::Members(result)) => result,
                     _ => Err(Unchanged::Unknown),
                 },
                 Err(error) if !error.may_have_arrived => Err(Unchanged::NoLeader),

@@ -22,7 +22,7 @@ impl<E: Engine> Driver<E> {
             return;
         }
         self.next_scan = now.after(OVERDUE_SCAN);
-        let no = match self.role {
+        let why = match self.role {
             Role::Leader if self.clock.is_none() => Unavailable::NoLeader,
             Role::Leader | Role::Follower(_) => {
                 Unavailable::Overloaded { retry_after: self.batcher.retry_after() }
@@ -42,14 +42,14 @@ impl<E: Engine> Driver<E> {
         drop(state);
         for waiter in over {
             match waiter {
-                BarrierWaiter::Read(read, _) => (read.reply)(Err(no)),
+                BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
                 BarrierWaiter::Refusal(pending) => late.push(pending),
-                BarrierWaiter::Watch(watching) => (watching.reply)(Err(Unwatchable::Unavailable(no))),
+                BarrierWaiter::Watch(watch) => (watch.reply)(Err(Unwatchable::Unavailable(why))),
                 BarrierWaiter::Index(reply, _) => reply(None),
                 BarrierWaiter::Wait(_) => {}
             }
         }
-        self.answer_all(late, &Answer::Unavailable(no));
+        self.answer_all(late, &Answer::Unavailable(why));
         let in_flight = self.in_flight.iter_mut().flat_map(|in_flight| &mut in_flight.pending);
         let mut unknown: Vec<PendingCommand> =
             in_flight.filter_map(|slot| slot.take_if(|pending| pending.due <= now)).collect();
@@ -76,7 +76,7 @@ impl<E: Engine> Driver<E> {
         let mut unknown: Vec<PendingCommand> = in_flight.chain(completed).flatten().collect();
         unknown.extend(self.forwarding.drain());
         self.waiters.close_sessions();
-        self.changes.drain().into_iter().for_each(|(changing, changed)| (changing.reply)(changed));
+        self.changes.drain().into_iter().for_each(|(pending, result)| (pending.reply)(result));
         self.answer_all(unknown, &Answer::Unknown);
         let mut state = self.shared.state();
         self.waiters.mark_announced(&mut state.queue);
@@ -118,7 +118,7 @@ impl BarrierWaiter {
         match self {
             BarrierWaiter::Read(_, due) | BarrierWaiter::Index(_, due) => *due <= now,
             BarrierWaiter::Refusal(pending) => pending.due <= now,
-            BarrierWaiter::Watch(watching) => watching.due <= now,
+            BarrierWaiter::Watch(watch) => watch.due <= now,
             BarrierWaiter::Wait(_) => false,
         }
     }

@@ -40,7 +40,7 @@ pub(super) struct Waiters {
 struct InFlightSync {
     registration: u32,
     announced: Vec<u64>,
-    asked: Asked,
+    future: Asked,
 }
 
 /// A completed sync request, with its response if there was one.
@@ -90,7 +90,7 @@ impl Waiters {
     /// Collects the completed sync requests, and returns whether there are any.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
         let completed = &mut self.completed;
-        self.syncs.retain_mut(|request| match Pin::new(&mut request.asked).poll(cx) {
+        self.syncs.retain_mut(|request| match Pin::new(&mut request.future).poll(cx) {
             Poll::Pending => true,
             Poll::Ready(answer) => {
                 let announced = std::mem::take(&mut request.announced);
@@ -264,8 +264,8 @@ impl<E: Engine> Driver<E> {
             let Some(request) = request else { return };
             let registration = self.waiters.sync.registration();
             let announced = request.changes.iter().filter_map(joins).collect();
-            let asked = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);
-            self.waiters.syncs.push(InFlightSync { registration, announced, asked });
+            let future = self.engine.ask(leader, encode_request(&PeerRequest::Sync(request)), TIMEOUT);
+            self.waiters.syncs.push(InFlightSync { registration, announced, future });
         }
     }
 }

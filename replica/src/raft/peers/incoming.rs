@@ -190,7 +190,7 @@ impl<W: World> Connection<W> {
                     Err(fatal) => not_now(fatal),
                 }
             }),
-            Request::Chunk(piece) => answering(async move { peers.take_chunk(piece).await }),
+            Request::Chunk(chunk) => answering(async move { peers.take_chunk(chunk).await }),
             Request::Peer(request) => {
                 if request == PeerRequest::Version {
                     peers.shared.note_probe(self.caller);
@@ -207,7 +207,7 @@ fn caller<R: AsyncRuntime>(request: &Request<R>) -> Option<u64> {
     match request {
         Request::Append(_, append) => Some(append.vote.leader_id.voted_for),
         Request::Vote(vote) | Request::PreVote(vote) => Some(vote.vote.leader_id.voted_for),
-        Request::Chunk(piece) => Some(piece.vote.leader_id.voted_for),
+        Request::Chunk(chunk) => Some(chunk.vote.leader_id.voted_for),
         Request::Lead(_) | Request::Peer(_) => None,
     }
 }
@@ -227,9 +227,9 @@ fn not_now<R: AsyncRuntime>(why: impl ToString) -> Reply<R> {
 }
 
 impl<W: World> Peers<W> {
-    async fn take_chunk(&self, piece: Chunk) -> Reply<W::Runtime> {
-        let (vote, receiver) = (piece.vote, Arc::clone(&self.receiver));
-        let taken = <W::Runtime as AsyncRuntime>::spawn_blocking(move || receiver.take(&piece)).await;
+    async fn take_chunk(&self, chunk: Chunk) -> Reply<W::Runtime> {
+        let (vote, receiver) = (chunk.vote, Arc::clone(&self.receiver));
+        let taken = <W::Runtime as AsyncRuntime>::spawn_blocking(move || receiver.take(&chunk)).await;
         match taken.and_then(|taken| taken) {
             Ok(Ok(snapshot)) => {
                 let installed = self.group.install_full_snapshot(vote, snapshot).await;

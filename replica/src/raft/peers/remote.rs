@@ -38,7 +38,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for notifying a member that it has lost entries. The next append repeats the notice.
 const NOTICE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot in one frame.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 /// The timeout of a snapshot chunk. The last chunk is answered only after the snapshot is
 /// installed.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -280,11 +280,11 @@ impl<R: AsyncRuntime, L: Link> Remote<R, L> {
         let mut offset = 0;
         loop {
             let file = snapshot.snapshot.clone();
-            let read = R::spawn_blocking(move || file.piece(offset, PIECE_BYTES)).await;
+            let read = R::spawn_blocking(move || file.piece(offset, CHUNK_BYTES)).await;
             let (total, bytes) = read.and_then(|read| read).map_err(|error| failed(error.to_string()))?;
             let pace = Duration::from_micros(bytes.len() as u64 * 1_000_000 / SNAPSHOT_BYTES_A_SECOND);
-            let piece = Chunk { vote, last, total, offset, bytes };
-            match self.ask(&Request::Chunk(piece), CHUNK_TIMEOUT).await? {
+            let chunk = Chunk { vote, last, total, offset, bytes };
+            match self.ask(&Request::Chunk(chunk), CHUNK_TIMEOUT).await? {
                 Reply::Have(have) => offset = have,
                 Reply::Installed(answer) => return Ok(answer),
                 other => return Err(unexpected_reply(&other)),

@@ -32,19 +32,19 @@ impl SnapshotReceiver {
     ///
     /// # Errors
     /// The disk failed, or the data is not a snapshot of this cluster and was discarded.
-    pub(crate) fn take(&self, piece: &Chunk) -> io::Result<Result<Snapshot, u64>> {
+    pub(crate) fn take(&self, chunk: &Chunk) -> io::Result<Result<Snapshot, u64>> {
         let mut part = self.part.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_its = |part: &Part| part.last == piece.last && part.total == piece.total;
-        if piece.offset == 0 && !part.as_ref().is_some_and(is_its) {
+        let is_its = |part: &Part| part.last == chunk.last && part.total == chunk.total;
+        if chunk.offset == 0 && !part.as_ref().is_some_and(is_its) {
             let file = self.snapshots.create_incoming()?;
-            *part = Some(Part { last: piece.last, total: piece.total, have: 0, file });
+            *part = Some(Part { last: chunk.last, total: chunk.total, have: 0, file });
         }
         let Some(receiver) = part.as_mut().filter(|part| is_its(part)) else { return Ok(Err(0)) };
-        if piece.offset != receiver.have {
+        if chunk.offset != receiver.have {
             return Ok(Err(receiver.have));
         }
-        receiver.file.write_at(receiver.have, &piece.bytes)?;
-        receiver.have += piece.bytes.len() as u64;
+        receiver.file.write_at(receiver.have, &chunk.bytes)?;
+        receiver.have += chunk.bytes.len() as u64;
         if receiver.have < receiver.total {
             return Ok(Err(receiver.have));
         }

@@ -111,13 +111,13 @@ impl<R: AsyncRuntime> Request<R> {
                 put_u64(*lead.to_node_id(), &mut to);
                 put_id(lead.last_log_id(), &mut to);
             }
-            Request::Chunk(piece) => {
+            Request::Chunk(chunk) => {
                 to.push(5);
-                put_vote(&piece.vote, &mut to);
-                put_id(piece.last.as_ref(), &mut to);
-                put_u64(piece.total, &mut to);
-                put_u64(piece.offset, &mut to);
-                to.extend_from_slice(&piece.bytes);
+                put_vote(&chunk.vote, &mut to);
+                put_id(chunk.last.as_ref(), &mut to);
+                put_u64(chunk.total, &mut to);
+                put_u64(chunk.offset, &mut to);
+                to.extend_from_slice(&chunk.bytes);
             }
             Request::Peer(request) => request.put(&mut to),
         }

@@ -33,14 +33,14 @@ fn requests() -> Vec<Request<Runtime>> {
     };
     let heartbeat = AppendEntriesRequest { entries: Vec::new(), prev_log_id: None, ..append.clone() };
     let vote = VoteRequest { vote: VOTE, last_log_id: Some(at(4)), leadership_transfer: true };
-    let piece = Chunk { vote: VOTE, last: Some(at(3)), total: 10, offset: 4, bytes: vec![1, 2, 3] };
+    let chunk = Chunk { vote: VOTE, last: Some(at(3)), total: 10, offset: 4, bytes: vec![1, 2, 3] };
     vec![
         Request::Append(Lane::Entries, append),
         Request::Append(Lane::Heartbeats, heartbeat),
         Request::Vote(vote.clone()),
         Request::PreVote(VoteRequest { last_log_id: None, leadership_transfer: false, ..vote }),
         Request::Lead(TransferLeaderRequest::new(VOTE, 2, Some(at(4)))),
-        Request::Chunk(piece),
+        Request::Chunk(chunk),
     ]
 }
 
