@@ -8,6 +8,7 @@ fn pending(command: Command, due: u64) -> PendingCommand {
         named: None,
         heir: TransferPolicy::Wait,
         due: Mono(due),
+        is_repeat: false,
         origin: Origin::Client(Box::new(|_| {})),
     }
 }

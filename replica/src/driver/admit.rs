@@ -105,7 +105,7 @@ impl<E: Engine> Driver<E> {
     /// The rejection of a command that admission control did not accept.
     fn overloaded(&self, pending: PendingCommand) -> (Origin, Answer) {
         let retry_after = self.batcher.retry_after();
-        (pending.origin, Answer::Unavailable(Unavailable::Overloaded { retry_after }))
+        pending.conclude(Answer::Unavailable(Unavailable::Overloaded { retry_after }))
     }
 
     /// Rejects all unchecked commands.

@@ -88,7 +88,10 @@ impl<E: Engine> Driver<E> {
     }
 
     pub(super) fn answer_all(&mut self, pending: impl IntoIterator<Item = PendingCommand>, answer: &Answer) {
-        pending.into_iter().for_each(|pending| self.answer(pending.origin, answer.clone()));
+        for pending in pending {
+            let (origin, answer) = pending.conclude(answer.clone());
+            self.answer(origin, answer);
+        }
     }
 
     /// Puts an acquire into the queue of its lease, or keeps it for the next leader.

@@ -13,6 +13,7 @@ use lease::{
 
 use super::*;
 use crate::clock::Clock;
+use crate::contact::Contact;
 use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::NoRoom;
@@ -258,4 +259,32 @@ fn snapshots_of_members_are_staggered() {
     due_at.sort_unstable();
     assert!(due_at.len() > 8, "{due_at:?}");
     assert!(due_at.windows(2).all(|two| two[1] - two[0] > EVERY / 8), "{due_at:?}");
+}
+
+#[test]
+fn resent_extend_times_out_as_unknown() {
+    let clock = Arc::new(ManualClock(Mutex::new(Mono(0))));
+    let shared =
+        Arc::new(Shared::new(Arc::clone(&clock) as Arc<dyn Clock>, Table::new(0), Window::default()));
+    let leadership = Leadership { term: 1, leader: Some(2), leads: false };
+    let engine = SilentEngine { leadership, ..SilentEngine::default() };
+    let me = MemberIdentity { member: 1, incarnation: 1 };
+    let mut driver = Driver::new(Arc::clone(&shared), engine, me, SnapshotTrigger::never());
+    let deadline = Ttl::from_millis(1_000);
+    let mut extend = || {
+        let (sender, answer) = std::sync::mpsc::channel();
+        let command = Command::Extend { token: Token::from_u64(7), ttl: deadline };
+        let reply = Box::new(move |answer| _ = sender.send(answer));
+        shared.submit([Proposal { command, named: None, heir: TransferPolicy::Wait, deadline, reply }]);
+        step(&mut driver);
+        answer
+    };
+
+    let sent = extend();
+    shared.set_contact(Contact { silent: [2].into(), ..Contact::default() });
+    let unsent = extend();
+    *clock.0.lock().unwrap() = Mono(0).after(deadline);
+    step(&mut driver);
+    assert_eq!(sent.try_recv(), Ok(Answer::Unknown));
+    assert!(matches!(unsent.try_recv(), Ok(Answer::Unavailable(_))));
 }

@@ -36,8 +36,8 @@ impl Queue {
                 None
             }
             None => {
-                // A serving leader never calls `end_given_up`, so drop answered ids here. The threshold keeps the
-                // amortized cost constant.
+                // A serving leader never calls `end_given_up`, so drop answered ids here. The
+                // threshold keeps the amortized cost constant.
                 if self.given_up.len() >= 2 * self.acquires.len() {
                     self.given_up.retain(|id| self.acquires.contains_key(id));
                 }
