@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::config::FirstToken;
 use crate::protocols::{Going, RouterState};
-use crate::service::{Done, Service, Wanted};
+use crate::service::{CallResult, Service, Wanted};
 
 /// The refresh interval of the credential cache. A revoked token may stay valid for this long.
 const REFRESH_EVERY: Duration = Duration::from_millis(250);
@@ -65,7 +65,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
     let mut pause = TRY_EVERY;
     loop {
         match propose(&service, wanted.clone()).await {
-            Some(Done::Tokens(_)) => {
+            Some(CallResult::Tokens(_)) => {
                 service.look_at_credentials();
                 service.set_first_token_waits(false);
                 return;
@@ -75,7 +75,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
                 if pause == TRY_EVERY_MAX {
                     // Stop making clients wait for the token.
                     service.set_first_token_waits(false);
-                    if let Done::Reply(api::Reply::Error(why)) = done {
+                    if let CallResult::Reply(api::Reply::Error(why)) = done {
                         tracing::warn!(%why, "the first operator's token (auth.first_token) is not installed yet");
                     }
                 }
@@ -89,7 +89,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
     }
 }
 
-async fn propose(service: &Service, wanted: Wanted) -> Option<Done> {
+async fn propose(service: &Service, wanted: Wanted) -> Option<CallResult> {
     // Without a leader, the request would only wait.
     if !service.status().serving {
         return None;

@@ -25,7 +25,8 @@ use super::listen::stopped;
 use super::reply::{problem, problem_as, reply};
 use crate::identity::Caller;
 use crate::service::{
-    Done, PendingWait, Service, TURN_SLACK, bounds, response_timeout, stopping, unanswered, unauthenticated,
+    CallResult, PendingWait, Service, TURN_SLACK, bounds, response_timeout, stopping, unanswered,
+    unauthenticated,
 };
 
 /// Claim a free lease. If this holder and instance already hold it, extend it.
@@ -219,7 +220,7 @@ pub(super) async fn acquire(
 async fn answer_when_due(
     protocols: RouterState,
     caller: &Caller,
-    begin: impl FnOnce(oneshot::Sender<Done>) -> Result<(PendingWait, Option<Duration>), Problem>,
+    begin: impl FnOnce(oneshot::Sender<CallResult>) -> Result<(PendingWait, Option<Duration>), Problem>,
 ) -> Response {
     let (sender, receiver) = oneshot::channel();
     let (waiting, timeout) = match begin(sender) {
@@ -445,7 +446,7 @@ pub(super) async fn execute(service: &Service, caller: &Arc<Caller>, call: Call)
 
 /// Converts a result to a reply. A dropped sender means that the replica stopped without
 /// responding.
-fn to_reply(done: Result<Done, oneshot::error::RecvError>, is_command: bool) -> Reply {
+fn to_reply(done: Result<CallResult, oneshot::error::RecvError>, is_command: bool) -> Reply {
     match done {
         Ok(done) => done.reply(&mut rand::random),
         Err(_) => Reply::Error(unanswered(is_command)),

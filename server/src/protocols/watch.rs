@@ -31,7 +31,7 @@ use super::http::read_query;
 use super::listen::stopped;
 use super::reply::problem;
 use crate::identity::Caller;
-use crate::service::{Done, Service, WatchHandle, stopping, unanswered, unauthenticated};
+use crate::service::{CallResult, Service, WatchHandle, stopping, unanswered, unauthenticated};
 
 /// Events pulled at a time.
 const PULL: usize = 256;
@@ -97,7 +97,7 @@ async fn begin(
     let (sender, begun) = oneshot::channel();
     let watching = protocols.service.watch(caller, watch, Arc::new(move || wake.notify_one()), sender)?;
     match tokio::time::timeout(BEGINS_WITHIN, begun).await {
-        Ok(Ok(Done::Watching(Ok(_)))) => {}
+        Ok(Ok(CallResult::Watching(Ok(_)))) => {}
         Ok(Ok(done)) => match done.reply(&mut rand::random) {
             api::Reply::Error(error) => return Err(error),
             _ => return Err(unanswered(false)),

@@ -6,7 +6,7 @@ use api::{Code, Problem, Step};
 use lease::FRAME_OPERATIONS_MAX;
 
 use super::responder::AuditedResponder;
-use super::{Done, Responder, Service, prepare, responses, rights};
+use super::{CallResult, Responder, Service, prepare, responses, rights};
 use crate::identity::{self, AuditOutcome, Caller, Scope};
 
 /// Starts all steps of a bulk call. An invalid step fails alone.
@@ -19,7 +19,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
         return responder.reject(Problem::new(Code::TooLarge, message).in_field("call.bulk"));
     }
     if steps.is_empty() {
-        return responder.respond(Done::Bulk(Vec::new()));
+        return responder.respond(CallResult::Bulk(Vec::new()));
     }
     // Under overload, reject a frame of only claims as a whole. Formatting an error for each claim
     // would add to the load.
@@ -71,7 +71,7 @@ pub(super) fn deadline_ms(step: &Step) -> Option<u64> {
 
 /// Collects the results of a bulk call's steps.
 struct Collector<R> {
-    results: Vec<Option<Done>>,
+    results: Vec<Option<CallResult>>,
     /// The number of `None`s in `results`.
     pending: usize,
     /// The responder of the whole call. The last step takes it.
@@ -85,7 +85,7 @@ struct StepResponder<R> {
 }
 
 impl<R: Responder> Responder for StepResponder<R> {
-    fn respond(self, result: Done) {
+    fn respond(self, result: CallResult) {
         let mut collector = self.collector.lock().unwrap_or_else(PoisonError::into_inner);
         collector.results[self.index] = Some(result);
         collector.pending -= 1;
@@ -95,7 +95,7 @@ impl<R: Responder> Responder for StepResponder<R> {
             let results = std::mem::take(&mut collector.results);
             // Unlock first, because the responder takes the session's lock.
             drop(collector);
-            responder.respond(Done::Bulk(results.into_iter().flatten().collect()));
+            responder.respond(CallResult::Bulk(results.into_iter().flatten().collect()));
         }
     }
 }

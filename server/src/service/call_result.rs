@@ -14,8 +14,8 @@ use super::backend::MembershipResult;
 use crate::identity::Caller;
 
 /// The result of a call. The replica's thread creates it, and the protocol's task converts it with
-/// [`Done::reply`].
-pub(crate) enum Done {
+/// [`CallResult::reply`].
+pub(crate) enum CallResult {
     /// A reply that needs no conversion.
     Reply(Reply),
     /// The replica's response to a command or an acquire.
@@ -67,7 +67,7 @@ pub(crate) enum Done {
         at: Reading,
     },
     /// The result of a stale read, with the member and age of the state.
-    Stale(Stale, Box<Done>),
+    Stale(Stale, Box<CallResult>),
     /// The members were listed or changed.
     Members(MembershipResult, ClusterInfo),
     /// The credentials were listed or changed.
@@ -81,13 +81,13 @@ pub(crate) enum Done {
     /// A read failed.
     Unavailable(Unavailable),
     /// The results of all steps of a bulk call, in order.
-    Bulk(Vec<Done>),
+    Bulk(Vec<CallResult>),
 }
 
-impl Done {
+impl CallResult {
     /// An error result.
-    pub(crate) fn refused(problem: Problem) -> Done {
-        Done::Reply(Reply::Error(problem))
+    pub(crate) fn refused(problem: Problem) -> CallResult {
+        CallResult::Reply(Reply::Error(problem))
     }
 }
 

@@ -9,7 +9,7 @@ use api::Check;
 use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
-use super::{Done, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
+use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {
@@ -27,7 +27,7 @@ impl Service {
             let found = checked(table, &key, token, |other| may_see(&caller, other)).map(Box::new);
             let request =
                 LeaseRequest::of(check.namespace, check.name, LeaseAction::Check(token)).seen_by(&caller);
-            Done::Checked { request, found, at }
+            CallResult::Checked { request, found, at }
         });
     }
 }

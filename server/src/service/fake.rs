@@ -10,10 +10,10 @@ use replica::{
 };
 
 use super::backend::MembershipResult;
-use super::{Backend, Done, Responder, Ticket};
+use super::{Backend, CallResult, Responder, Ticket};
 
-impl Responder for std::sync::mpsc::Sender<Done> {
-    fn respond(self, result: Done) {
+impl Responder for std::sync::mpsc::Sender<CallResult> {
+    fn respond(self, result: CallResult) {
         drop(self.send(result));
     }
 }

@@ -7,7 +7,7 @@ use api::{ChangeMembers, Code, Problem};
 use replica::{MemberChange, MemberView, ReplyFn, Unchanged};
 
 use super::call_result::ClusterInfo;
-use super::{Done, Responder, Service, parse};
+use super::{CallResult, Responder, Service, parse};
 use crate::tls;
 
 impl Service {
@@ -30,9 +30,9 @@ impl Service {
         let (cluster, backend) = (format!("{:032x}", self.cluster), Arc::clone(&self.backend));
         let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, Unchanged>| {
             let info = ClusterInfo { cluster, removed: backend.removed(), peer_ca };
-            let done = Done::Members(changed, info);
+            let done = CallResult::Members(changed, info);
             responder.respond(match from {
-                Some(from) => Done::Stale(from, Box::new(done)),
+                Some(from) => CallResult::Stale(from, Box::new(done)),
                 None => done,
             });
         });

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A session has thousands of calls in flight on one task, so calls are not futures. Each call
-//! names a [`Responder`], which receives the result as a [`Done`]. The protocol converts that to a
+//! names a [`Responder`], which receives the result as a [`CallResult`]. The protocol converts that to a
 //! reply on its own task, which keeps formatting off the replica's thread.
 //!
 //! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
@@ -60,7 +60,7 @@ use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::NamedClaim;
-pub(crate) use call_result::{Done, LeaseAction, LeaseRequest, TokenMismatch};
+pub(crate) use call_result::{CallResult, LeaseAction, LeaseRequest, TokenMismatch};
 use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
 use prepare::Draft;

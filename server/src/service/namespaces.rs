@@ -12,7 +12,7 @@ use lease::{Change, DEADLINE_DEFAULT, Namespace, NamespaceSettings, Settings, Tt
 
 use super::responder::NoResponder;
 use super::settings::{SettingsUpdate, show};
-use super::{Done, Responder, Service, parse};
+use super::{CallResult, Responder, Service, parse};
 use crate::spelling::is_same;
 
 /// Every cluster version supports namespace settings.
@@ -24,7 +24,7 @@ impl Service {
             let change = request.change.map(|change| Ok((parse::namespace(&change.namespace)?, change)));
             Ok((parse::deadline(request.deadline_ms)?, change.transpose()?))
         };
-        let view = |settings: &Settings| Done::Namespaces(settings.namespaces.clone());
+        let view = |settings: &Settings| CallResult::Namespaces(settings.namespaces.clone());
         match parsed() {
             Ok((deadline, None)) => show(&self.backend, view, deadline, responder),
             Ok((deadline, Some((namespace, change)))) => SettingsUpdate {
@@ -53,7 +53,7 @@ impl Service {
                     Ok(Some(missing(settings)).filter(|missing| !missing.is_empty()))
                 }),
                 since: SINCE,
-                view: |settings| Done::Namespaces(settings.namespaces.clone()),
+                view: |settings| CallResult::Namespaces(settings.namespaces.clone()),
                 deadline: DEADLINE_DEFAULT,
                 responder: NoResponder,
             };

@@ -4,7 +4,7 @@ use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
 use replica::{Named, Proposal, TransferPolicy, Watched};
 
-use super::{Done, LeaseAction, LeaseRequest, Responder, parse};
+use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
 use crate::identity::Caller;
 
 /// A proposal without a responder.
@@ -51,7 +51,7 @@ impl Draft {
         let Draft { command, named, heir, deadline } = self;
         let named = named.map(|named| Named { holder: only_holder, ..named });
         let request = request.seen_by(caller);
-        let reply = Box::new(move |answer| responder.respond(Done::Answered { request, answer }));
+        let reply = Box::new(move |answer| responder.respond(CallResult::Answered { request, answer }));
         Proposal { command, named, heir, deadline, reply }
     }
 }

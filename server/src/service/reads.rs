@@ -6,7 +6,7 @@ use api::Stale;
 use lease::{DEADLINE_DEFAULT, Ttl};
 use replica::Read;
 
-use super::{Done, Responder, Service, legacy_keys, page, parse};
+use super::{CallResult, Responder, Service, legacy_keys, page, parse};
 
 /// The `stale` argument of a linearizable read.
 pub(super) const LINEARIZABLE: bool = false;
@@ -17,7 +17,7 @@ impl Service {
         match parse::key(&get.namespace, &get.name) {
             Ok(key) => self.read(get.stale, responder, move |table, at| {
                 let view = stored.get(table, &key).map(Box::new);
-                Done::Lease { key, view, at }
+                CallResult::Lease { key, view, at }
             }),
             Err(problem) => responder.reject(problem),
         }
@@ -34,7 +34,7 @@ impl Service {
         match request() {
             Ok((filter, after, limit)) => self.read(list.stale, responder, move |table, at| {
                 // One extra lease shows whether there is a next page.
-                Done::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
+                CallResult::Page { views: stored.list(table, &filter, after.as_ref(), limit + 1), limit, at }
             }),
             Err(problem) => responder.reject(problem),
         }
@@ -43,7 +43,7 @@ impl Service {
     pub(super) fn count(&self, count: &api::Count, responder: impl Responder) {
         let stored = Arc::clone(&self.legacy_keys);
         match parse::filter(count.namespace.as_deref(), count.prefix.as_deref(), count.holder.as_deref()) {
-            Ok(filter) => self.read(count.stale, responder, move |table, at| Done::Counted {
+            Ok(filter) => self.read(count.stale, responder, move |table, at| CallResult::Counted {
                 held: stored.count(table, &filter),
                 at,
             }),
@@ -58,9 +58,8 @@ impl Service {
             Ok((namespace, name, page::newest(history.limit)?))
         };
         match request() {
-            Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| Done::Ends {
-                ends: legacy_keys::history(table, &namespace, name.as_ref(), limit),
-                at,
+            Ok((namespace, name, limit)) => self.read(LINEARIZABLE, responder, move |table, at| {
+                CallResult::Ends { ends: legacy_keys::history(table, &namespace, name.as_ref(), limit), at }
             }),
             Err(problem) => responder.reject(problem),
         }
@@ -76,13 +75,13 @@ impl Service {
         &self,
         stale: bool,
         responder: impl Responder,
-        look: impl FnOnce(&lease::Table, replica::Reading) -> Done + Send + 'static,
+        look: impl FnOnce(&lease::Table, replica::Reading) -> CallResult + Send + 'static,
     ) {
         // Take the age before reading, so that the state is never older than reported.
         let from = stale.then(|| self.stale());
         let known = Arc::clone(&self.legacy_keys);
         let look = move |table: &lease::Table, at| match from {
-            Some(from) => Done::Stale(from, Box::new(look(table, at))),
+            Some(from) => CallResult::Stale(from, Box::new(look(table, at))),
             None => look(table, at),
         };
         self.backend.read(Read {
@@ -95,7 +94,7 @@ impl Service {
                     }
                     responder.respond(look(table, at));
                 }
-                Err(why) => responder.respond(Done::Unavailable(why)),
+                Err(why) => responder.respond(CallResult::Unavailable(why)),
             }),
         });
     }

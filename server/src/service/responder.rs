@@ -15,31 +15,31 @@ use lease::{Outcome, Token};
 use replica::{Answer, Unavailable};
 use tokio::sync::oneshot;
 
-use super::Done;
+use super::CallResult;
 use crate::identity::{AuditOutcome, CallPermit};
 
 /// The receiver of one call's result.
 pub(crate) trait Responder: Sized + Send + 'static {
     /// Delivers the result. This may run before the call's submission returns, or on the replica's
     /// thread, so it must not block.
-    fn respond(self, result: Done);
+    fn respond(self, result: CallResult);
 
     /// Delivers an error.
     fn reject(self, problem: api::Problem) {
-        self.respond(Done::refused(problem));
+        self.respond(CallResult::refused(problem));
     }
 }
 
-impl Responder for oneshot::Sender<Done> {
-    fn respond(self, result: Done) {
+impl Responder for oneshot::Sender<CallResult> {
+    fn respond(self, result: CallResult) {
         // The receiver may have timed out.
         drop(self.send(result));
     }
 }
 
 #[cfg(test)]
-impl<F: FnOnce(Done) + Send + 'static> Responder for F {
-    fn respond(self, result: Done) {
+impl<F: FnOnce(CallResult) + Send + 'static> Responder for F {
+    fn respond(self, result: CallResult) {
         self(result);
     }
 }
@@ -48,7 +48,7 @@ impl<F: FnOnce(Done) + Send + 'static> Responder for F {
 pub(super) struct NoResponder;
 
 impl Responder for NoResponder {
-    fn respond(self, _: Done) {}
+    fn respond(self, _: CallResult) {}
 }
 
 /// Audits the result and releases the call's quota slot, then passes the result on. Dropping it
@@ -70,7 +70,7 @@ impl<R> AuditedResponder<R> {
 }
 
 impl<R: Responder> Responder for AuditedResponder<R> {
-    fn respond(self, result: Done) {
+    fn respond(self, result: CallResult) {
         let (outcome, token) = audit_outcome(&result, self.is_acquire);
         self.permit.finish(outcome, token);
         self.inner.respond(result);
@@ -78,22 +78,22 @@ impl<R: Responder> Responder for AuditedResponder<R> {
 }
 
 /// The audit outcome of a change, and the token of the affected grant.
-fn audit_outcome(done: &Done, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
+fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<Token>) {
     let answer = match done {
-        Done::Answered { answer, .. } => answer,
-        Done::Members(Ok(_), _) | Done::Tokens(_) | Done::Namespaces(_) => {
+        CallResult::Answered { answer, .. } => answer,
+        CallResult::Members(Ok(_), _) | CallResult::Tokens(_) | CallResult::Namespaces(_) => {
             return (AuditOutcome::Effective("done"), None);
         }
-        Done::Reply(api::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
-        Done::Members(Err(replica::Unchanged::Unknown), _) => {
+        CallResult::Reply(api::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
+        CallResult::Members(Err(replica::Unchanged::Unknown), _) => {
             return (AuditOutcome::Effective("unknown"), None);
         }
         // A refusal can leave a partial effect: a draining member that still leads, or a leadership
         // transfer that did not complete.
-        Done::Members(Err(replica::Unchanged::Refused(_)), _) => {
+        CallResult::Members(Err(replica::Unchanged::Refused(_)), _) => {
             return (AuditOutcome::Effective("refused"), None);
         }
-        Done::Unavailable(_) => return (AuditOutcome::Refused("unavailable"), None),
+        CallResult::Unavailable(_) => return (AuditOutcome::Refused("unavailable"), None),
         _ => return (AuditOutcome::Refused("refused"), None),
     };
     let (outcome, token) = match answer {

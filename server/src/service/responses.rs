@@ -9,26 +9,28 @@ use super::convert::{
     checked, end_of, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of,
 };
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
-use super::{Done, LeaseAction, LeaseRequest, TokenMismatch};
+use super::{CallResult, LeaseAction, LeaseRequest, TokenMismatch};
 
-impl Done {
+impl CallResult {
     /// Converts the result to a reply. `random` supplies the jitter for extend and retry times.
     pub(crate) fn reply(self, random: &mut dyn FnMut() -> u32) -> Reply {
         match self {
-            Done::Reply(reply) => reply,
-            Done::Answered { request, answer } => command_reply(request, answer, random),
-            Done::Lease { key, view, at } => Reply::Lease(Box::new(match view {
+            CallResult::Reply(reply) => reply,
+            CallResult::Answered { request, answer } => command_reply(request, answer, random),
+            CallResult::Lease { key, view, at } => Reply::Lease(Box::new(match view {
                 Some(view) => lease_of(*view, at),
                 None => free_lease(&key, at),
             })),
-            Done::Page { views, limit, at } => Reply::Page(page_of(views, limit, at)),
-            Done::Counted { held, at } => {
+            CallResult::Page { views, limit, at } => Reply::Page(page_of(views, limit, at)),
+            CallResult::Counted { held, at } => {
                 Reply::Counted(Counted { held, revision: at.revision.0, stale: None })
             }
-            Done::Stale(stale, done) => mark_stale(stale, done.reply(random)),
-            Done::Ends { ends, at } => Reply::Ends(ends_of(ends, at)),
-            Done::Checked { request, found: Ok(grant), at } => Reply::Checked(checked(&request, &grant, at)),
-            Done::Checked { request, found: Err(unfit), at } => {
+            CallResult::Stale(stale, done) => mark_stale(stale, done.reply(random)),
+            CallResult::Ends { ends, at } => Reply::Ends(ends_of(ends, at)),
+            CallResult::Checked { request, found: Ok(grant), at } => {
+                Reply::Checked(checked(&request, &grant, at))
+            }
+            CallResult::Checked { request, found: Err(unfit), at } => {
                 let mut problem = match unfit {
                     TokenMismatch::AnotherLeases(token) => foreign_token(&request, token),
                     TokenMismatch::Refused(refusal) => refused(&request, refusal, at, random),
@@ -36,20 +38,20 @@ impl Done {
                 problem.revision = Some(at.revision.0);
                 Reply::Error(problem)
             }
-            Done::Members(changed, info) => members(changed, info, random()),
-            Done::Tokens(credentials) => {
+            CallResult::Members(changed, info) => members(changed, info, random()),
+            CallResult::Tokens(credentials) => {
                 let now = u64::try_from(crate::tls::wall_seconds()).unwrap_or_default();
                 Reply::Tokens(tokens_of(&credentials, now))
             }
-            Done::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
-            Done::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
-            Done::Watching(Err(why)) => Reply::Error(unwatchable(why, random())),
-            Done::Waited(Waited::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
-            Done::Waited(Waited::Ahead { after, newest }) => Reply::Error(index_ahead(after, newest)),
-            Done::Waited(Waited::Unavailable(why)) | Done::Unavailable(why) => {
+            CallResult::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
+            CallResult::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
+            CallResult::Watching(Err(why)) => Reply::Error(unwatchable(why, random())),
+            CallResult::Waited(Waited::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
+            CallResult::Waited(Waited::Ahead { after, newest }) => Reply::Error(index_ahead(after, newest)),
+            CallResult::Waited(Waited::Unavailable(why)) | CallResult::Unavailable(why) => {
                 Reply::Error(unavailable(why, random()))
             }
-            Done::Bulk(outcomes) => {
+            CallResult::Bulk(outcomes) => {
                 Reply::Bulk(outcomes.into_iter().map(|done| done.reply(random)).collect())
             }
         }

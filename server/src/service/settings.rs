@@ -13,7 +13,7 @@ use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
 use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
 
-use super::{Backend, Done, Responder, responses};
+use super::{Backend, CallResult, Responder, responses};
 
 /// Maximum attempts when concurrent changes conflict.
 const TRIES: u32 = 8;
@@ -21,7 +21,7 @@ const TRIES: u32 = 8;
 /// Computes the changes from the current settings; `None` if nothing would change.
 type ChangesFn = Box<dyn Fn(&Settings) -> Result<Option<Vec<Change>>, Problem> + Send>;
 /// Selects the part of the settings to return.
-type ViewFn = fn(&Settings) -> Done;
+type ViewFn = fn(&Settings) -> CallResult;
 
 /// A settings change in progress.
 pub(super) struct SettingsUpdate<R> {
@@ -54,7 +54,7 @@ impl<R: Responder> SettingsUpdate<R> {
                     Err(problem) => self.responder.reject(problem),
                 }
             }
-            Err(why) => self.responder.respond(Done::Unavailable(why)),
+            Err(why) => self.responder.respond(CallResult::Unavailable(why)),
         });
         backend.read(Read { stale: false, deadline, reply });
     }
@@ -68,7 +68,7 @@ impl<R: Responder> SettingsUpdate<R> {
             }
             Err(Unchanged::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
             Err(Unchanged::NoLeader) => {
-                self.responder.respond(Done::Unavailable(replica::Unavailable::NoLeader))
+                self.responder.respond(CallResult::Unavailable(replica::Unavailable::NoLeader))
             }
             Err(Unchanged::Unknown) => {
                 let message = "the leader did not confirm that all members support this change. Nothing was \
@@ -99,7 +99,7 @@ impl<R: Responder> SettingsUpdate<R> {
                 self.responder.reject(Problem::new(Code::BadRequest, why));
             }
             Answer::Unavailable(why) | Answer::NotBegun(why) => {
-                self.responder.respond(Done::Unavailable(why))
+                self.responder.respond(CallResult::Unavailable(why))
             }
             Answer::Decided { .. } => self.responder.reject(Problem::new(
                 Code::Version,
@@ -116,7 +116,7 @@ impl<R: Responder> SettingsUpdate<R> {
 pub(super) fn show(backend: &Arc<dyn Backend>, view: ViewFn, deadline: Ttl, responder: impl Responder) {
     let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
         Ok((table, _)) => responder.respond(view(table.settings())),
-        Err(why) => responder.respond(Done::Unavailable(why)),
+        Err(why) => responder.respond(CallResult::Unavailable(why)),
     });
     backend.read(Read { stale: false, deadline, reply });
 }

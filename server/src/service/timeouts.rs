@@ -15,7 +15,7 @@ use lease::{Key, LeaseView, Quoted, Revision, Ttl};
 use replica::{Read, Reading, Unavailable};
 
 use super::responses::{lease_named, unavailable};
-use super::{Done, Responder, Service, retry_after_ms};
+use super::{CallResult, Responder, Service, retry_after_ms};
 
 /// The deadline for reading the lease after an acquire has timed out.
 const READ_WITHIN: Ttl = Ttl::from_millis(500);
@@ -71,8 +71,8 @@ impl Service {
             deadline: READ_WITHIN,
             reply: Box::new(move |read| {
                 responder.respond(match read {
-                    Ok((table, at)) => Done::refused(acquire(&key, stored.get(table, &key), at)),
-                    Err(why) => Done::Unavailable(why),
+                    Ok((table, at)) => CallResult::refused(acquire(&key, stored.get(table, &key), at)),
+                    Err(why) => CallResult::Unavailable(why),
                 });
             }),
         });

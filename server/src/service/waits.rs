@@ -9,7 +9,7 @@ use replica::Answer;
 
 use super::deferred::{EndReason, Registration};
 use super::responder::AuditedResponder;
-use super::{Done, Responder, Service, parse, prepare, stopping, timeouts};
+use super::{CallResult, Responder, Service, parse, prepare, stopping, timeouts};
 use crate::identity::{self, Caller, Scope};
 
 /// A handle to a pending wait or acquire.
@@ -47,7 +47,7 @@ impl Service {
         self.permit(caller, identity::Operation::Wait, scope)?;
         let key = parse::key(&wait.namespace, &wait.name)?;
         let timeout = parse::timeout(wait.timeout_ms)?;
-        let reply = Box::new(move |waited| responder.respond(Done::Waited(waited)));
+        let reply = Box::new(move |waited| responder.respond(CallResult::Waited(waited)));
         let after = wait.after.map(Revision);
         let registration = self.wait_for(key.clone(), after, reply);
         Ok((
@@ -86,7 +86,7 @@ impl Service {
         let (service, asks) = (Arc::downgrade(self), key.clone());
         let reply = move |answer| match (answer, service.upgrade()) {
             (Answer::NotItsTurn { at }, Some(service)) => service.respond_timed_out(asks, at, responder),
-            (answer, _) => responder.respond(Done::Answered { request, answer }),
+            (answer, _) => responder.respond(CallResult::Answered { request, answer }),
         };
         let registration = self.acquire_for(claim, Box::new(reply));
         Ok((PendingWait { service: Arc::clone(self), registration, key, what: WaitKind::Acquire }, timeout))

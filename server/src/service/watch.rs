@@ -6,7 +6,7 @@ use api::Problem;
 use lease::{Event, Filter, Key, Name, Revision};
 use replica::Watched;
 
-use super::{Done, Responder, Service, Ticket, convert, prepare, responses, rights, stopping};
+use super::{CallResult, Responder, Service, Ticket, convert, prepare, responses, rights, stopping};
 use crate::identity::{self, Caller};
 use crate::spelling::{composed, is_same, others};
 
@@ -41,7 +41,7 @@ impl Service {
             rights::one_or_all(&watch.namespace, watch.name.as_deref()),
         )?;
         let (watched, only) = self.widened(prepare::watched(watch)?);
-        let reply = Box::new(move |begun| responder.respond(Done::Watching(begun)));
+        let reply = Box::new(move |begun| responder.respond(CallResult::Watching(begun)));
         let ticket = self.backend.watch(watched, watch.after.map(Revision), wake, reply);
         Ok(WatchHandle { service: Arc::clone(self), caller: Arc::clone(caller), ticket, only })
     }

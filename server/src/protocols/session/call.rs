@@ -8,7 +8,7 @@ use api::{Call, Cancel, ClientFrame, Code, Problem, Push, Reply, ServerFrame, St
 use super::outbox::{Kind, Outbox};
 use crate::identity::Caller;
 use crate::protocols::json;
-use crate::service::{Done, PendingWait, Responder, Service, response_timeout};
+use crate::service::{CallResult, PendingWait, Responder, Service, response_timeout};
 
 /// Timeout for starting a watch.
 const WATCH_BEGINS_WITHIN: Duration = Duration::from_millis(5_500);
@@ -117,7 +117,7 @@ struct SessionResponder {
 }
 
 impl Responder for SessionResponder {
-    fn respond(self, result: Done) {
+    fn respond(self, result: CallResult) {
         self.outbox.finish(self.id, self.ticket, result);
     }
 }

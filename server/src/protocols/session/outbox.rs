@@ -22,7 +22,7 @@ use lease::{
     SESSION_CALLS_MAX, SESSION_READS_MAX, SESSION_STEPS_MAX, SESSION_WAITS_MAX, SESSION_WATCHES_MAX, Ttl,
 };
 
-use crate::service::{Done, PendingWait, TURN_SLACK, WatchHandle, retry_after_ms};
+use crate::service::{CallResult, PendingWait, TURN_SLACK, WatchHandle, retry_after_ms};
 
 /// Capacity that an empty queue may keep, so that a burst does not leave a session large.
 const KEPT_CAPACITY: usize = 16;
@@ -49,7 +49,7 @@ struct Inner {
     /// ends.
     flights: VecDeque<PendingCall>,
     /// Results that await sending, with their call ids.
-    finished: VecDeque<(u64, Done)>,
+    finished: VecDeque<(u64, CallResult)>,
     /// The number of waits and acquires in `flights`.
     waits: usize,
     /// The total steps of the commands in `flights`.
@@ -184,7 +184,7 @@ impl Outbox {
     }
 
     /// Delivers the result of call `id`. May be called from any thread.
-    pub(super) fn finish(&self, id: u64, ticket: u64, done: Done) {
+    pub(super) fn finish(&self, id: u64, ticket: u64, done: CallResult) {
         let mut inner = self.inner();
         let Some(at) = inner.find(id, ticket) else { return };
         inner.take(at);
@@ -303,7 +303,7 @@ impl Outbox {
     }
 
     /// The next result to send.
-    pub(super) fn pop(&self) -> Option<(u64, Done)> {
+    pub(super) fn pop(&self) -> Option<(u64, CallResult)> {
         let mut inner = self.inner();
         let next = inner.finished.pop_front();
         if next.is_none() && inner.finished.capacity() > KEPT_CAPACITY {

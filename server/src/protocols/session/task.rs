@@ -17,7 +17,7 @@ use crate::identity::{Caller, Source};
 use crate::protocols::RouterState;
 use crate::protocols::listen::Permit;
 use crate::protocols::websocket::{Phase, Protocol, Socket};
-use crate::service::{Done, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};
+use crate::service::{CallResult, PendingWait, Service, TURN_SLACK, retry_after_ms, unanswered};
 
 /// How long a partitioned member waits for in-flight results.
 const PARTITION_DRAIN: Duration = Duration::from_millis(200);
@@ -249,7 +249,7 @@ impl Protocol for Session {
 
     fn next_message(&mut self) -> Option<Message> {
         let Some((id, done)) = self.outbox.pop() else { return self.next_events() };
-        if matches!(done, Done::Watching(Err(_))) {
+        if matches!(done, CallResult::Watching(Err(_))) {
             self.outbox.end_watch(id);
         }
         let reply = match done.reply(&mut rand::random) {

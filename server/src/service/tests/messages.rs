@@ -13,7 +13,7 @@ fn parsed(call: Value) -> Call {
     serde_json::from_value(call).unwrap()
 }
 
-fn problem_of(result: Done) -> Problem {
+fn problem_of(result: CallResult) -> Problem {
     let Reply::Error(problem) = result.reply(&mut || 0) else { panic!("not an error") };
     problem
 }
@@ -91,11 +91,11 @@ fn replica_responses() -> Vec<Problem> {
     let refusals = refusals.map(|refusal| Answer::Decided { outcome: Outcome::Refused(refusal), at });
     let commands = refusals.into_iter().chain(failures.map(Answer::Unavailable)).chain(others);
     let request = || LeaseRequest::of("default".into(), "a".into(), LeaseAction::Extend(Token::from_u64(7)));
-    let commands = commands.map(|answer| Done::Answered { request: request(), answer });
+    let commands = commands.map(|answer| CallResult::Answered { request: request(), answer });
     let revisions = [
-        Done::Watching(Err(Unwatchable::Compacted { first: Revision(5) })),
-        Done::Watching(Err(Unwatchable::Ahead { newest: Revision(5) })),
-        Done::Waited(Waited::Ahead { after: Revision(9), newest: Revision(5) }),
+        CallResult::Watching(Err(Unwatchable::Compacted { first: Revision(5) })),
+        CallResult::Watching(Err(Unwatchable::Ahead { newest: Revision(5) })),
+        CallResult::Waited(Waited::Ahead { after: Revision(9), newest: Revision(5) }),
     ];
     commands.chain(revisions).map(problem_of).collect()
 }

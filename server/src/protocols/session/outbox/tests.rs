@@ -8,8 +8,8 @@ use super::*;
 use crate::service::Service;
 use crate::service::fake::Fake;
 
-fn done() -> Done {
-    Done::Reply(Reply::Cancelled)
+fn done() -> CallResult {
+    CallResult::Reply(Reply::Cancelled)
 }
 
 #[test]
