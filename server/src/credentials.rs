@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::config::FirstToken;
 use crate::protocols::{Going, RouterState};
-use crate::service::{CallResult, Service, Wanted};
+use crate::service::{CallResult, CredentialChange, Service};
 
 /// The refresh interval of the credential cache. A revoked token may stay valid for this long.
 const REFRESH_EVERY: Duration = Duration::from_millis(250);
@@ -61,7 +61,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
         revoked: false,
         claims_per_second: None,
     };
-    let wanted = Wanted::First(first.id, Box::new(credential));
+    let wanted = CredentialChange::First(first.id, Box::new(credential));
     let mut pause = TRY_EVERY;
     loop {
         match propose(&service, wanted.clone()).await {
@@ -89,7 +89,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
     }
 }
 
-async fn propose(service: &Service, wanted: Wanted) -> Option<CallResult> {
+async fn propose(service: &Service, wanted: CredentialChange) -> Option<CallResult> {
     // Without a leader, the request would only wait.
     if !service.status().serving {
         return None;

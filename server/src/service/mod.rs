@@ -68,7 +68,7 @@ use responder::AuditedResponder;
 pub(crate) use responder::Responder;
 pub(crate) use rights::{lookup_rate_exceeded, unauthenticated};
 pub(crate) use time::retry_after_ms;
-pub(crate) use tokens::Wanted;
+pub(crate) use tokens::CredentialChange;
 pub(crate) use waits::PendingWait;
 pub(crate) use watch::WatchHandle;
 
