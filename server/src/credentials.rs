@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
 use crate::config::FirstToken;
-use crate::protocols::{Going, RouterState};
+use crate::protocols::{GoAway, RouterState};
 use crate::service::{CallResult, CredentialChange, Service};
 
 /// The refresh interval of the credential cache. A revoked token may stay valid for this long.
@@ -41,7 +41,7 @@ async fn refresh(protocols: RouterState) {
         let generation = Some(access.directory.generation());
         if seen != generation {
             seen = generation;
-            protocols.sessions.end_where(&Going::NoMore, |caller| !access.knows(caller));
+            protocols.sessions.end_where(&GoAway::NoMore, |caller| !access.knows(caller));
         }
         access.tell_left_out();
         tokio::time::sleep(REFRESH_EVERY).await;

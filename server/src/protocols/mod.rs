@@ -33,7 +33,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{MethodRouter, get, post};
 
 pub use openapi::openapi_json;
-pub(crate) use session::{Going, Registry, Times};
+pub(crate) use session::{GoAway, Registry, Times};
 
 use crate::service::Service;
 

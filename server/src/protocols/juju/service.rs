@@ -15,7 +15,7 @@ use super::throttle::{LoginLimiter, LoginPermit};
 use crate::identity::{AuthFailure, Caller, Operation, Principal, Scope, Source, authorize};
 use crate::protocols::authentication::{AuthError, by_token};
 use crate::protocols::http::{CancelGuard, execute};
-use crate::protocols::session::{Disconnect, Going, SessionGuard};
+use crate::protocols::session::{Disconnect, GoAway, SessionGuard};
 use crate::protocols::{Registry, RouterState};
 use crate::service::{NamedClaim, Service, stopping, unanswered};
 
@@ -52,7 +52,7 @@ impl JujuService {
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
         if !self.service.access_control.knows(&caller) {
-            self.close_signal.go(&Going::NoMore);
+            self.close_signal.go(&GoAway::NoMore);
         }
         (caller, role)
     }
@@ -194,9 +194,9 @@ impl CloseSignal {
 }
 
 impl Disconnect for CloseSignal {
-    fn go(&self, going: &Going) {
+    fn go(&self, going: &GoAway) {
         // Juju's API has no advisory go-away notice, so that kind is ignored.
-        if matches!(going, Going::Must(_) | Going::Now(_) | Going::NoMore) {
+        if matches!(going, GoAway::Must(_) | GoAway::Now(_) | GoAway::NoMore) {
             self.set.store(true, Ordering::Release);
             self.calls.notify_waiters();
             self.task.wake();

@@ -12,7 +12,7 @@ use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 use super::*;
 use crate::admission::Gate;
 use crate::protocols::connection_admission::ConnectionAdmission;
-use crate::protocols::{Going, Registry, Times, listen, origin, router};
+use crate::protocols::{GoAway, Registry, Times, listen, origin, router};
 use crate::service::Service;
 use crate::service::fake::Fake;
 
@@ -218,7 +218,7 @@ fn stopping_member_answers_calls_before_closing() {
             None => std::thread::yield_now(),
         }
     };
-    let going = Going::Must("the test ends".into());
+    let going = GoAway::Must("the test ends".into());
     member.sessions.go(&going, going.clone());
     assert_eq!(idle.close_code(), 1001, "an idle connection closes immediately");
     (asked.reply)(Answer::Unknown);

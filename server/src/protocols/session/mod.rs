@@ -31,7 +31,7 @@ use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::response::Response;
 use input::message::clean;
 
-pub(crate) use outbox::Going;
+pub(crate) use outbox::GoAway;
 pub(crate) use registry::Registry;
 pub(super) use registry::{Disconnect, SessionGuard};
 

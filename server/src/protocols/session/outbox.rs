@@ -29,7 +29,7 @@ const KEPT_CAPACITY: usize = 16;
 
 /// A go-away notice: asks the client to reconnect, and gives the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Going {
+pub(crate) enum GoAway {
     /// Close the session after its in-flight calls complete.
     Must(Arc<str>),
     /// Close the session because its credential has expired or was revoked.
@@ -62,7 +62,7 @@ struct Inner {
     ready: VecDeque<u64>,
     /// The last ticket issued.
     tickets: u64,
-    going: Option<Going>,
+    going: Option<GoAway>,
     waker: Option<Waker>,
 }
 
@@ -352,17 +352,17 @@ impl Outbox {
     }
 
     /// Delivers a go-away notice.
-    pub(crate) fn go(&self, going: &Going) {
+    pub(crate) fn go(&self, going: &GoAway) {
         let mut inner = self.inner();
         // An advisory notice never replaces a pending notice.
-        if inner.going.is_none() || !matches!(going, Going::Should(_)) {
+        if inner.going.is_none() || !matches!(going, GoAway::Should(_)) {
             inner.going = Some(going.clone());
         }
         wake(inner);
     }
 
     /// Takes the pending go-away notice.
-    pub(super) fn take_going(&self) -> Option<Going> {
+    pub(super) fn take_going(&self) -> Option<GoAway> {
         self.inner().going.take()
     }
 }

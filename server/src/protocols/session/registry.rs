@@ -5,17 +5,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use super::outbox::{Going, Outbox};
+use super::outbox::{GoAway, Outbox};
 use crate::identity::Caller;
 
 /// A long-lived connection of any protocol that accepts go-away notices.
 pub(in crate::protocols) trait Disconnect: Send + Sync {
     /// Delivers a notice. Must not block, and may be called repeatedly.
-    fn go(&self, going: &Going);
+    fn go(&self, going: &GoAway);
 }
 
 impl Disconnect for Outbox {
-    fn go(&self, going: &Going) {
+    fn go(&self, going: &GoAway) {
         Outbox::go(self, going);
     }
 }
@@ -31,7 +31,7 @@ pub(crate) struct Registry {
 struct Sessions {
     next: u64,
     live: BTreeMap<u64, (Arc<dyn Disconnect>, Arc<Caller>)>,
-    going: Option<Going>,
+    going: Option<GoAway>,
 }
 
 /// Removes a session from the registry when dropped.
@@ -62,26 +62,26 @@ impl Registry {
     }
 
     /// Sends `going` to all open sessions, and `newcomers` to each session that opens later.
-    pub(crate) fn go(&self, going: &Going, newcomers: Going) {
+    pub(crate) fn go(&self, going: &GoAway, newcomers: GoAway) {
         let mut sessions = self.sessions();
         for (session, _) in sessions.live.values() {
             session.go(going);
         }
         // The notice of a stopping member is never replaced.
-        if !matches!(sessions.going, Some(Going::Must(_))) {
+        if !matches!(sessions.going, Some(GoAway::Must(_))) {
             sessions.going = Some(newcomers);
         }
     }
 
     /// Sends `going` to the sessions of the callers that match `is_over`.
-    pub(crate) fn end_where(&self, going: &Going, is_over: impl Fn(&Caller) -> bool) {
+    pub(crate) fn end_where(&self, going: &GoAway, is_over: impl Fn(&Caller) -> bool) {
         for (session, _) in self.sessions().live.values().filter(|(_, caller)| is_over(caller)) {
             session.go(going);
         }
     }
 
     /// Clears the notice for new sessions if it equals the given one.
-    pub(crate) fn stay(&self, notice: &Going) {
+    pub(crate) fn stay(&self, notice: &GoAway) {
         let mut sessions = self.sessions();
         sessions.going.take_if(|going| going == notice);
     }

@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::error::{CapacityError, Error};
 
 use super::Times;
 use super::call;
-use super::outbox::{Going, Outbox, OverdueState};
+use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
 use crate::identity::{Caller, Source};
 use crate::protocols::RouterState;
@@ -91,7 +91,7 @@ impl Session {
         // Check again after registering. A revocation since the upgrade request would otherwise be
         // missed.
         if !protocols.service.access_control.knows(&caller) {
-            outbox.go(&Going::NoMore);
+            outbox.go(&GoAway::NoMore);
         }
         Session {
             socket,
@@ -223,17 +223,17 @@ impl Protocol for Session {
 
     fn update(&mut self, _: &mut Context<'_>, now: Instant) {
         match self.outbox.take_going() {
-            Some(Going::Must(why)) => {
+            Some(GoAway::Must(why)) => {
                 self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY, now);
             }
-            Some(Going::Now(why)) => {
+            Some(GoAway::Now(why)) => {
                 self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY_SHORT, now);
                 if let Phase::Draining { until } = &mut self.socket.phase {
                     *until = (*until).min(now + PARTITION_DRAIN);
                 }
             }
-            Some(Going::NoMore) => self.end(now),
-            Some(Going::Should(why)) if self.socket.phase == Phase::Open => {
+            Some(GoAway::NoMore) => self.end(now),
+            Some(GoAway::Should(why)) if self.socket.phase == Phase::Open => {
                 self.send_go_away(&why, RECONNECT_DELAY)
             }
             _ => {}
