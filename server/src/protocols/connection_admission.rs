@@ -17,7 +17,7 @@ use lease::CONNECTIONS_PRESSED_A_SECOND;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
-use super::Times;
+use super::SessionTimeouts;
 use super::handshake::Handshakes;
 use crate::admission::Gate;
 use crate::service::Service;
@@ -53,7 +53,7 @@ impl ConnectionAdmission {
         gate: Arc<Gate>,
         handshakes: Option<Arc<Handshakes>>,
         service: Arc<Service>,
-        times: &Times,
+        times: &SessionTimeouts,
     ) -> ConnectionAdmission {
         ConnectionAdmission { gate, handshakes, service, keepalive: Keepalive::of(times) }
     }
@@ -79,7 +79,7 @@ impl ConnectionAdmission {
 impl Keepalive {
     /// These times are shorter than the session's idle timeout. That is safe because the kernel of
     /// a slow client still answers probes.
-    fn of(times: &Times) -> Keepalive {
+    fn of(times: &SessionTimeouts) -> Keepalive {
         let (after, every) = ((times.ping_every / 2).max(SECOND), (times.ping_every / 10).max(SECOND));
         Keepalive { after, every, at_least: times.stall_after + every }
     }
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn keepalive_fires_before_the_session_timeout() {
-        let times = |ping_every| Times {
+        let times = |ping_every| SessionTimeouts {
             ping_every,
             dead_after: 2 * ping_every,
             stall_after: Duration::from_secs(2),
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(Keepalive::of(&usual).gone_after(), Duration::from_secs(16));
         assert!(Keepalive::of(&usual).gone_after() < usual.dead_after);
         assert_eq!(Keepalive::of(&times(Duration::from_millis(100))).gone_after(), Duration::from_secs(4));
-        let patient = Times { stall_after: Duration::from_secs(60), ..usual };
+        let patient = SessionTimeouts { stall_after: Duration::from_secs(60), ..usual };
         assert_eq!(Keepalive::of(&patient).gone_after(), Duration::from_secs(62));
     }
 }

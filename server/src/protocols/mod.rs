@@ -33,7 +33,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{MethodRouter, get, post};
 
 pub use openapi::openapi_json;
-pub(crate) use session::{GoAway, Registry, Times};
+pub(crate) use session::{GoAway, Registry, SessionTimeouts};
 
 use crate::service::Service;
 
@@ -42,7 +42,7 @@ use crate::service::Service;
 pub(crate) struct RouterState {
     pub(crate) service: Arc<Service>,
     pub(crate) sessions: Arc<Registry>,
-    pub(crate) times: Times,
+    pub(crate) times: SessionTimeouts,
     /// `None` if Juju's API is disabled.
     pub(crate) juju: Option<Arc<juju::JujuState>>,
     /// Turns true when the member begins to stop.

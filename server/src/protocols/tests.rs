@@ -35,7 +35,7 @@ impl SilentServer {
         let protocols = RouterState {
             service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(access_control)),
             sessions: Arc::new(Registry::default()),
-            times: Times {
+            times: SessionTimeouts {
                 ping_every: 20 * second,
                 dead_after: 40 * second,
                 stall_after: 10 * second,

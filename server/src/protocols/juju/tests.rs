@@ -12,7 +12,7 @@ use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 use super::*;
 use crate::admission::Gate;
 use crate::protocols::connection_admission::ConnectionAdmission;
-use crate::protocols::{GoAway, Registry, Times, listen, origin, router};
+use crate::protocols::{GoAway, Registry, SessionTimeouts, listen, origin, router};
 use crate::service::Service;
 use crate::service::fake::Fake;
 
@@ -32,7 +32,7 @@ impl Member {
         let fake = Arc::new(Fake::new());
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
-        let times = Times {
+        let times = SessionTimeouts {
             ping_every: 20 * second,
             dead_after: 40 * second,
             stall_after: 10 * second,

@@ -48,7 +48,7 @@ const STATE_POLL: Duration = Duration::from_millis(20);
 
 /// The timeouts of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Times {
+pub(crate) struct SessionTimeouts {
     /// Idle time after which the client is pinged.
     pub(crate) ping_every: Duration,
     /// Idle time after which the client is considered dead.

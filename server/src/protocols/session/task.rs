@@ -9,7 +9,7 @@ use axum::extract::ws::{Message, close_code};
 use lease::Ttl;
 use tokio_tungstenite::tungstenite::error::{CapacityError, Error};
 
-use super::Times;
+use super::SessionTimeouts;
 use super::call;
 use super::outbox::{GoAway, Outbox, OverdueState};
 use super::registry::{Disconnect, SessionGuard};
@@ -42,7 +42,7 @@ pub(super) struct Session {
     outbox: Arc<Outbox>,
     service: Arc<Service>,
     caller: Arc<Caller>,
-    times: Times,
+    times: SessionTimeouts,
     /// Whether a ping was sent since the client's last frame.
     pinged: bool,
     /// The earliest deadline of an in-flight call.
