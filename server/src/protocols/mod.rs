@@ -56,7 +56,7 @@ impl FromRef<RouterState> for Arc<Service> {
 }
 
 /// The routes of the client port. `names` restricts the host names that requests may use.
-pub(crate) fn router(protocols: RouterState, names: origin::Names) -> Router {
+pub(crate) fn router(protocols: RouterState, names: origin::AllowedHosts) -> Router {
     let juju = if protocols.juju.is_some() { juju::routes() } else { Router::new() };
     Router::new()
         .route("/v1/claim", post(http::claim))

@@ -15,7 +15,7 @@ use super::reply::problem_as;
 
 /// The `Host` values that a listener accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Names {
+pub(crate) enum AllowedHosts {
     /// Only loopback names. On a loopback listener, any other name indicates DNS rebinding.
     Loopback,
     /// Any name, because other machines may know this one by any name.
@@ -23,20 +23,20 @@ pub(crate) enum Names {
 }
 
 /// Middleware that rejects a foreign `Host` or `Origin` with 403.
-pub(super) async fn guard(State(names): State<Names>, request: Request, next: Next) -> Response {
+pub(super) async fn guard(State(names): State<AllowedHosts>, request: Request, next: Next) -> Response {
     match check(names, request.uri(), request.headers()) {
         Ok(()) => next.run(request).await,
         Err(message) => problem_as(StatusCode::FORBIDDEN, Problem::new(Code::BadRequest, message)),
     }
 }
 
-fn check(names: Names, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
+fn check(names: AllowedHosts, uri: &Uri, headers: &HeaderMap) -> Result<(), String> {
     // HTTP/2 and proxied HTTP/1.1 put the host in the request target. If the header is present too,
     // both must pass.
     let in_target = uri.authority().map(|authority| authority.as_str().to_owned());
     let in_headers = headers.get_all(header::HOST).iter().map(|host| lossy(host.as_bytes()));
     let hosts: Vec<String> = in_target.into_iter().chain(in_headers).collect();
-    if names == Names::Loopback
+    if names == AllowedHosts::Loopback
         && let Some(foreign) = hosts.iter().find(|host| !is_loopback(host))
     {
         return Err(format!(
@@ -88,7 +88,7 @@ fn is_same(origin: &str, host: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn checked(names: Names, uri: &str, given: &[(&str, &str)]) -> Result<(), String> {
+    fn checked(names: AllowedHosts, uri: &str, given: &[(&str, &str)]) -> Result<(), String> {
         let mut headers = HeaderMap::new();
         for (name, value) in given {
             let name = header::HeaderName::from_bytes(name.as_bytes()).unwrap();
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn loopback_listener_accepts_only_loopback_names() {
-        let host = |host| checked(Names::Loopback, "/", &[("host", host)]);
+        let host = |host| checked(AllowedHosts::Loopback, "/", &[("host", host)]);
         for own in ["localhost", "LocalHost:7400", "127.0.0.1:1", "127.8.9.1", "[::1]", "[::1]:7400"] {
             assert_eq!(host(own), Ok(()), "{own}");
         }
@@ -116,17 +116,17 @@ mod tests {
             assert!(message.contains(&format!("the Host \"{foreign}\"")), "{message}");
         }
         assert_eq!(
-            checked(Names::Loopback, "/", &[]),
+            checked(AllowedHosts::Loopback, "/", &[]),
             Ok(()),
             "HTTP/1.0 may omit the Host; browsers never do"
         );
-        assert!(checked(Names::Loopback, "http://evil.example/", &[]).is_err());
-        assert_eq!(checked(Names::Any, "/", &[("host", "lease.example:7400")]), Ok(()));
+        assert!(checked(AllowedHosts::Loopback, "http://evil.example/", &[]).is_err());
+        assert_eq!(checked(AllowedHosts::Any, "/", &[("host", "lease.example:7400")]), Ok(()));
     }
 
     #[test]
     fn origin_must_match_host() {
-        let from = |origin, host| checked(Names::Any, "/", &[("host", host), ("origin", origin)]);
+        let from = |origin, host| checked(AllowedHosts::Any, "/", &[("host", host), ("origin", origin)]);
         for (origin, host) in [
             ("http://localhost:7400", "localhost:7400"),
             ("http://Lease.example", "lease.example:80"),
@@ -144,6 +144,9 @@ mod tests {
             let message = from(origin, host).unwrap_err();
             assert!(message.contains(&format!("the Origin \"{origin}\"")), "{message}");
         }
-        assert!(checked(Names::Any, "/", &[("origin", "http://a")]).is_err(), "an Origin requires a Host");
+        assert!(
+            checked(AllowedHosts::Any, "/", &[("origin", "http://a")]).is_err(),
+            "an Origin requires a Host"
+        );
     }
 }

@@ -55,7 +55,7 @@ impl Member {
             ConnectionAdmission::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
         runtime.spawn(listen::accept(
             listener,
-            router(protocols, origin::Names::Loopback),
+            router(protocols, origin::AllowedHosts::Loopback),
             connection_admission,
             stopping,
         ));
