@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 const RESERVED_FILES: usize = 256;
 
 /// Counts permits up to a limit.
-pub(crate) struct Gate {
+pub(crate) struct ConcurrencyLimit {
     limit: usize,
     inside: AtomicUsize,
     emptied: Notify,
@@ -18,15 +18,15 @@ pub(crate) struct Gate {
 
 /// A permit, released on drop.
 pub(crate) struct Permit {
-    gate: Arc<Gate>,
+    gate: Arc<ConcurrencyLimit>,
     /// Whether this is an overflow permit, issued beyond the limit.
     is_overflow: bool,
 }
 
-impl Gate {
+impl ConcurrencyLimit {
     /// Allows `limit` permits at a time.
-    pub(crate) fn new(limit: usize) -> Arc<Gate> {
-        Arc::new(Gate { limit, inside: AtomicUsize::new(0), emptied: Notify::new() })
+    pub(crate) fn new(limit: usize) -> Arc<ConcurrencyLimit> {
+        Arc::new(ConcurrencyLimit { limit, inside: AtomicUsize::new(0), emptied: Notify::new() })
     }
 
     /// Takes a permit, if one is left.
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn permits_are_limited_and_released_on_drop() {
-        let gate = Gate::new(2);
+        let gate = ConcurrencyLimit::new(2);
         let first = gate.enter().unwrap();
         let _second = gate.enter().unwrap();
         assert!(gate.enter().is_none());
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn overflow_permits_have_their_own_limit() {
-        let gate = Gate::new(1);
+        let gate = ConcurrencyLimit::new(1);
         let first = gate.enter().unwrap();
         assert_eq!(first.beyond(), None);
         let extra = gate.enter_overflow(1).unwrap();

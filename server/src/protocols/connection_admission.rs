@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 
 use super::SessionTimeouts;
 use super::handshake::Handshakes;
-use crate::admission::Gate;
+use crate::admission::ConcurrencyLimit;
 use crate::service::Service;
 
 /// Unanswered keepalive probes after which a connection is closed.
@@ -29,7 +29,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// The client port's limits on new connections.
 pub(crate) struct ConnectionAdmission {
-    pub(super) gate: Arc<Gate>,
+    pub(super) gate: Arc<ConcurrencyLimit>,
     /// Set if the port uses TLS.
     pub(super) handshakes: Option<Arc<Handshakes>>,
     service: Arc<Service>,
@@ -50,7 +50,7 @@ struct Keepalive {
 
 impl ConnectionAdmission {
     pub(crate) fn new(
-        gate: Arc<Gate>,
+        gate: Arc<ConcurrencyLimit>,
         handshakes: Option<Arc<Handshakes>>,
         service: Arc<Service>,
         times: &SessionTimeouts,

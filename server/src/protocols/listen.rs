@@ -20,7 +20,7 @@ use super::connection_admission::ConnectionAdmission;
 use super::handshake::{TlsConnection, send_and_close};
 use super::overflow::{self, OVERFLOW_MAX, full, log_rejection};
 use super::reply::raw_problem;
-use crate::admission::Gate;
+use crate::admission::ConcurrencyLimit;
 pub(crate) use crate::admission::Permit;
 use crate::log::LogLimiter;
 use crate::tls::Leaf;
@@ -37,7 +37,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of connections that are being sent a rejection.
 const REJECTIONS_MAX: usize = 128;
 
-static REJECTIONS: OnceLock<Arc<Gate>> = OnceLock::new();
+static REJECTIONS: OnceLock<Arc<ConcurrencyLimit>> = OnceLock::new();
 static NO_HTTP: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 static NOT_ACCEPTED: LogLimiter = LogLimiter::new(Duration::from_secs(1));
 
@@ -196,7 +196,9 @@ fn reject(stream: TcpStream, peer: SocketAddr, limit: usize, is_tls: bool) {
     }
     let answer = raw_problem(full(limit));
     // Beyond this limit, close without a response: rejections must not exhaust resources.
-    let Some(place) = REJECTIONS.get_or_init(|| Gate::new(REJECTIONS_MAX)).enter() else { return };
+    let Some(place) = REJECTIONS.get_or_init(|| ConcurrencyLimit::new(REJECTIONS_MAX)).enter() else {
+        return;
+    };
     tokio::spawn(async move {
         send_and_close(stream, answer.as_bytes()).await;
         drop(place);

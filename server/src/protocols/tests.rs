@@ -8,7 +8,7 @@ use tokio::runtime::Runtime;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use super::*;
-use crate::admission::Gate;
+use crate::admission::ConcurrencyLimit;
 use crate::identity::AccessControl;
 use crate::protocols::connection_admission::ConnectionAdmission;
 use crate::service::fake::Fake;
@@ -49,8 +49,12 @@ impl SilentServer {
         let listener =
             runtime.block_on(async { listen::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap() });
         let address = listener.local_addr().unwrap();
-        let connection_admission =
-            ConnectionAdmission::new(Gate::new(10), None, Arc::clone(&protocols.service), &protocols.times);
+        let connection_admission = ConnectionAdmission::new(
+            ConcurrencyLimit::new(10),
+            None,
+            Arc::clone(&protocols.service),
+            &protocols.times,
+        );
         runtime.spawn(listen::accept(
             listener,
             router(protocols, origin::AllowedHosts::Loopback),

@@ -72,7 +72,7 @@ pub(crate) use tokens::CredentialChange;
 pub(crate) use waits::PendingWait;
 pub(crate) use watch::WatchHandle;
 
-use crate::admission::Gate;
+use crate::admission::ConcurrencyLimit;
 use crate::identity::{AccessControl, CallPermit, Caller};
 use crate::metrics::LeadershipTracker;
 
@@ -99,7 +99,7 @@ pub(crate) struct Service {
     /// Client certificates of these other clusters are accepted too.
     former: BTreeSet<u128>,
     peer_ca: Option<PathBuf>,
-    backups: Arc<Gate>,
+    backups: Arc<ConcurrencyLimit>,
     workers: LeadershipTracker,
     pub(crate) access_control: Arc<AccessControl>,
 }
@@ -110,7 +110,7 @@ impl Service {
         let server = concat!("tenure ", env!("CARGO_PKG_VERSION")).to_owned();
         let (cluster_id, predecessors) = (format!("{cluster:032x}"), Vec::new());
         let welcome = Welcome { version: api::VERSION, server, cluster: cluster_id, predecessors, member };
-        let backups = Gate::new(backup::BACKUPS_MAX);
+        let backups = ConcurrencyLimit::new(backup::BACKUPS_MAX);
         let (stopping, access_control) = (AtomicBool::new(false), Arc::new(AccessControl::open(cluster)));
         let first_token = AtomicBool::new(false);
         let workers = LeadershipTracker::new();
