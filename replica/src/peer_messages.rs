@@ -49,7 +49,7 @@ use crate::frame::{
 };
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
-use crate::request::{Named, TransferPolicy};
+use crate::request::{GrantIdentity, TransferPolicy};
 use crate::response::{Answer, Reading, Unavailable, Whose};
 
 /// A request to another member, usually the leader.
@@ -76,7 +76,7 @@ pub(crate) enum PeerRequest {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ForwardedCommand {
     pub(crate) request: Request,
-    pub(crate) named: Option<Named>,
+    pub(crate) named: Option<GrantIdentity>,
     pub(crate) heir: TransferPolicy,
     /// The caller's remaining timeout.
     pub(crate) deadline: Ttl,

@@ -9,7 +9,7 @@ pub struct Proposal {
     /// The command. An extend with a ttl of zero uses the grant's own ttl.
     pub command: Command,
     /// The caller's description of the grant, if `command` names one by its token.
-    pub named: Option<Named>,
+    pub named: Option<GrantIdentity>,
     /// Whether the successor of a transfer must be waiting. The successor of a revoke never has to.
     pub heir: TransferPolicy,
     /// The timeout for the answer. The command has no effect once the lease clock passes its
@@ -35,7 +35,7 @@ pub enum TransferPolicy {
 /// The lease and instance that the caller says a token belongs to. The leader checks it before it
 /// proposes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Named {
+pub struct GrantIdentity {
     /// The lease.
     pub key: Key,
     /// The instance; `None` for an operator.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use common::*;
 use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
-use replica::{Answer, Named, Proposal, Read, ReplyFn, Unavailable, Waited, Whose};
+use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, Unavailable, Waited, Whose};
 use tokio::sync::oneshot;
 
 /// Sends the outcome of a wait to a channel.
@@ -102,17 +102,17 @@ async fn another_instance_cannot_act_on_a_grant() {
     let cases =
         [("a", Some(Instance(1)), Whose::AnotherInstances, held), ("b", None, Whose::AnotherLeases, None)];
     for (name, instance, said, by) in cases {
-        let named = Named { key: key(name), instance, holder: None };
+        let named = GrantIdentity { key: key(name), instance, holder: None };
         let answer = ask_named(&handle, Command::Release { token: granted }, Some(named), 5_000).await;
         let Answer::NotYours { whose, held, .. } = answer else { panic!("{answer:?}") };
         assert_eq!((whose, held), (said, by));
     }
-    let operator = Named { key: key("a"), instance: None, holder: None };
+    let operator = GrantIdentity { key: key("a"), instance: None, holder: None };
     let answer = ask_named(&handle, Command::Release { token: granted }, Some(operator), 5_000).await;
     assert!(matches!(answer, Answer::Decided { outcome: Outcome::Released { .. }, .. }), "{answer:?}");
     // The end of the grant is not reported for another lease or instance either.
     for (name, instance) in [("a", Some(Instance(1))), ("b", None)] {
-        let named = Named { key: key(name), instance, holder: None };
+        let named = GrantIdentity { key: key(name), instance, holder: None };
         let answer = ask_named(&handle, Command::Release { token: granted }, Some(named), 5_000).await;
         assert!(matches!(answer, Answer::NotYours { .. }), "{answer:?}");
     }

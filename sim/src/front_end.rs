@@ -6,14 +6,14 @@ use lease::{
     Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq, Successor,
     TTL_DEFAULT, Token, Ttl, Why,
 };
-use replica::{Answer, Named, Reading, TransferPolicy, Unavailable, Waited};
+use replica::{Answer, GrantIdentity, Reading, TransferPolicy, Unavailable, Waited};
 
 /// The names of all simulated leases.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
 /// A request to a replica.
 pub(crate) enum ReplicaRequest {
-    Command(Command, Option<Named>, TransferPolicy, Ttl),
+    Command(Command, Option<GrantIdentity>, TransferPolicy, Ttl),
     Acquire(lease::Claim, Option<u64>),
     Wait(Key, Option<lease::Revision>, Option<u64>),
     Get(Key),
@@ -124,8 +124,8 @@ impl Leases {
         }
     }
 
-    fn named(&self, name: &str, instance: Option<u64>) -> Named {
-        Named { key: self.key(name), instance: instance.map(Instance), holder: None }
+    fn named(&self, name: &str, instance: Option<u64>) -> GrantIdentity {
+        GrantIdentity { key: self.key(name), instance: instance.map(Instance), holder: None }
     }
 }
 

@@ -2,7 +2,7 @@
 //! arrives.
 
 use lease::{Command, Entity, Instance, Key, Reason, RevokeWhen, Successor, Token, Ttl};
-use replica::Named;
+use replica::GrantIdentity;
 
 use crate::front_end;
 use crate::rng::Rng;
@@ -28,8 +28,8 @@ pub(crate) fn revoke<H: AsRef<str>>(rng: &mut Rng, token: Token, holders: &[H]) 
 }
 
 /// The lease name that accompanies a revoke.
-pub(crate) fn named(command: &Command, key: &Key) -> Option<Named> {
-    matches!(command, Command::Revoke { .. }).then(|| Named {
+pub(crate) fn named(command: &Command, key: &Key) -> Option<GrantIdentity> {
+    matches!(command, Command::Revoke { .. }).then(|| GrantIdentity {
         key: key.clone(),
         instance: None,
         holder: None,

@@ -25,7 +25,7 @@ use crate::clock::{CLAMP, Mono};
 use crate::engine::Engine;
 use crate::inbox::PendingWatch;
 use crate::queue::{confirm, is_transient};
-use crate::request::{Named, Read, TransferPolicy};
+use crate::request::{GrantIdentity, Read, TransferPolicy};
 use crate::response::{Answer, ReplyFn, Unavailable, Whose, send_all};
 use crate::shared::State;
 
@@ -311,7 +311,7 @@ pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
 }
 
 /// How a grant differs from the lease and instance that the caller named, if it does.
-fn grant_mismatch(named: &Named, grant: GrantOf<'_>) -> Option<Whose> {
+fn grant_mismatch(named: &GrantIdentity, grant: GrantOf<'_>) -> Option<Whose> {
     match named.instance {
         _ if !grant.is_of(&named.key) => Some(Whose::AnotherLeases),
         Some(named) if named != grant.instance => Some(Whose::AnotherInstances),
@@ -339,7 +339,7 @@ impl<E: Engine> Driver<E> {
 
 /// Reports a mismatch if the caller may act for only one holder and the grant belongs to another.
 /// An ended grant has no holder.
-fn holder_mismatch(state: &State, named: &Named, token: Token) -> Option<Whose> {
+fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option<Whose> {
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
     (grant.holder != *only).then_some(Whose::AnotherInstances)

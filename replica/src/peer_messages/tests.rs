@@ -28,10 +28,10 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
         heir,
         deadline: Ttl::from_millis(2),
     };
-    let named = Named { key: key_of("x"), instance: Some(Instance(4)), holder: None };
-    let operator = Named { instance: None, ..named.clone() };
-    let unit = Named { holder: Holder::parse("mysql/0").ok(), ..named.clone() };
-    let unit_alone = Named { instance: None, ..unit.clone() };
+    let named = GrantIdentity { key: key_of("x"), instance: Some(Instance(4)), holder: None };
+    let operator = GrantIdentity { instance: None, ..named.clone() };
+    let unit = GrantIdentity { holder: Holder::parse("mysql/0").ok(), ..named.clone() };
+    let unit_alone = GrantIdentity { instance: None, ..unit.clone() };
     let commands = vec![
         forwarded(extend.clone(), Some(named), TransferPolicy::Wait),
         forwarded(extend.clone(), Some(operator), TransferPolicy::Claim),

@@ -12,8 +12,8 @@ use lease::{Claim, Command, Granted, Holder, Instance, Key, Name, Namespace, Out
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, MemoryDisk, UnprovableTail};
 use replica::{
-    Alone, Answer, Clock, Handle, Member, Mono, Named, Options, Parts, Proposal, Read, Reading, StartError,
-    WaitId, World,
+    Alone, Answer, Clock, GrantIdentity, Handle, Member, Mono, Options, Parts, Proposal, Read, Reading,
+    StartError, WaitId, World,
 };
 use tokio::sync::oneshot;
 
@@ -90,7 +90,12 @@ pub async fn ask(handle: &Handle, command: Command) -> Answer {
     ask_named(handle, command, None, 5_000).await
 }
 
-pub async fn ask_named(handle: &Handle, command: Command, named: Option<Named>, deadline_ms: u64) -> Answer {
+pub async fn ask_named(
+    handle: &Handle,
+    command: Command,
+    named: Option<GrantIdentity>,
+    deadline_ms: u64,
+) -> Answer {
     let (sender, receiver) = oneshot::channel();
     handle.propose(Proposal {
         command,

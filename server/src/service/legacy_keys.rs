@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use lease::{End, Entity, Filter, Holder, Key, LeaseView, Name, Namespace, Table, Token};
-use replica::Named;
+use replica::GrantIdentity;
 
 use super::parse;
 use crate::spelling::{composed, is_odd_ascii, is_same, others};
@@ -215,7 +215,7 @@ pub(super) fn key_of(table: &Table, key: &Key, token: Token) -> Option<Key> {
 
 /// Substitutes the stored key and holder of the grant of `token`, because the leader compares
 /// bytes.
-pub(super) fn respell(table: &Table, named: &mut Named, token: Token) {
+pub(super) fn respell(table: &Table, named: &mut GrantIdentity, token: Token) {
     if let Some(key) = key_of(table, &named.key, token) {
         named.key = key;
     }

@@ -2,7 +2,7 @@
 
 use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
-use replica::{Named, Proposal, TransferPolicy, Watched};
+use replica::{GrantIdentity, Proposal, TransferPolicy, Watched};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
 use crate::identity::Caller;
@@ -10,7 +10,7 @@ use crate::identity::Caller;
 /// A proposal without a responder.
 pub(super) struct Draft {
     command: Command,
-    named: Option<Named>,
+    named: Option<GrantIdentity>,
     heir: TransferPolicy,
     deadline: Ttl,
 }
@@ -35,7 +35,7 @@ impl Draft {
         deadline_ms: Option<u64>,
     ) -> Result<Draft, Problem> {
         let key = parse::key(&request.namespace, &request.name)?;
-        let named = Named { key, instance: instance.map(Instance), holder: None };
+        let named = GrantIdentity { key, instance: instance.map(Instance), holder: None };
         Ok(Draft { named: Some(named), ..Draft::new(command, deadline_ms)? })
     }
 
@@ -49,7 +49,7 @@ impl Draft {
         responder: impl Responder,
     ) -> Proposal {
         let Draft { command, named, heir, deadline } = self;
-        let named = named.map(|named| Named { holder: only_holder, ..named });
+        let named = named.map(|named| GrantIdentity { holder: only_holder, ..named });
         let request = request.seen_by(caller);
         let reply = Box::new(move |answer| responder.respond(CallResult::Answered { request, answer }));
         Proposal { command, named, heir, deadline, reply }
