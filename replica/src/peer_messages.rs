@@ -50,7 +50,7 @@ use crate::frame::{
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::queue::Ticket;
 use crate::request::{GrantIdentity, TransferPolicy};
-use crate::response::{Answer, Reading, Unavailable, Whose};
+use crate::response::{Answer, Reading, TokenMismatch, Unavailable};
 
 /// A request to another member, usually the leader.
 #[derive(Clone, Debug, PartialEq)]
@@ -403,7 +403,7 @@ fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         }
         Answer::NotYours { whose, held, at } => {
             put_reading(2, at, to);
-            to.push(u8::from(*whose == Whose::AnotherInstances));
+            to.push(u8::from(*whose == TokenMismatch::AnotherInstances));
             put_option(held.as_ref(), to, |(holder, token), to| {
                 put_text(holder.as_str(), to);
                 put_u64(token.as_u64(), to);
@@ -439,7 +439,8 @@ fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
         1 => Answer::Decided { at: reading(&mut from)?, outcome: Outcome::decode(from.rest())? },
         2 => {
             let at = reading(&mut from)?;
-            let whose = if from.flag()? { Whose::AnotherInstances } else { Whose::AnotherLeases };
+            let whose =
+                if from.flag()? { TokenMismatch::AnotherInstances } else { TokenMismatch::AnotherLeases };
             let held =
                 option(&mut from, |from| Ok((text(from, Holder::parse)?, Token::from_u64(from.u64()?))))?;
             Answer::NotYours { whose, held, at }

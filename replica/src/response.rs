@@ -20,7 +20,7 @@ pub enum Answer {
     /// The token belongs to another lease or instance than the caller named.
     NotYours {
         /// Which of the two differs.
-        whose: Whose,
+        whose: TokenMismatch,
         /// The current holder and token of the lease that the caller named.
         held: Option<(Holder, Token)>,
         /// The state that the answer is based on.
@@ -57,7 +57,7 @@ pub enum Answer {
 
 /// How a token differs from the grant that the caller named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum TokenMismatch {
     /// The token belongs to another lease.
     AnotherLeases,
     /// The token belongs to another instance on the same lease.

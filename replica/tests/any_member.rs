@@ -9,7 +9,7 @@ use std::time::Duration;
 use common::cluster::Cluster;
 use common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::{Command, Instance, Outcome, Refusal, Revision, Token, Ttl, What};
-use replica::{Answer, GrantIdentity, Handle, Unavailable, Unwatchable, Waited, Watched, Whose};
+use replica::{Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, Waited, Watched};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
@@ -77,7 +77,10 @@ async fn any_member_executes_and_refuses_commands() {
     assert!(seen.1 >= at.revision);
     let named = GrantIdentity { key: key("a"), instance: Some(Instance(12_345)), holder: None };
     let not_mine = ask_named(&one, Command::Release { token: granted }, Some(named), 5_000).await;
-    assert!(matches!(not_mine, Answer::NotYours { whose: Whose::AnotherInstances, .. }), "{not_mine:?}");
+    assert!(
+        matches!(not_mine, Answer::NotYours { whose: TokenMismatch::AnotherInstances, .. }),
+        "{not_mine:?}"
+    );
     release(&one, granted).await;
 }
 

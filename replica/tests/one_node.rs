@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use common::*;
 use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
-use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, Unavailable, Waited, Whose};
+use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, Waited};
 use tokio::sync::oneshot;
 
 /// Sends the outcome of a wait to a channel.
@@ -99,8 +99,10 @@ async fn another_instance_cannot_act_on_a_grant() {
     let handle = member.handle();
     let granted = token(&ask(&handle, claim("a", "h1", 1, 10_000)).await);
     let held = Some((Holder::parse("h1").unwrap(), granted));
-    let cases =
-        [("a", Some(Instance(1)), Whose::AnotherInstances, held), ("b", None, Whose::AnotherLeases, None)];
+    let cases = [
+        ("a", Some(Instance(1)), TokenMismatch::AnotherInstances, held),
+        ("b", None, TokenMismatch::AnotherLeases, None),
+    ];
     for (name, instance, said, by) in cases {
         let named = GrantIdentity { key: key(name), instance, holder: None };
         let answer = ask_named(&handle, Command::Release { token: granted }, Some(named), 5_000).await;

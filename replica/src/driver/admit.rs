@@ -26,7 +26,7 @@ use crate::engine::Engine;
 use crate::inbox::PendingWatch;
 use crate::queue::{confirm, is_transient};
 use crate::request::{GrantIdentity, Read, TransferPolicy};
-use crate::response::{Answer, ReplyFn, Unavailable, Whose, send_all};
+use crate::response::{Answer, ReplyFn, TokenMismatch, Unavailable, send_all};
 use crate::shared::State;
 
 /// A ReadIndex round in progress, and the requests that wait for it.
@@ -228,7 +228,7 @@ enum Check {
     Passes,
     /// The token belongs to a different grant than the caller named. This needs no barrier, because
     /// a token never changes its key.
-    NotYours { whose: Whose, held: Option<(Holder, Token)> },
+    NotYours { whose: TokenMismatch, held: Option<(Holder, Token)> },
     /// The table would refuse the command.
     Refused(Refusal),
     /// The claim would overtake waiters.
@@ -311,10 +311,10 @@ pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
 }
 
 /// How a grant differs from the lease and instance that the caller named, if it does.
-fn grant_mismatch(named: &GrantIdentity, grant: GrantOf<'_>) -> Option<Whose> {
+fn grant_mismatch(named: &GrantIdentity, grant: GrantOf<'_>) -> Option<TokenMismatch> {
     match named.instance {
-        _ if !grant.is_of(&named.key) => Some(Whose::AnotherLeases),
-        Some(named) if named != grant.instance => Some(Whose::AnotherInstances),
+        _ if !grant.is_of(&named.key) => Some(TokenMismatch::AnotherLeases),
+        Some(named) if named != grant.instance => Some(TokenMismatch::AnotherInstances),
         _ => None,
     }
 }
@@ -339,10 +339,10 @@ impl<E: Engine> Driver<E> {
 
 /// Reports a mismatch if the caller may act for only one holder and the grant belongs to another.
 /// An ended grant has no holder.
-fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option<Whose> {
+fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option<TokenMismatch> {
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
-    (grant.holder != *only).then_some(Whose::AnotherInstances)
+    (grant.holder != *only).then_some(TokenMismatch::AnotherInstances)
 }
 
 /// Fills in a command's successor from the queue. Returns false if that holder is not waiting; the

@@ -6,7 +6,7 @@ use std::thread::ThreadId;
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
     Age, Answer, FrozenState, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn, Status,
-    Unchanged, Unwatchable, Waited, Wake, Watched, Whose,
+    TokenMismatch, Unchanged, Unwatchable, Waited, Wake, Watched,
 };
 
 use super::backend::MembershipResult;
@@ -96,7 +96,11 @@ impl Fake {
             (&proposal.named, token_of(&command).and_then(|it| state.table.whose(it)))
             && !grant.is_of(&named.key)
         {
-            return Answer::NotYours { whose: Whose::AnotherLeases, held: None, at: reading(&state.table) };
+            return Answer::NotYours {
+                whose: TokenMismatch::AnotherLeases,
+                held: None,
+                at: reading(&state.table),
+            };
         }
         if let Command::Extend { token, ttl } = &mut command
             && *ttl == Ttl::ZERO

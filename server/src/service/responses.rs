@@ -2,7 +2,7 @@
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
-use replica::{Answer, MemberView, Reading, Unavailable, Unchanged, Unwatchable, Waited, Whose};
+use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, Unwatchable, Waited};
 
 use super::call_result::ClusterInfo;
 use super::convert::{
@@ -100,7 +100,7 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
             debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
-        Answer::NotYours { whose: Whose::AnotherLeases, at, .. } if request.is_restricted => {
+        Answer::NotYours { whose: TokenMismatch::AnotherLeases, at, .. } if request.is_restricted => {
             at_revision(hidden_token(&request), at)
         }
         Answer::NotYours { whose, held, at } => at_revision(not_yours(&request, whose, held), at),
@@ -287,10 +287,10 @@ fn never_given(request: &LeaseRequest, newest: Option<Token>) -> Problem {
     Problem::new(Code::Lost, format!("{token} was never issued; {newest}: {remedy}"))
 }
 
-fn not_yours(request: &LeaseRequest, whose: Whose, held: Option<(Holder, Token)>) -> Problem {
+fn not_yours(request: &LeaseRequest, whose: TokenMismatch, held: Option<(Holder, Token)>) -> Problem {
     let lease = lease_label(request);
     let message = match (whose, request.action.token()) {
-        (Whose::AnotherLeases, Some(wrong)) => {
+        (TokenMismatch::AnotherLeases, Some(wrong)) => {
             let by = held.as_ref().map_or(String::new(), |(holder, token)| {
                 format!(", which {} holds under token {token}", Quoted(holder.as_str()))
             });
