@@ -16,7 +16,7 @@ use lease::{Claim, Key, Revision, Table, Ttl};
 use crate::events::{Led, Pulled, Unwatchable, Wake, Watched};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
-use crate::response::{Answer, Reading, ReplyFn, Waited};
+use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
 use crate::status::{Age, Status};
 
@@ -51,7 +51,7 @@ impl Handle {
     ///
     /// The answer is based on a state of at least revision `after`, or by default on a state no
     /// older than this call. A revision that does not exist yet is rejected.
-    pub fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> WaitId {
+    pub fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> WaitId {
         self.shared.wait(key, after, reply)
     }
 

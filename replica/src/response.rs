@@ -113,7 +113,7 @@ impl fmt::Display for Unavailable {
 
 /// The outcome of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Waited {
+pub enum WaitOutcome {
     /// The lease was free at the end of a batch.
     Free(Reading),
     /// A barrier showed that the requested revision does not exist yet.

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::{Key, Revision, WAITS_MAX};
 
-use crate::response::{Reading, ReplyFn, Waited};
+use crate::response::{Reading, ReplyFn, WaitOutcome};
 
 /// All waits of one member. The caller supplies the table lookups.
 pub(crate) struct Waits {
@@ -43,11 +43,11 @@ struct Wait {
     key: Key,
     /// The minimum revision. If the request names none, it is set when the barrier passes.
     after: Option<Revision>,
-    reply: ReplyFn<Waited>,
+    reply: ReplyFn<WaitOutcome>,
 }
 
 /// The waits to answer once the lock is released.
-pub(crate) type DueWaits = Vec<ReplyFn<Waited>>;
+pub(crate) type DueWaits = Vec<ReplyFn<WaitOutcome>>;
 
 impl Waits {
     /// The number of waits.
@@ -72,7 +72,13 @@ impl Waits {
 
     /// Registers a wait without checking it. It becomes active at revision `after`, or by default
     /// when its barrier passes.
-    pub(crate) fn register(&mut self, id: u64, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) {
+    pub(crate) fn register(
+        &mut self,
+        id: u64,
+        key: Key,
+        after: Option<Revision>,
+        reply: ReplyFn<WaitOutcome>,
+    ) {
         self.by_revision.extend(after.map(|after| (after, id)));
         self.waits.insert(id, Wait { key, after, reply });
     }
@@ -84,17 +90,17 @@ impl Waits {
         id: u64,
         at: Reading,
         is_free: impl Fn(&Key) -> bool,
-    ) -> Option<(ReplyFn<Waited>, Waited)> {
+    ) -> Option<(ReplyFn<WaitOutcome>, WaitOutcome)> {
         let wait = self.waits.get_mut(&id)?;
         match wait.after {
             Some(after) if after > at.revision => {
-                self.take(id).map(|reply| (reply, Waited::Ahead { after, newest: at.revision }))
+                self.take(id).map(|reply| (reply, WaitOutcome::Ahead { after, newest: at.revision }))
             }
             // The revision was applied before the barrier passed, so the wait is already active.
             Some(_) => None,
             None => {
                 wait.after = Some(at.revision);
-                self.watch_or_answer(id, is_free).map(|reply| (reply, Waited::Free(at)))
+                self.watch_or_answer(id, is_free).map(|reply| (reply, WaitOutcome::Free(at)))
             }
         }
     }
@@ -138,7 +144,7 @@ impl Waits {
     }
 
     /// Removes one wait. The caller must answer it.
-    pub(crate) fn take(&mut self, id: u64) -> Option<ReplyFn<Waited>> {
+    pub(crate) fn take(&mut self, id: u64) -> Option<ReplyFn<WaitOutcome>> {
         let wait = self.waits.remove(&id)?;
         if let Some(after) = wait.after {
             self.by_revision.remove(&(after, id));
@@ -152,7 +158,7 @@ impl Waits {
         Some(wait.reply)
     }
 
-    fn watch_or_answer(&mut self, id: u64, is_free: impl Fn(&Key) -> bool) -> Option<ReplyFn<Waited>> {
+    fn watch_or_answer(&mut self, id: u64, is_free: impl Fn(&Key) -> bool) -> Option<ReplyFn<WaitOutcome>> {
         let wait = self.waits.get(&id)?;
         if is_free(&wait.key) && !lease::planted!(WaitAfterRead) {
             return self.waits.remove(&id).map(|wait| wait.reply);
@@ -165,7 +171,7 @@ impl Waits {
 /// Notifies the due waits that their lease is free.
 pub(crate) fn notify_free(due: DueWaits, reading: Reading) {
     for reply in due {
-        reply(Waited::Free(reading));
+        reply(WaitOutcome::Free(reading));
     }
 }
 
@@ -242,7 +248,7 @@ mod tests {
         }
         let (_, said) =
             waits.admit(1, at(8), |_| true).unwrap_or_else(|| panic!("the future revision was accepted"));
-        assert_eq!(said, Waited::Ahead { after: Revision(9), newest: Revision(8) });
+        assert_eq!(said, WaitOutcome::Ahead { after: Revision(9), newest: Revision(8) });
         // The second wait's revision is applied before its barrier passes.
         assert!(told(waits.batch_applied(&[], Revision(9), |_| false), &list).is_empty());
         assert!(waits.admit(2, at(9), |_| false).is_none());

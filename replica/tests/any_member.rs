@@ -9,12 +9,12 @@ use std::time::Duration;
 use common::cluster::Cluster;
 use common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::{Command, Instance, Outcome, Refusal, Revision, Token, Ttl, What};
-use replica::{Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, Waited, Watched};
+use replica::{Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, WaitOutcome, Watched};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
 
-fn wait(handle: &Handle, name: &str, after: Option<Revision>) -> oneshot::Receiver<Waited> {
+fn wait(handle: &Handle, name: &str, after: Option<Revision>) -> oneshot::Receiver<WaitOutcome> {
     let (sender, waited) = oneshot::channel();
     handle.wait(key(name), after, Box::new(move |said| _ = sender.send(said)));
     waited
@@ -182,7 +182,7 @@ async fn followers_serve_waits_and_watches() {
     );
     begins.await.unwrap().expect("a watch begins at any member");
     release(&cluster.handle(leader), held).await;
-    assert!(matches!(waited.await.unwrap(), Waited::Free(_)));
+    assert!(matches!(waited.await.unwrap(), WaitOutcome::Free(_)));
     let ended = loop {
         woken.notified().await;
         let pulled = two.pull(watch, 10).unwrap();
@@ -193,7 +193,7 @@ async fn followers_serve_waits_and_watches() {
     assert!(matches!(&ended.what, What::Ended { .. }), "{ended:?}");
     // A follower also rejects a future revision.
     let ahead = wait(&cluster.handle(one), "a", Some(Revision(1_000_000))).await.unwrap();
-    assert!(matches!(ahead, Waited::Ahead { .. }), "{ahead:?}");
+    assert!(matches!(ahead, WaitOutcome::Ahead { .. }), "{ahead:?}");
 }
 
 #[tokio::test]
@@ -244,7 +244,7 @@ async fn isolated_member_ends_waits_acquires_and_watches() {
     );
     begins.await.unwrap().unwrap();
     cluster.switch.cut(one);
-    assert_eq!(waited.await.unwrap(), Waited::Unavailable(Unavailable::Behind));
+    assert_eq!(waited.await.unwrap(), WaitOutcome::Unavailable(Unavailable::Behind));
     assert_eq!(line.answered.await.unwrap(), Answer::Unavailable(Unavailable::Behind));
     assert_eq!(handle.pull(watch, 1), Err(Unwatchable::Unavailable(Unavailable::Behind)));
     assert_eq!(cluster.status(one).trouble, Some(Unavailable::Behind));

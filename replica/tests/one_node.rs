@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use common::*;
 use lease::{Command, Holder, Instance, Outcome, QUEUE_MAX, Refusal, Revision};
-use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, Waited};
+use replica::{Answer, GrantIdentity, Proposal, Read, ReplyFn, TokenMismatch, Unavailable, WaitOutcome};
 use tokio::sync::oneshot;
 
 /// Sends the outcome of a wait to a channel.
-fn tell(sender: oneshot::Sender<Waited>) -> ReplyFn<Waited> {
+fn tell(sender: oneshot::Sender<WaitOutcome>) -> ReplyFn<WaitOutcome> {
     Box::new(move |waited| {
         // A cancelled wait has no receiver.
         let _ = sender.send(waited);
@@ -130,7 +130,7 @@ async fn expiry_answers_a_wait() {
     let (sender, told) = oneshot::channel();
     handle.wait(key("a"), None, tell(sender));
     // Ticks alone expire the lease, after its ttl and the new leader's grace.
-    let Waited::Free(at) = told.await.unwrap() else { panic!("the wait failed") };
+    let WaitOutcome::Free(at) = told.await.unwrap() else { panic!("the wait failed") };
     let why = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap().why).await;
     assert_eq!(why, lease::Why::Expired);
     assert!(at.revision >= Revision(2));
@@ -150,7 +150,7 @@ async fn wait_is_not_answered_before_its_revision() {
     handle.wait(key("a"), Some(at.revision), tell(sender));
     assert!(told.try_recv().is_err(), "it is held");
     ask(&handle, Command::Release { token: granted }).await;
-    assert!(matches!(told.await.unwrap(), Waited::Free(_)));
+    assert!(matches!(told.await.unwrap(), WaitOutcome::Free(_)));
     // A wait for a future revision is not answered from the current state.
     let (sender, mut told) = oneshot::channel();
     let ahead = Revision(handle.status().reading.revision.0 + 1);
@@ -221,7 +221,7 @@ async fn stopped_replica_answers_all_requests() {
     // Read through the barrier, so that the wait is registered before the stop.
     assert!(read(&handle, move |table, _| table.grant(held).is_some()).await);
     member.stop().await;
-    assert_eq!(told.await.unwrap(), Waited::Unavailable(Unavailable::Stopping));
+    assert_eq!(told.await.unwrap(), WaitOutcome::Unavailable(Unavailable::Stopping));
     let answer = ask(&handle, claim("b", "h1", 2, 60_000)).await;
     assert_eq!(answer, Answer::Unavailable(Unavailable::Stopping));
     assert_eq!(handle.status().trouble, Some(Unavailable::Stopping));

@@ -99,7 +99,7 @@ async fn restored_cluster_blocks_held_keys_for_their_ttl() {
     let before = read(&handle, |_, at| at.now).await;
     let tell = move |waited| sender.send(waited).unwrap();
     handle.wait(key("short"), None, Box::new(tell));
-    let replica::Waited::Free(at) = freed.await.unwrap() else { panic!() };
+    let replica::WaitOutcome::Free(at) = freed.await.unwrap() else { panic!() };
     assert!(
         before.until(at.now) >= Ttl::from_millis(400),
         "the rest of the second passed on the lease clock"

@@ -6,7 +6,7 @@ use lease::{
     Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq, Successor,
     TTL_DEFAULT, Token, Ttl, Why,
 };
-use replica::{Answer, GrantIdentity, Reading, TransferPolicy, Unavailable, Waited};
+use replica::{Answer, GrantIdentity, Reading, TransferPolicy, Unavailable, WaitOutcome};
 
 /// The names of all simulated leases.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -24,7 +24,7 @@ pub(crate) enum ReplicaRequest {
 /// A response from a replica.
 pub(crate) enum ReplicaResponse {
     Answer(Answer),
-    Waited(Waited),
+    Waited(WaitOutcome),
     Lease(Option<Box<lease::LeaseView>>, Reading),
     Unavailable(Unavailable),
 }
@@ -149,9 +149,9 @@ fn deadline(deadline_ms: Option<u64>) -> Ttl {
 pub(crate) fn reply(key: usize, transferred: Option<u64>, response: ReplicaResponse) -> Reply {
     match response {
         ReplicaResponse::Answer(answer) => answered(key, transferred, answer),
-        ReplicaResponse::Waited(Waited::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
-        ReplicaResponse::Waited(Waited::Ahead { .. }) => error_reply(Code::IndexAhead, None),
-        ReplicaResponse::Waited(Waited::Unavailable(why)) | ReplicaResponse::Unavailable(why) => {
+        ReplicaResponse::Waited(WaitOutcome::Free(at)) => Reply::Free(api::Free { revision: at.revision.0 }),
+        ReplicaResponse::Waited(WaitOutcome::Ahead { .. }) => error_reply(Code::IndexAhead, None),
+        ReplicaResponse::Waited(WaitOutcome::Unavailable(why)) | ReplicaResponse::Unavailable(why) => {
             unavailable(why)
         }
         ReplicaResponse::Lease(view, at) => Reply::Lease(Box::new(lease_info(key, view, at))),

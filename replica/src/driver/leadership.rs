@@ -8,7 +8,7 @@ use crate::batch::{Origin, PendingCommand};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
 use crate::events::Unwatchable;
-use crate::response::{Answer, Unavailable, Waited, send_all};
+use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 
 /// A member answers `behind` after this long without quorum contact. The delay allows for an
 /// election after a leader's death. A member that is cut off answers `behind` at once, because the
@@ -196,7 +196,7 @@ impl<E: Engine> Driver<E> {
             (state.waits.drain(), state.queue.drain(Unavailable::Behind), state.events.fall_behind());
         drop(state);
         send_all(acquires);
-        waits.into_iter().for_each(|reply| reply(Waited::Unavailable(Unavailable::Behind)));
+        waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Behind)));
         watches.iter().for_each(|wake| wake());
         self.refuse_reads(Unavailable::Behind);
     }
@@ -214,7 +214,7 @@ impl<E: Engine> Driver<E> {
                 BarrierWaiter::Wait(id) => {
                     let reply = self.shared.state().waits.take(id);
                     if let Some(reply) = reply {
-                        reply(Waited::Unavailable(why));
+                        reply(WaitOutcome::Unavailable(why));
                     }
                 }
                 BarrierWaiter::Refusal(pending) => {

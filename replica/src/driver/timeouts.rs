@@ -8,7 +8,7 @@ use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::events::Unwatchable;
 use crate::inbox::Stage;
-use crate::response::{Answer, Unavailable, Waited, send_all};
+use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 use crate::waits::Waits;
 
 /// The interval between scans for timeouts while any request waits.
@@ -83,7 +83,7 @@ impl<E: Engine> Driver<E> {
         let (waits, acquires) = (state.waits.drain(), state.queue.drain(Unavailable::Stopping));
         drop(state);
         send_all(acquires);
-        waits.into_iter().for_each(|reply| reply(Waited::Unavailable(Unavailable::Stopping)));
+        waits.into_iter().for_each(|reply| reply(WaitOutcome::Unavailable(Unavailable::Stopping)));
         self.clock = None;
         self.shared.publish(|status| {
             status.leads = false;

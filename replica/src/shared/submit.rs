@@ -12,7 +12,7 @@ use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read, WaitId};
-use crate::response::{Answer, ReplyFn, Unavailable, Waited, send_all};
+use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
 use crate::waiter_sessions::Registration;
 use crate::waits::notify_free;
 
@@ -66,17 +66,17 @@ impl Shared {
         self.poke();
     }
 
-    pub(crate) fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> WaitId {
+    pub(crate) fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> WaitId {
         let id = self.new_id();
         let mut state = self.state();
         let mut inbox = self.inbox();
         if let Some(why) = rejection(inbox.stage, state.waits.is_full()) {
             drop((state, inbox));
-            reply(Waited::Unavailable(why));
+            reply(WaitOutcome::Unavailable(why));
             return WaitId(id);
         }
         if lease::planted!(WaitAfterRead) && state.table.is_free(&key) {
-            reply(Waited::Free(state.reading()));
+            reply(WaitOutcome::Free(state.reading()));
             return WaitId(id);
         }
         // A wait without a revision is not checked before a new barrier has passed. For a revision

@@ -3,7 +3,7 @@ use lease::{Key, Name, Namespace, Revision};
 use super::*;
 use crate::clock::Mono;
 use crate::events::{Unwatchable, Watched};
-use crate::response::{Unavailable, Waited};
+use crate::response::{Unavailable, WaitOutcome};
 
 struct StoppedClock;
 
@@ -28,7 +28,7 @@ fn wait_over_the_limit_is_rejected() {
     wait();
     assert!(notifications.lock().unwrap().is_empty());
     wait();
-    let no = Waited::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
+    let no = WaitOutcome::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
     assert_eq!(*notifications.lock().unwrap(), [no]);
     assert_eq!(shared.status().waits, 2);
     // There is room again.

@@ -3,7 +3,7 @@
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
     Age, Answer, FrozenState, Handle, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn,
-    Status, Unavailable, Unchanged, Unwatchable, WaitId, Waited, Wake, Watched,
+    Status, Unavailable, Unchanged, Unwatchable, WaitId, WaitOutcome, Wake, Watched,
 };
 
 /// A replica as the service sees it.
@@ -17,7 +17,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// As [`Handle::peek`]. The callback runs under the table's lock and must be quick.
     fn look(&self, look: &mut dyn FnMut(&Table, Reading));
     /// As [`Handle::wait`].
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Ticket;
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket;
     /// As [`Handle::acquire`].
     fn acquire(&self, claim: Claim, reply: ReplyFn<Answer>) -> Ticket;
     /// As [`Handle::give_up`].
@@ -105,7 +105,7 @@ impl Backend for Handle {
         self.peek(|table, at| look(table, at));
     }
 
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Ticket {
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket {
         Ticket::Replica(Handle::wait(self, key, after, reply))
     }
 

@@ -8,7 +8,7 @@ use lease::{
     Credential, CredentialId, End, GrantView, Key, LeaseView, Namespace, NamespaceSettings, Refusal,
     Revision, Token,
 };
-use replica::{Answer, Reading, Unavailable, Unwatchable, Waited};
+use replica::{Answer, Reading, Unavailable, Unwatchable, WaitOutcome};
 
 use super::backend::MembershipResult;
 use crate::identity::Caller;
@@ -77,7 +77,7 @@ pub(crate) enum CallResult {
     /// A watch started or failed to start.
     Watching(Result<Revision, Unwatchable>),
     /// A wait ended.
-    Waited(Waited),
+    Waited(WaitOutcome),
     /// A read failed.
     Unavailable(Unavailable),
     /// The results of all steps of a bulk call, in order.

@@ -10,7 +10,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lease::{Claim, Command, DEADLINE_DEFAULT, Key, Outcome, RETRY_AFTER_MIN, Refusal, Revision};
-use replica::{Answer, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, Waited};
+use replica::{Answer, Proposal, Reading, ReplyFn, TransferPolicy, Unavailable, WaitOutcome};
 
 use super::legacy_keys::{self, LegacyKeys};
 use super::respell::move_pins;
@@ -84,7 +84,12 @@ type StartFn = Box<dyn FnOnce(Result<(), Option<Unavailable>>) -> Option<Ticket>
 
 impl Service {
     /// Registers a wait.
-    pub(super) fn wait_for(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Registration {
+    pub(super) fn wait_for(
+        &self,
+        key: Key,
+        after: Option<Revision>,
+        reply: ReplyFn<WaitOutcome>,
+    ) -> Registration {
         let old = self.held_elsewhere(&key);
         let backend = Arc::clone(&self.backend);
         if old.is_empty() {
@@ -96,7 +101,7 @@ impl Service {
                 Ok(()) => Some(backend.wait(key, after, reply)),
                 Err(why) => {
                     if let Some(why) = why {
-                        reply(Waited::Unavailable(why));
+                        reply(WaitOutcome::Unavailable(why));
                     }
                     None
                 }
@@ -226,8 +231,8 @@ impl DeferredWait {
         drop(stage);
         let next = Arc::clone(self);
         let reply = move |waited| match waited {
-            Waited::Unavailable(why) => next.begin(Err(why)),
-            Waited::Free(_) | Waited::Ahead { .. } => next.advance(),
+            WaitOutcome::Unavailable(why) => next.begin(Err(why)),
+            WaitOutcome::Free(_) | WaitOutcome::Ahead { .. } => next.advance(),
         };
         let ticket = self.backend.wait(key, None, Box::new(reply));
         match &mut *self.stage() {

@@ -6,7 +6,7 @@ use std::thread::ThreadId;
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
     Age, Answer, FrozenState, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn, Status,
-    TokenMismatch, Unchanged, Unwatchable, Waited, Wake, Watched,
+    TokenMismatch, Unchanged, Unwatchable, WaitOutcome, Wake, Watched,
 };
 
 use super::backend::MembershipResult;
@@ -34,7 +34,7 @@ struct State {
     /// Proposals received while silent.
     proposals: Vec<Proposal>,
     reads: Vec<Read>,
-    waits: Vec<(u64, Key, ReplyFn<Waited>)>,
+    waits: Vec<(u64, Key, ReplyFn<WaitOutcome>)>,
     cancelled: Vec<u64>,
     tickets: u64,
     next: Option<Answer>,
@@ -154,7 +154,7 @@ impl Backend for Fake {
             free.into_iter().map(|(_, _, reply)| (reply, at)).collect()
         };
         for (reply, at) in freed {
-            reply(Waited::Free(at));
+            reply(WaitOutcome::Free(at));
         }
     }
 
@@ -182,7 +182,7 @@ impl Backend for Fake {
         look(&state.table, reading(&state.table));
     }
 
-    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<Waited>) -> Ticket {
+    fn wait(&self, key: Key, after: Option<Revision>, reply: ReplyFn<WaitOutcome>) -> Ticket {
         let mut state = self.state();
         state.tickets += 1;
         let ticket = state.tickets;
@@ -190,8 +190,8 @@ impl Backend for Fake {
         let ahead = after.filter(|after| *after > at.revision);
         let waited = match ahead {
             _ if state.mute => None,
-            Some(after) => Some(Waited::Ahead { after, newest: at.revision }),
-            None => state.table.is_free(&key).then_some(Waited::Free(at)),
+            Some(after) => Some(WaitOutcome::Ahead { after, newest: at.revision }),
+            None => state.table.is_free(&key).then_some(WaitOutcome::Free(at)),
         };
         match waited {
             Some(waited) => {

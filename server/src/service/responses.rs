@@ -2,7 +2,7 @@
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
-use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, Unwatchable, Waited};
+use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, Unwatchable, WaitOutcome};
 
 use super::call_result::ClusterInfo;
 use super::convert::{
@@ -46,9 +46,11 @@ impl CallResult {
             CallResult::Namespaces(namespaces) => Reply::Namespaces(namespaces_of(&namespaces)),
             CallResult::Watching(Ok(revision)) => Reply::Watching(Watching { revision: revision.0 }),
             CallResult::Watching(Err(why)) => Reply::Error(unwatchable(why, random())),
-            CallResult::Waited(Waited::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
-            CallResult::Waited(Waited::Ahead { after, newest }) => Reply::Error(index_ahead(after, newest)),
-            CallResult::Waited(Waited::Unavailable(why)) | CallResult::Unavailable(why) => {
+            CallResult::Waited(WaitOutcome::Free(at)) => Reply::Free(Free { revision: at.revision.0 }),
+            CallResult::Waited(WaitOutcome::Ahead { after, newest }) => {
+                Reply::Error(index_ahead(after, newest))
+            }
+            CallResult::Waited(WaitOutcome::Unavailable(why)) | CallResult::Unavailable(why) => {
                 Reply::Error(unavailable(why, random()))
             }
             CallResult::Bulk(outcomes) => {

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::{Call, ClientFrame, Code, Reply, ServerFrame};
 use client::machine::{Input, LinkId};
 use lease::Ttl;
-use replica::{Answer, Handle, Proposal, Read, Waited};
+use replica::{Answer, Handle, Proposal, Read, WaitOutcome};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::checker;
@@ -142,7 +142,7 @@ pub(crate) fn submit(
             let reply = Box::new(move |response| {
                 drop(guard);
                 checker::count(match response {
-                    Waited::Free(_) => Counter::WaitAnswered,
+                    WaitOutcome::Free(_) => Counter::WaitAnswered,
                     _ => Counter::WaitEnded,
                 });
                 if let Some(responder) = taken(&answer) {

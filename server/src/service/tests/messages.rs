@@ -1,7 +1,7 @@
 //! The wording of the service's errors, in one golden file. `UPDATE_GOLDENFILES=1` rewrites it.
 
 use lease::{Full, Holder, Outcome, Refusal, Revision, Time, Token};
-use replica::{Unwatchable, Waited};
+use replica::{Unwatchable, WaitOutcome};
 use serde_json::{Value, json};
 
 use super::*;
@@ -95,7 +95,7 @@ fn replica_responses() -> Vec<Problem> {
     let revisions = [
         CallResult::Watching(Err(Unwatchable::Compacted { first: Revision(5) })),
         CallResult::Watching(Err(Unwatchable::Ahead { newest: Revision(5) })),
-        CallResult::Waited(Waited::Ahead { after: Revision(9), newest: Revision(5) }),
+        CallResult::Waited(WaitOutcome::Ahead { after: Revision(9), newest: Revision(5) }),
     ];
     commands.chain(revisions).map(problem_of).collect()
 }
