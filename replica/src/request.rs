@@ -52,12 +52,12 @@ pub struct Read {
     /// How long the caller waits.
     pub deadline: Ttl,
     /// Receives the table.
-    pub reply: LookFn,
+    pub reply: ReadFn,
 }
 
 /// Called exactly once, with the table or with an error. It runs under the table's lock and must be
 /// quick.
-pub type LookFn = Box<dyn FnOnce(Result<(&Table, Reading), Unavailable>) + Send>;
+pub type ReadFn = Box<dyn FnOnce(Result<(&Table, Reading), Unavailable>) + Send>;
 
 /// Identifies a wait, an acquire or a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
