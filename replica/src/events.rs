@@ -46,7 +46,7 @@ impl Default for Window {
 
 /// The leases that a watch covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Watched {
+pub enum WatchTarget {
     /// One lease.
     Lease(Key),
     /// Every lease of a namespace with this name prefix.
@@ -130,7 +130,7 @@ impl StoredEvent {
 }
 
 struct Watch {
-    watched: Watched,
+    watched: WatchTarget,
     /// The next revision to scan; `None` while the watch is idle.
     next: Option<Revision>,
     wake: Wake,
@@ -225,7 +225,7 @@ impl Events {
     pub(crate) fn watch(
         &mut self,
         id: u64,
-        watched: Watched,
+        watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
     ) -> Result<Revision, Unwatchable> {
@@ -239,8 +239,8 @@ impl Events {
             return Err(Unwatchable::Compacted { first });
         }
         match &watched {
-            Watched::Lease(key) => self.by_key.entry(key.clone()).or_default().insert(id),
-            Watched::Prefix(namespace, prefix) => {
+            WatchTarget::Lease(key) => self.by_key.entry(key.clone()).or_default().insert(id),
+            WatchTarget::Prefix(namespace, prefix) => {
                 let prefixes = self.by_prefix.entry(namespace.clone()).or_default();
                 prefixes.entry(prefix.clone()).or_default().insert(id)
             }
@@ -255,8 +255,8 @@ impl Events {
         self.reserved.remove(&id);
         let Some(watch) = self.watches.remove(&id) else { return };
         match &watch.watched {
-            Watched::Lease(key) => drop_from(&mut self.by_key, key, id),
-            Watched::Prefix(namespace, prefix) => {
+            WatchTarget::Lease(key) => drop_from(&mut self.by_key, key, id),
+            WatchTarget::Prefix(namespace, prefix) => {
                 let Some(prefixes) = self.by_prefix.get_mut(namespace) else { return };
                 drop_from(prefixes, prefix, id);
                 if prefixes.is_empty() {
@@ -332,13 +332,15 @@ impl Events {
     }
 }
 
-impl Watched {
+impl WatchTarget {
     /// Whether the encoded event matches.
     fn concerns(&self, event: &[u8]) -> bool {
         let Some((namespace, name)) = Event::encoded_key(event) else { return false };
         match self {
-            Watched::Lease(wanted) => (namespace, name) == (wanted.namespace.as_str(), wanted.name.as_str()),
-            Watched::Prefix(within, prefix) => {
+            WatchTarget::Lease(wanted) => {
+                (namespace, name) == (wanted.namespace.as_str(), wanted.name.as_str())
+            }
+            WatchTarget::Prefix(within, prefix) => {
                 namespace == within.as_str() && name.starts_with(prefix.as_str())
             }
         }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 
-use crate::events::{Led, Pulled, Unwatchable, Wake, Watched};
+use crate::events::{Led, Pulled, Unwatchable, Wake, WatchTarget};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
@@ -84,7 +84,7 @@ impl Handle {
     /// [`Handle::pull`] has reported no more events, the next event calls `wake`.
     pub fn watch(
         &self,
-        watched: Watched,
+        watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, Unwatchable>>,

@@ -3,7 +3,7 @@
 use lease::{Revision, Ttl};
 
 use crate::clock::Mono;
-use crate::events::{Unwatchable, Wake, Watched};
+use crate::events::{Unwatchable, Wake, WatchTarget};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
@@ -43,7 +43,7 @@ pub(crate) enum Stage {
 /// A watch that waits for its barrier.
 pub(crate) struct PendingWatch {
     pub(crate) id: u64,
-    pub(crate) watched: Watched,
+    pub(crate) watched: WatchTarget,
     pub(crate) after: Option<Revision>,
     pub(crate) wake: Wake,
     pub(crate) due: Mono,

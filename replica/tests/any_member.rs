@@ -9,7 +9,9 @@ use std::time::Duration;
 use common::cluster::Cluster;
 use common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::{Command, Instance, Outcome, Refusal, Revision, Token, Ttl, What};
-use replica::{Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, WaitOutcome, Watched};
+use replica::{
+    Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, WaitOutcome, WatchTarget,
+};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
@@ -175,7 +177,7 @@ async fn followers_serve_waits_and_watches() {
     let wake = Arc::clone(&woken);
     let two = cluster.handle(two);
     let watch = two.watch(
-        Watched::Lease(key("a")),
+        WatchTarget::Lease(key("a")),
         None,
         Arc::new(move || wake.notify_one()),
         Box::new(move |revision| _ = begun.send(revision)),
@@ -237,7 +239,7 @@ async fn isolated_member_ends_waits_acquires_and_watches() {
     until_placed(&cluster, one, 1).await;
     let (begun, begins) = oneshot::channel();
     let watch = handle.watch(
-        Watched::Lease(key("a")),
+        WatchTarget::Lease(key("a")),
         None,
         Arc::new(|| {}),
         Box::new(move |revision| _ = begun.send(revision)),

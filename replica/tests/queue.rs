@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use common::*;
 use lease::{Command, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl, What};
-use replica::{Answer, Handle, Proposal, TransferPolicy, Unwatchable, Watched};
+use replica::{Answer, Handle, Proposal, TransferPolicy, Unwatchable, WatchTarget};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
@@ -192,7 +192,7 @@ async fn a_watch_sees_what_happens_to_its_lease() {
     let wake = Arc::clone(&woken);
     let (sender, begun) = oneshot::channel();
     let watch = handle.watch(
-        Watched::Lease(key("a")),
+        WatchTarget::Lease(key("a")),
         None,
         Arc::new(move || wake.notify_one()),
         Box::new(move |revision| sender.send(revision).unwrap()),
@@ -216,7 +216,7 @@ async fn a_watch_sees_what_happens_to_its_lease() {
     assert_eq!(handle.status().watches, 0);
     let (sender, begun) = oneshot::channel();
     let ahead = Some(Revision(from.0 + 1_000));
-    let prefix = Watched::Prefix(key("a").namespace, String::new());
+    let prefix = WatchTarget::Prefix(key("a").namespace, String::new());
     handle.watch(prefix, ahead, Arc::new(|| {}), Box::new(move |revision| sender.send(revision).unwrap()));
     assert!(matches!(begun.await.unwrap(), Err(Unwatchable::Ahead { .. })));
     member.stop().await;

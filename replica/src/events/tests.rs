@@ -23,8 +23,8 @@ pub(super) fn small(events: usize) -> Events {
     Events::new(Window { events, age: Ttl::ZERO, bytes: usize::MAX })
 }
 
-fn prefix(prefix: &str) -> Watched {
-    Watched::Prefix(Namespace::parse("n").unwrap(), prefix.to_owned())
+fn prefix(prefix: &str) -> WatchTarget {
+    WatchTarget::Prefix(Namespace::parse("n").unwrap(), prefix.to_owned())
 }
 
 pub(super) fn counter() -> (Arc<AtomicUsize>, Wake) {
@@ -67,7 +67,7 @@ fn watch_is_woken_once_and_sees_each_event_in_order() {
 fn unrelated_events_neither_wake_nor_compact_a_watch() {
     let mut events = small(4);
     let (woken, waker) = counter();
-    assert_eq!(events.watch(1, Watched::Lease(key("a")), None, waker), Ok(Revision(0)));
+    assert_eq!(events.watch(1, WatchTarget::Lease(key("a")), None, waker), Ok(Revision(0)));
     for revision in 1..=20 {
         wake(events.on_applied(&[granted(revision, "b")], Mono(revision)));
     }
@@ -80,7 +80,10 @@ fn unrelated_events_neither_wake_nor_compact_a_watch() {
 fn watch_starts_after_its_revision() {
     let mut events = small(100);
     wake(events.on_applied(&[granted(1, "a"), granted(2, "b"), granted(3, "a")], Mono(1)));
-    assert_eq!(events.watch(1, Watched::Lease(key("a")), Some(Revision(1)), counter().1), Ok(Revision(1)));
+    assert_eq!(
+        events.watch(1, WatchTarget::Lease(key("a")), Some(Revision(1)), counter().1),
+        Ok(Revision(1))
+    );
     assert_eq!(revisions(&mut events, 1, 9), (vec![3], false));
     let ahead = events.watch(2, prefix(""), Some(Revision(4)), counter().1);
     assert_eq!(ahead, Err(Unwatchable::Ahead { newest: Revision(3) }));

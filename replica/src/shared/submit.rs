@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
-use crate::events::{Unwatchable, Wake, Watched};
+use crate::events::{Unwatchable, Wake, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::queue::RemoteAcquire;
@@ -145,7 +145,7 @@ impl Shared {
 
     pub(crate) fn watch(
         &self,
-        watched: Watched,
+        watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, Unwatchable>>,

@@ -2,7 +2,7 @@ use lease::{Key, Name, Namespace, Revision};
 
 use super::*;
 use crate::clock::Mono;
-use crate::events::{Unwatchable, Watched};
+use crate::events::{Unwatchable, WatchTarget};
 use crate::response::{Unavailable, WaitOutcome};
 
 struct StoppedClock;
@@ -44,7 +44,7 @@ fn watch_over_the_limit_is_rejected() {
     let notifications = Arc::new(Mutex::new(Vec::new()));
     let watch = || {
         let notifications = Arc::clone(&notifications);
-        let watched = Watched::Prefix(Namespace::parse("n").unwrap(), String::new());
+        let watched = WatchTarget::Prefix(Namespace::parse("n").unwrap(), String::new());
         let reply = move |begun| notifications.lock().unwrap().push(begun);
         shared.watch(watched, None, Arc::new(|| {}), Box::new(reply))
     };

@@ -3,7 +3,7 @@
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
     Age, Answer, FrozenState, Handle, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn,
-    Status, Unavailable, Unchanged, Unwatchable, WaitId, WaitOutcome, Wake, Watched,
+    Status, Unavailable, Unchanged, Unwatchable, WaitId, WaitOutcome, Wake, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -27,7 +27,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// As [`Handle::watch`].
     fn watch(
         &self,
-        watched: Watched,
+        watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, Unwatchable>>,
@@ -139,7 +139,7 @@ impl Backend for Handle {
 
     fn watch(
         &self,
-        watched: Watched,
+        watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
         reply: ReplyFn<Result<Revision, Unwatchable>>,

@@ -6,7 +6,7 @@ use std::thread::ThreadId;
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
     Age, Answer, FrozenState, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn, Status,
-    TokenMismatch, Unchanged, Unwatchable, WaitOutcome, Wake, Watched,
+    TokenMismatch, Unchanged, Unwatchable, WaitOutcome, Wake, WatchTarget,
 };
 
 use super::backend::MembershipResult;
@@ -224,7 +224,7 @@ impl Backend for Fake {
     // Watches start, but never receive events.
     fn watch(
         &self,
-        _: Watched,
+        _: WatchTarget,
         _: Option<Revision>,
         _: Wake,
         reply: ReplyFn<Result<Revision, Unwatchable>>,

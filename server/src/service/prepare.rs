@@ -2,7 +2,7 @@
 
 use api::{Code, Problem, Step};
 use lease::{Claim, Command, Holder, Instance, RevokeWhen, Successor, Ttl};
-use replica::{GrantIdentity, Proposal, TransferPolicy, Watched};
+use replica::{GrantIdentity, Proposal, TransferPolicy, WatchTarget};
 
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, parse};
 use crate::identity::Caller;
@@ -160,16 +160,16 @@ pub(super) fn unpin(unpin: api::Unpin) -> PrepareResult<Draft> {
 }
 
 /// The lease or prefix of a watch.
-pub(super) fn watched(watch: &api::Watch) -> Result<Watched, Problem> {
+pub(super) fn watched(watch: &api::Watch) -> Result<WatchTarget, Problem> {
     match (&watch.name, &watch.prefix) {
         (Some(_), Some(_)) => {
             let message = "a watch takes either a name or a prefix: omit one of them";
             Err(Problem::new(Code::BadRequest, message).in_field("prefix"))
         }
-        (Some(name), None) => Ok(Watched::Lease(parse::key(&watch.namespace, name)?)),
+        (Some(name), None) => Ok(WatchTarget::Lease(parse::key(&watch.namespace, name)?)),
         (None, prefix) => {
             let prefix = prefix.as_deref().map(parse::prefix).transpose()?.unwrap_or_default();
-            Ok(Watched::Prefix(parse::namespace(&watch.namespace)?, prefix))
+            Ok(WatchTarget::Prefix(parse::namespace(&watch.namespace)?, prefix))
         }
     }
 }

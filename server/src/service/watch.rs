@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::Problem;
 use lease::{Event, Filter, Key, Name, Revision};
-use replica::Watched;
+use replica::WatchTarget;
 
 use super::{CallResult, Responder, Service, Ticket, convert, prepare, responses, rights, stopping};
 use crate::identity::{self, Caller};
@@ -16,7 +16,7 @@ pub(crate) struct WatchHandle {
     caller: Arc<Caller>,
     ticket: Ticket,
     /// Filters the events if the replica watches a wider prefix than the caller requested.
-    only: Option<Watched>,
+    only: Option<WatchTarget>,
 }
 
 impl Service {
@@ -48,19 +48,19 @@ impl Service {
 
     /// Widens a watch to the common prefix of all stored spellings, so that it covers legacy keys.
     /// If it was widened, also returns the original as a filter.
-    fn widened(&self, watched: Watched) -> (Watched, Option<Watched>) {
+    fn widened(&self, watched: WatchTarget) -> (WatchTarget, Option<WatchTarget>) {
         let (namespace, start) = match &watched {
-            Watched::Lease(key) => (&key.namespace, key.name.as_str()),
-            Watched::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
+            WatchTarget::Lease(key) => (&key.namespace, key.name.as_str()),
+            WatchTarget::Prefix(namespace, prefix) => (namespace, prefix.as_str()),
         };
         let mut stored = others(start);
         if !stored.is_empty() && self.legacy_keys.is_loaded() {
             self.backend.look(&mut |table, _| {
                 stored.retain(|other| match &watched {
-                    Watched::Lease(key) => Name::parse(other).is_ok_and(|name| {
+                    WatchTarget::Lease(key) => Name::parse(other).is_ok_and(|name| {
                         table.get(&Key { namespace: key.namespace.clone(), name }).is_some()
                     }),
-                    Watched::Prefix(namespace, _) => {
+                    WatchTarget::Prefix(namespace, _) => {
                         let (namespace, prefix) = (Some(namespace.clone()), Some(other.clone()));
                         let filter = Filter { namespace, prefix, ..Filter::default() };
                         !table.list(&filter, None, 1).is_empty()
@@ -72,7 +72,7 @@ impl Service {
             return (watched, None);
         }
         let common = stored.iter().fold(start, |common, other| common_prefix(common, other)).to_owned();
-        (Watched::Prefix(namespace.clone(), common), Some(watched))
+        (WatchTarget::Prefix(namespace.clone(), common), Some(watched))
     }
 }
 
@@ -83,10 +83,10 @@ fn common_prefix<'a>(text: &'a str, other: &str) -> &'a str {
     &text[..end]
 }
 
-fn is_of(watched: &Watched, key: &Key) -> bool {
+fn is_of(watched: &WatchTarget, key: &Key) -> bool {
     match watched {
-        Watched::Lease(lease) => is_same(lease.name.as_str(), key.name.as_str()),
-        Watched::Prefix(_, prefix) => composed(key.name.as_str()).starts_with(prefix),
+        WatchTarget::Lease(lease) => is_same(lease.name.as_str(), key.name.as_str()),
+        WatchTarget::Prefix(_, prefix) => composed(key.name.as_str()).starts_with(prefix),
     }
 }
 
