@@ -58,7 +58,7 @@ pub type Wake = Arc<dyn Fn() + Send + Sync>;
 
 /// Why a watch cannot start or continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unwatchable {
+pub enum WatchError {
     /// Events that the watch has not seen were dropped.
     Compacted {
         /// The oldest retained revision.
@@ -228,15 +228,15 @@ impl Events {
         watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
-    ) -> Result<Revision, Unwatchable> {
+    ) -> Result<Revision, WatchError> {
         let newest = self.newest;
         let after = after.unwrap_or(newest);
         let first = self.first();
         if after > newest {
-            return Err(Unwatchable::Ahead { newest });
+            return Err(WatchError::Ahead { newest });
         }
         if after.0 + 1 < first.0 {
-            return Err(Unwatchable::Compacted { first });
+            return Err(WatchError::Compacted { first });
         }
         match &watched {
             WatchTarget::Lease(key) => self.by_key.entry(key.clone()).or_default().insert(id),
@@ -267,17 +267,17 @@ impl Events {
     }
 
     /// Returns up to `limit` events of a watch. An error ends the watch.
-    pub(crate) fn pull(&mut self, id: u64, limit: usize) -> Result<Pulled, Unwatchable> {
+    pub(crate) fn pull(&mut self, id: u64, limit: usize) -> Result<Pulled, WatchError> {
         let first = self.first();
         let Some(watch) = self.watches.get_mut(&id) else { return Ok(Pulled::default()) };
         if let Some(why) = watch.over {
             self.unwatch(id);
-            return Err(Unwatchable::Unavailable(why));
+            return Err(WatchError::Unavailable(why));
         }
         let Some(next) = watch.next else { return Ok(Pulled::default()) };
         if next < first {
             self.unwatch(id);
-            return Err(Unwatchable::Compacted { first });
+            return Err(WatchError::Compacted { first });
         }
         let from = (next.0 - first.0) as usize;
         let mut pulled = Pulled::default();

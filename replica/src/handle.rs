@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 
-use crate::events::{Led, Pulled, Unwatchable, Wake, WatchTarget};
+use crate::events::{Led, Pulled, Wake, WatchError, WatchTarget};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
@@ -87,7 +87,7 @@ impl Handle {
         watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
-        reply: ReplyFn<Result<Revision, Unwatchable>>,
+        reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> WaitId {
         self.shared.watch(watched, after, wake, reply)
     }
@@ -96,7 +96,7 @@ impl Handle {
     ///
     /// # Errors
     /// The watch cannot continue, and has ended.
-    pub fn pull(&self, watch: WaitId, limit: usize) -> Result<Pulled, Unwatchable> {
+    pub fn pull(&self, watch: WaitId, limit: usize) -> Result<Pulled, WatchError> {
         self.shared.state().events.pull(watch.0, limit)
     }
 

@@ -3,7 +3,7 @@
 use lease::{Revision, Ttl};
 
 use crate::clock::Mono;
-use crate::events::{Unwatchable, Wake, WatchTarget};
+use crate::events::{Wake, WatchError, WatchTarget};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
@@ -47,7 +47,7 @@ pub(crate) struct PendingWatch {
     pub(crate) after: Option<Revision>,
     pub(crate) wake: Wake,
     pub(crate) due: Mono,
-    pub(crate) reply: ReplyFn<Result<Revision, Unwatchable>>,
+    pub(crate) reply: ReplyFn<Result<Revision, WatchError>>,
 }
 
 /// A membership change that has not been answered yet.

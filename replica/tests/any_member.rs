@@ -10,7 +10,7 @@ use common::cluster::Cluster;
 use common::{acquire, ask, ask_named, claim, extend, key, read, token};
 use lease::{Command, Instance, Outcome, Refusal, Revision, Token, Ttl, What};
 use replica::{
-    Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, Unwatchable, WaitOutcome, WatchTarget,
+    Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, WaitOutcome, WatchError, WatchTarget,
 };
 use tokio::sync::{Notify, oneshot};
 
@@ -248,7 +248,7 @@ async fn isolated_member_ends_waits_acquires_and_watches() {
     cluster.switch.cut(one);
     assert_eq!(waited.await.unwrap(), WaitOutcome::Unavailable(Unavailable::Behind));
     assert_eq!(line.answered.await.unwrap(), Answer::Unavailable(Unavailable::Behind));
-    assert_eq!(handle.pull(watch, 1), Err(Unwatchable::Unavailable(Unavailable::Behind)));
+    assert_eq!(handle.pull(watch, 1), Err(WatchError::Unavailable(Unavailable::Behind)));
     assert_eq!(cluster.status(one).trouble, Some(Unavailable::Behind));
     assert!(!cluster.status(one).serving);
     // Commands are answered too, possibly after a delay.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use common::*;
 use lease::{Command, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl, What};
-use replica::{Answer, Handle, Proposal, TransferPolicy, Unwatchable, WatchTarget};
+use replica::{Answer, Handle, Proposal, TransferPolicy, WatchError, WatchTarget};
 use tokio::sync::{Notify, oneshot};
 
 const TTL: u64 = 60_000;
@@ -218,6 +218,6 @@ async fn a_watch_sees_what_happens_to_its_lease() {
     let ahead = Some(Revision(from.0 + 1_000));
     let prefix = WatchTarget::Prefix(key("a").namespace, String::new());
     handle.watch(prefix, ahead, Arc::new(|| {}), Box::new(move |revision| sender.send(revision).unwrap()));
-    assert!(matches!(begun.await.unwrap(), Err(Unwatchable::Ahead { .. })));
+    assert!(matches!(begun.await.unwrap(), Err(WatchError::Ahead { .. })));
     member.stop().await;
 }

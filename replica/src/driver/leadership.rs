@@ -7,7 +7,7 @@ use super::{BarrierWaiter, Driver};
 use crate::batch::{Origin, PendingCommand};
 use crate::clock::{LeaseClock, Mono};
 use crate::engine::{Engine, STALLED};
-use crate::events::Unwatchable;
+use crate::events::WatchError;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 
 /// A member answers `behind` after this long without quorum contact. The delay allows for an
@@ -209,7 +209,7 @@ impl<E: Engine> Driver<E> {
         for waiter in waiters {
             match waiter {
                 BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
-                BarrierWaiter::Watch(watch) => (watch.reply)(Err(Unwatchable::Unavailable(why))),
+                BarrierWaiter::Watch(watch) => (watch.reply)(Err(WatchError::Unavailable(why))),
                 BarrierWaiter::Index(reply, _) => reply(None),
                 BarrierWaiter::Wait(id) => {
                     let reply = self.shared.state().waits.take(id);

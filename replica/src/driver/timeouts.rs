@@ -6,7 +6,7 @@ use super::{BarrierWaiter, Driver, Role};
 use crate::batch::PendingCommand;
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::events::Unwatchable;
+use crate::events::WatchError;
 use crate::inbox::Stage;
 use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 use crate::waits::Waits;
@@ -44,7 +44,7 @@ impl<E: Engine> Driver<E> {
             match waiter {
                 BarrierWaiter::Read(read, _) => (read.reply)(Err(why)),
                 BarrierWaiter::Refusal(pending) => late.push(pending),
-                BarrierWaiter::Watch(watch) => (watch.reply)(Err(Unwatchable::Unavailable(why))),
+                BarrierWaiter::Watch(watch) => (watch.reply)(Err(WatchError::Unavailable(why))),
                 BarrierWaiter::Index(reply, _) => reply(None),
                 BarrierWaiter::Wait(_) => {}
             }

@@ -86,7 +86,7 @@ fn watch_starts_after_its_revision() {
     );
     assert_eq!(revisions(&mut events, 1, 9), (vec![3], false));
     let ahead = events.watch(2, prefix(""), Some(Revision(4)), counter().1);
-    assert_eq!(ahead, Err(Unwatchable::Ahead { newest: Revision(3) }));
+    assert_eq!(ahead, Err(WatchError::Ahead { newest: Revision(3) }));
 }
 
 #[test]
@@ -98,13 +98,13 @@ fn slow_watch_is_compacted_without_affecting_others() {
         wake(events.on_applied(&[granted(revision, "a")], Mono(revision)));
         assert_eq!(revisions(&mut events, 2, 9), (vec![revision], false));
     }
-    let Err(Unwatchable::Compacted { first }) = events.pull(1, 9) else {
+    let Err(WatchError::Compacted { first }) = events.pull(1, 9) else {
         panic!("the watch was not compacted")
     };
     assert!((5..=7).contains(&first.0), "{first:?}");
     assert_eq!(events.watches(), 1, "it has ended");
     let late = events.watch(3, prefix(""), Some(Revision(1)), counter().1);
-    assert_eq!(late, Err(Unwatchable::Compacted { first }));
+    assert_eq!(late, Err(WatchError::Compacted { first }));
 }
 
 #[test]
@@ -130,6 +130,6 @@ fn a_replaced_state_compacts_every_watch() {
     assert_eq!(events.watch(1, prefix(""), None, waker), Ok(Revision(0)));
     wake(events.restart(Revision(50)));
     assert_eq!(woken.load(Ordering::Relaxed), 1);
-    assert_eq!(events.pull(1, 9), Err(Unwatchable::Compacted { first: Revision(51) }));
+    assert_eq!(events.pull(1, 9), Err(WatchError::Compacted { first: Revision(51) }));
     assert!(events.by_prefix.is_empty(), "nothing is left behind");
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 
 use super::{Shared, State};
-use crate::events::{Unwatchable, Wake, WatchTarget};
+use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
 use crate::members::{ChangeResult, MemberChange, Unchanged};
 use crate::queue::RemoteAcquire;
@@ -148,7 +148,7 @@ impl Shared {
         watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
-        reply: ReplyFn<Result<Revision, Unwatchable>>,
+        reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> WaitId {
         let id = self.new_id();
         let due = self.clock.now().after(lease::DEADLINE_DEFAULT);
@@ -156,7 +156,7 @@ impl Shared {
         let mut inbox = self.inbox();
         if let Some(why) = rejection(inbox.stage, !state.events.has_room()) {
             drop((state, inbox));
-            reply(Err(Unwatchable::Unavailable(why)));
+            reply(Err(WatchError::Unavailable(why)));
             return WaitId(id);
         }
         state.events.reserve(id);

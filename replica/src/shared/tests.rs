@@ -2,7 +2,7 @@ use lease::{Key, Name, Namespace, Revision};
 
 use super::*;
 use crate::clock::Mono;
-use crate::events::{Unwatchable, WatchTarget};
+use crate::events::{WatchError, WatchTarget};
 use crate::response::{Unavailable, WaitOutcome};
 
 struct StoppedClock;
@@ -52,7 +52,7 @@ fn watch_over_the_limit_is_rejected() {
     watch();
     assert!(notifications.lock().unwrap().is_empty());
     watch();
-    let no = Unwatchable::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
+    let no = WatchError::Unavailable(Unavailable::Overloaded { retry_after: RETRY_AFTER });
     assert_eq!(*notifications.lock().unwrap(), [Err(no)]);
     // There is room again.
     shared.unwatch(first);

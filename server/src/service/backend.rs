@@ -3,7 +3,7 @@
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
     Age, Answer, FrozenState, Handle, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn,
-    Status, Unavailable, Unchanged, Unwatchable, WaitId, WaitOutcome, Wake, WatchTarget,
+    Status, Unavailable, Unchanged, WaitId, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -30,10 +30,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
         watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
-        reply: ReplyFn<Result<Revision, Unwatchable>>,
+        reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> Ticket;
     /// As [`Handle::pull`].
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, Unwatchable>;
+    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, WatchError>;
     /// As [`Handle::unwatch`].
     fn unwatch(&self, ticket: Ticket);
     /// As [`Handle::cancel`].
@@ -142,12 +142,12 @@ impl Backend for Handle {
         watched: WatchTarget,
         after: Option<Revision>,
         wake: Wake,
-        reply: ReplyFn<Result<Revision, Unwatchable>>,
+        reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> Ticket {
         Ticket::Replica(Handle::watch(self, watched, after, wake, reply))
     }
 
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, Unwatchable> {
+    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, WatchError> {
         match ticket {
             Ticket::Replica(watch) => Handle::pull(self, watch, limit),
             #[cfg(test)]

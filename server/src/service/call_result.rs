@@ -8,7 +8,7 @@ use lease::{
     Credential, CredentialId, End, GrantView, Key, LeaseView, Namespace, NamespaceSettings, Refusal,
     Revision, Token,
 };
-use replica::{Answer, Reading, Unavailable, Unwatchable, WaitOutcome};
+use replica::{Answer, Reading, Unavailable, WaitOutcome, WatchError};
 
 use super::backend::MembershipResult;
 use crate::identity::Caller;
@@ -75,7 +75,7 @@ pub(crate) enum CallResult {
     /// The namespace settings were listed or changed.
     Namespaces(BTreeMap<Namespace, NamespaceSettings>),
     /// A watch started or failed to start.
-    Watching(Result<Revision, Unwatchable>),
+    Watching(Result<Revision, WatchError>),
     /// A wait ended.
     Waited(WaitOutcome),
     /// A read failed.

@@ -6,7 +6,7 @@ use std::thread::ThreadId;
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
     Age, Answer, FrozenState, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn, Status,
-    TokenMismatch, Unchanged, Unwatchable, WaitOutcome, Wake, WatchTarget,
+    TokenMismatch, Unchanged, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
 use super::backend::MembershipResult;
@@ -227,14 +227,14 @@ impl Backend for Fake {
         _: WatchTarget,
         _: Option<Revision>,
         _: Wake,
-        reply: ReplyFn<Result<Revision, Unwatchable>>,
+        reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> Ticket {
         let revision = self.state().table.revision();
         reply(Ok(revision));
         Ticket::Fake(0)
     }
 
-    fn pull(&self, _: Ticket, _: usize) -> Result<Pulled, Unwatchable> {
+    fn pull(&self, _: Ticket, _: usize) -> Result<Pulled, WatchError> {
         Ok(Pulled::default())
     }
 

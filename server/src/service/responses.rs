@@ -2,7 +2,7 @@
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
-use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, Unwatchable, WaitOutcome};
+use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, WaitOutcome, WatchError};
 
 use super::call_result::ClusterInfo;
 use super::convert::{
@@ -341,23 +341,23 @@ fn replaced(request: &LeaseRequest) -> Problem {
 }
 
 /// The error for a watch that cannot start or continue.
-pub(super) fn unwatchable(why: Unwatchable, random: u32) -> Problem {
+pub(super) fn unwatchable(why: WatchError, random: u32) -> Problem {
     match why {
-        Unwatchable::Compacted { first } => {
+        WatchError::Compacted { first } => {
             let message = format!(
                 "events before revision {} are no longer kept: list the leases again, and watch after the revision of the list's first page",
                 first.0
             );
             Problem { revision: Some(first.0), ..Problem::new(Code::Compacted, message) }
         }
-        Unwatchable::Ahead { newest } => {
+        WatchError::Ahead { newest } => {
             let message = format!(
                 "the newest revision is {}: watch after that, or leave it out to watch from now on",
                 newest.0
             );
             Problem { revision: Some(newest.0), ..Problem::new(Code::IndexAhead, message) }
         }
-        Unwatchable::Unavailable(why) => unavailable(why, random),
+        WatchError::Unavailable(why) => unavailable(why, random),
     }
 }
 

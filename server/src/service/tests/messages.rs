@@ -1,7 +1,7 @@
 //! The wording of the service's errors, in one golden file. `UPDATE_GOLDENFILES=1` rewrites it.
 
 use lease::{Full, Holder, Outcome, Refusal, Revision, Time, Token};
-use replica::{Unwatchable, WaitOutcome};
+use replica::{WaitOutcome, WatchError};
 use serde_json::{Value, json};
 
 use super::*;
@@ -93,8 +93,8 @@ fn replica_responses() -> Vec<Problem> {
     let request = || LeaseRequest::of("default".into(), "a".into(), LeaseAction::Extend(Token::from_u64(7)));
     let commands = commands.map(|answer| CallResult::Answered { request: request(), answer });
     let revisions = [
-        CallResult::Watching(Err(Unwatchable::Compacted { first: Revision(5) })),
-        CallResult::Watching(Err(Unwatchable::Ahead { newest: Revision(5) })),
+        CallResult::Watching(Err(WatchError::Compacted { first: Revision(5) })),
+        CallResult::Watching(Err(WatchError::Ahead { newest: Revision(5) })),
         CallResult::Waited(WaitOutcome::Ahead { after: Revision(9), newest: Revision(5) }),
     ];
     commands.chain(revisions).map(problem_of).collect()
