@@ -75,7 +75,7 @@ pub enum WatchError {
 
 /// The result of one pull.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pulled {
+pub struct EventPage {
     /// The next events, in order.
     pub events: Vec<Event>,
     /// Whether to pull again; if not, the watch is woken when there is more.
@@ -267,20 +267,20 @@ impl Events {
     }
 
     /// Returns up to `limit` events of a watch. An error ends the watch.
-    pub(crate) fn pull(&mut self, id: u64, limit: usize) -> Result<Pulled, WatchError> {
+    pub(crate) fn pull(&mut self, id: u64, limit: usize) -> Result<EventPage, WatchError> {
         let first = self.first();
-        let Some(watch) = self.watches.get_mut(&id) else { return Ok(Pulled::default()) };
+        let Some(watch) = self.watches.get_mut(&id) else { return Ok(EventPage::default()) };
         if let Some(why) = watch.over {
             self.unwatch(id);
             return Err(WatchError::Unavailable(why));
         }
-        let Some(next) = watch.next else { return Ok(Pulled::default()) };
+        let Some(next) = watch.next else { return Ok(EventPage::default()) };
         if next < first {
             self.unwatch(id);
             return Err(WatchError::Compacted { first });
         }
         let from = (next.0 - first.0) as usize;
-        let mut pulled = Pulled::default();
+        let mut pulled = EventPage::default();
         let mut at = from;
         while let Some(stored) = self.ring.get(at) {
             if pulled.events.len() >= limit || at - from >= PULL_LOOKS_MAX {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 
-use crate::events::{Led, Pulled, Wake, WatchError, WatchTarget};
+use crate::events::{EventPage, Led, Wake, WatchError, WatchTarget};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
@@ -96,7 +96,7 @@ impl Handle {
     ///
     /// # Errors
     /// The watch cannot continue, and has ended.
-    pub fn pull(&self, watch: WaitId, limit: usize) -> Result<Pulled, WatchError> {
+    pub fn pull(&self, watch: WaitId, limit: usize) -> Result<EventPage, WatchError> {
         self.shared.state().events.pull(watch.0, limit)
     }
 

@@ -2,7 +2,7 @@
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
-    Age, Answer, FrozenState, Handle, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn,
+    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberView, Proposal, Read, Reading, ReplyFn,
     Status, Unavailable, Unchanged, WaitId, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
@@ -33,7 +33,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
         reply: ReplyFn<Result<Revision, WatchError>>,
     ) -> Ticket;
     /// As [`Handle::pull`].
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, WatchError>;
+    fn pull(&self, ticket: Ticket, limit: usize) -> Result<EventPage, WatchError>;
     /// As [`Handle::unwatch`].
     fn unwatch(&self, ticket: Ticket);
     /// As [`Handle::cancel`].
@@ -147,11 +147,11 @@ impl Backend for Handle {
         Ticket::Replica(Handle::watch(self, watched, after, wake, reply))
     }
 
-    fn pull(&self, ticket: Ticket, limit: usize) -> Result<Pulled, WatchError> {
+    fn pull(&self, ticket: Ticket, limit: usize) -> Result<EventPage, WatchError> {
         match ticket {
             Ticket::Replica(watch) => Handle::pull(self, watch, limit),
             #[cfg(test)]
-            Ticket::Fake(_) => Ok(Pulled::default()),
+            Ticket::Fake(_) => Ok(EventPage::default()),
         }
     }
 

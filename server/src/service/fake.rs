@@ -5,7 +5,7 @@ use std::thread::ThreadId;
 
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
-    Age, Answer, FrozenState, MemberChange, MemberView, Proposal, Pulled, Read, Reading, ReplyFn, Status,
+    Age, Answer, EventPage, FrozenState, MemberChange, MemberView, Proposal, Read, Reading, ReplyFn, Status,
     TokenMismatch, Unchanged, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
@@ -234,8 +234,8 @@ impl Backend for Fake {
         Ticket::Fake(0)
     }
 
-    fn pull(&self, _: Ticket, _: usize) -> Result<Pulled, WatchError> {
-        Ok(Pulled::default())
+    fn pull(&self, _: Ticket, _: usize) -> Result<EventPage, WatchError> {
+        Ok(EventPage::default())
     }
 
     fn unwatch(&self, _: Ticket) {}
