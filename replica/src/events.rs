@@ -23,8 +23,8 @@ use std::sync::Arc;
 use lease::{Event, Key, Name, Namespace, Revision, Ttl, WATCHES_MAX};
 
 use crate::clock::Mono;
-pub use ledger::Led;
 use ledger::Ledger;
+pub use ledger::LedgerPage;
 
 /// Retention of events: the newest `events` and all younger than `age`, but never more than
 /// `bytes`.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 
-use crate::events::{EventPage, Led, Wake, WatchError, WatchTarget};
+use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
 use crate::members::{MemberChange, MemberView, Unchanged};
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
@@ -114,7 +114,7 @@ impl Handle {
 
     /// Reads the ledger, scanning up to `limit` events. This also works after the replica has
     /// stopped.
-    pub fn pull_ledger(&self, limit: usize) -> Led {
+    pub fn pull_ledger(&self, limit: usize) -> LedgerPage {
         self.shared.state().events.pull_led(limit)
     }
 

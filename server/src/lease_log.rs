@@ -19,7 +19,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use juju::lease_log::{Stamp, has_line, line};
-use replica::{Handle, Led};
+use replica::{Handle, LedgerPage};
 use time::OffsetDateTime;
 
 use crate::join_timeout::ends_within;
@@ -45,7 +45,7 @@ pub(crate) struct LeaseLog {
 }
 
 /// Reads the next events from the ledger.
-type LedgerReader = Arc<dyn Fn() -> Led + Send + Sync>;
+type LedgerReader = Arc<dyn Fn() -> LedgerPage + Send + Sync>;
 
 /// A message to the writer. The channel stays short, because the ledger notifies only once between
 /// reads.
@@ -127,7 +127,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn run(&mut self, receiver: &Receiver<WriterMessage>, pull: &dyn Fn() -> Led) {
+    fn run(&mut self, receiver: &Receiver<WriterMessage>, pull: &dyn Fn() -> LedgerPage) {
         loop {
             match receiver.recv() {
                 Ok(WriterMessage::Events) => {
@@ -140,7 +140,7 @@ impl Writer {
         }
     }
 
-    fn write_all(&mut self, pull: &dyn Fn() -> Led) {
+    fn write_all(&mut self, pull: &dyn Fn() -> LedgerPage) {
         loop {
             let led = pull();
             let more = led.more;
@@ -151,7 +151,7 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, led: &Led, at: OffsetDateTime) {
+    fn write(&mut self, led: &LedgerPage, at: OffsetDateTime) {
         self.lost += led.missed;
         // Count before formatting: a stop in between must not miss these lines.
         let unwritten = self.lost + led.events.iter().filter(|event| has_line(event)).count() as u64;
@@ -192,8 +192,8 @@ mod tests {
         }
     }
 
-    fn led(names: &[&str], missed: u64) -> Led {
-        Led { events: names.iter().map(|name| granted("n", name, "h")).collect(), missed, more: false }
+    fn led(names: &[&str], missed: u64) -> LedgerPage {
+        LedgerPage { events: names.iter().map(|name| granted("n", name, "h")).collect(), missed, more: false }
     }
 
     #[test]
@@ -233,7 +233,7 @@ mod tests {
         let pull = move || {
             let mut batches = batches.lock().unwrap();
             let next = batches.pop().unwrap_or_else(|| led(&[], 0));
-            Led { more: !batches.is_empty(), ..next }
+            LedgerPage { more: !batches.is_empty(), ..next }
         };
         let file = RotatingFile::open(&path, BOUNDS).unwrap();
         let mut log = LeaseLog::start(&path, file, channel(), Arc::new(pull)).unwrap();
@@ -258,7 +258,7 @@ mod tests {
         let pull = || {
             let mut left = left.borrow_mut();
             let next = left.remove(0);
-            Led { more: !left.is_empty(), ..led(&[&format!("lease-{next}"), "x"], 0) }
+            LedgerPage { more: !left.is_empty(), ..led(&[&format!("lease-{next}"), "x"], 0) }
         };
         let (sender, receiver) = channel();
         sender.send(WriterMessage::End).unwrap();

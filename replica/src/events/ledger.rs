@@ -20,7 +20,7 @@ use super::{Events, StoredEvent, Wake};
 
 /// The result of one pull from the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Led {
+pub struct LedgerPage {
     /// The next grants and ends, in order.
     pub events: Vec<Event>,
     /// The number of earlier events that were dropped unread.
@@ -80,10 +80,10 @@ impl Events {
     }
 
     /// Scans up to `limit` unread events, and returns the grants and ends among them.
-    pub(crate) fn pull_led(&mut self, limit: usize) -> Led {
+    pub(crate) fn pull_led(&mut self, limit: usize) -> LedgerPage {
         let first = self.first();
-        let Some(ledger) = &mut self.ledger else { return Led::default() };
-        let mut led = Led { missed: std::mem::take(&mut ledger.missed), ..Led::default() };
+        let Some(ledger) = &mut self.ledger else { return LedgerPage::default() };
+        let mut led = LedgerPage { missed: std::mem::take(&mut ledger.missed), ..LedgerPage::default() };
         let mut left = limit as u64;
         while let Some(oldest) = ledger.unread.front_mut().filter(|_| left > 0) {
             let end = oldest.end.min(oldest.start.saturating_add(left));
@@ -169,6 +169,6 @@ mod tests {
     fn ledger_is_empty_without_a_reader() {
         let mut events = small(100);
         assert!(!led(&mut events, &[granted(1, "a")]));
-        assert_eq!(events.pull_led(9), Led::default());
+        assert_eq!(events.pull_led(9), LedgerPage::default());
     }
 }
