@@ -16,7 +16,7 @@ use std::time::Duration;
 use lease::{Batch, Outcome};
 
 use crate::log::NoRoom;
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::Asked;
 use crate::response::Reading;
 
@@ -64,7 +64,7 @@ pub trait Engine: Send + Sync + 'static {
     fn change(
         &self,
         change: MemberChange,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, Unchanged>> + Send>>;
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, MemberChangeError>> + Send>>;
 
     /// If this member leads and another voter is eligible, starts a leadership transfer and returns
     /// true. [`Engine::leadership`] shows the result later.

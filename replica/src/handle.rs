@@ -14,7 +14,7 @@ use std::sync::Arc;
 use lease::{Claim, Key, Revision, Table, Ttl};
 
 use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
@@ -123,7 +123,7 @@ impl Handle {
         &self,
         change: MemberChange,
         deadline: Ttl,
-        reply: ReplyFn<Result<Vec<MemberView>, Unchanged>>,
+        reply: ReplyFn<Result<Vec<MemberView>, MemberChangeError>>,
     ) {
         self.shared.change_members(change, deadline, reply);
     }

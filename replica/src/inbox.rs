@@ -5,7 +5,7 @@ use lease::{Revision, Ttl};
 use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::frame_answers::AnswerSlot;
-use crate::members::{ChangeResult, MemberChange, Unchanged};
+use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read};
@@ -78,7 +78,7 @@ impl InboundRequest {
             InboundRequest::Command(_, slot) => slot.fill(Answer::Unavailable(Unavailable::NoLeader)),
             InboundRequest::ReadIndex(reply) => reply(None),
             InboundRequest::Sync(_, reply) => reply(SyncResponse::default()),
-            InboundRequest::Members(_, _, reply) => reply(Err(Unchanged::NoLeader)),
+            InboundRequest::Members(_, _, reply) => reply(Err(MemberChangeError::NoLeader)),
         }
     }
 }

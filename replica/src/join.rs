@@ -5,7 +5,7 @@
 
 use lease::Ttl;
 
-use crate::members::{MemberChange, Unchanged};
+use crate::members::{MemberChange, MemberChangeError};
 use crate::network::{Link, Unreached};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
@@ -29,7 +29,7 @@ pub async fn ask_to_join(
     address: &str,
     asks: Asks,
     within: Ttl,
-) -> Result<Result<(), Unchanged>, Unreached> {
+) -> Result<Result<(), MemberChangeError>, Unreached> {
     let address = address.to_owned();
     let change = match asks {
         Asks::First => MemberChange::Join { id, address },

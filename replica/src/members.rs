@@ -111,7 +111,7 @@ pub enum MemberChange {
 
 /// Why a membership change did not succeed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unchanged {
+pub enum MemberChangeError {
     /// No leader was found in time. Nothing was changed.
     NoLeader,
     /// The change may have been made, or may still be. List the members to find out.
@@ -120,21 +120,21 @@ pub enum Unchanged {
     Refused(String),
 }
 
-impl fmt::Display for Unchanged {
+impl fmt::Display for MemberChangeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Unchanged::NoLeader => {
+            MemberChangeError::NoLeader => {
                 f.write_str("no leader with a quorum was found in time; nothing was changed")
             }
-            Unchanged::Unknown => {
+            MemberChangeError::Unknown => {
                 f.write_str("the request timed out: the change may have been made, or may still be made")
             }
-            Unchanged::Refused(why) => f.write_str(why),
+            MemberChangeError::Refused(why) => f.write_str(why),
         }
     }
 }
 
-impl std::error::Error for Unchanged {}
+impl std::error::Error for MemberChangeError {}
 
 /// The Raft operation that implements a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -165,4 +165,4 @@ pub(crate) struct MembershipState {
 }
 
 /// The members after a change, or why it failed.
-pub(crate) type ChangeResult = Result<Vec<MemberView>, Unchanged>;
+pub(crate) type ChangeResult = Result<Vec<MemberView>, MemberChangeError>;

@@ -47,7 +47,7 @@ use crate::frame::{
     WireError, expect_end, many, new_frame, option, put_option, put_sized, put_text, put_u32, put_u64,
     read_header, sized, text,
 };
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::queue::Ticket;
 use crate::request::{GrantIdentity, TransferPolicy};
 use crate::response::{Answer, Reading, TokenMismatch, Unavailable};
@@ -117,7 +117,7 @@ pub(crate) enum PeerResponse {
     Answers(Vec<Answer>),
     ReadIndex(Option<u64>),
     Sync(SyncResponse),
-    Members(Result<Vec<MemberView>, Unchanged>),
+    Members(Result<Vec<MemberView>, MemberChangeError>),
     BootstrapStage(BootstrapStage),
     Version(u32),
     /// The responder has applied the caller's removal, and did not handle the request.

@@ -12,7 +12,7 @@ use futures_channel::oneshot;
 use crate::bootstrap;
 use crate::frame_answers::answer_slots;
 use crate::inbox::{InboundRequest, Stage};
-use crate::members::Unchanged;
+use crate::members::MemberChangeError;
 use crate::peer_messages::{PeerRequest, PeerResponse, SyncResponse};
 use crate::response::{Answer, ReplyFn, Unavailable};
 use crate::shared::Shared;
@@ -41,7 +41,7 @@ impl Shared {
             }
             PeerRequest::Members(change, deadline) => {
                 let request = |reply| InboundRequest::Members(change, deadline, reply);
-                self.ask_driver(request, PeerResponse::Members, Err(Unchanged::Unknown))
+                self.ask_driver(request, PeerResponse::Members, Err(MemberChangeError::Unknown))
             }
             PeerRequest::DataLost(had) => {
                 self.end_because(bootstrap::lost_entries(self.status().member, had));

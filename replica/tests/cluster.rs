@@ -6,7 +6,7 @@ mod common;
 use common::cluster::Cluster;
 use common::{ask, claim, extend, read, token};
 use lease::Ttl;
-use replica::{Answer, MemberChange, MemberView, Unchanged};
+use replica::{Answer, MemberChange, MemberChangeError, MemberView};
 
 #[tokio::test]
 async fn three_members_elect_a_leader_and_converge() {
@@ -113,7 +113,7 @@ async fn voter_without_its_data_stops_and_can_be_replaced() {
     let handle = cluster.handle(4);
     token(&ask(&handle, claim("through-the-observer", "h", 1, 60_000)).await);
     let even = change(&handle, MemberChange::Promote([4].into())).await;
-    assert!(matches!(&even, Err(Unchanged::Refused(why)) if why.contains("stays odd")), "{even:?}");
+    assert!(matches!(&even, Err(MemberChangeError::Refused(why)) if why.contains("stays odd")), "{even:?}");
     let members = change(&handle, MemberChange::Replace { old: lost, new: 4 }).await.unwrap();
     let voters: Vec<u64> = members.iter().filter(|member| member.is_voter).map(|member| member.id).collect();
     let mut wanted = [leader, other, 4];
@@ -160,7 +160,7 @@ async fn unreachable_observer_is_not_promoted() {
     cluster.switch.cut(3);
     let promoted = change(&handle, MemberChange::Promote([2, 3].into())).await;
     assert!(
-        matches!(&promoted, Err(Unchanged::Refused(why)) if why.contains("does not answer")),
+        matches!(&promoted, Err(MemberChangeError::Refused(why)) if why.contains("does not answer")),
         "{promoted:?}"
     );
     cluster.switch.mend();
@@ -195,7 +195,7 @@ async fn timed_out_change_does_not_block_the_next() {
         cluster.switch.cut(*id);
     }
     let given_up = change_within(&handle, MemberChange::Remove([4].into()), Ttl::from_millis(100)).await;
-    assert_eq!(given_up, Err(Unchanged::Unknown));
+    assert_eq!(given_up, Err(MemberChangeError::Unknown));
     cluster.switch.mend();
     let new = cluster.leader().await;
     cluster.until_alike().await;
@@ -207,7 +207,8 @@ async fn timed_out_change_does_not_block_the_next() {
 async fn change_once_free(handle: &replica::Handle, next: MemberChange) {
     while let Err(why) = change(handle, next.clone()).await {
         assert!(
-            matches!(&why, Unchanged::NoLeader | Unchanged::Unknown) || why.to_string().contains("under way"),
+            matches!(&why, MemberChangeError::NoLeader | MemberChangeError::Unknown)
+                || why.to_string().contains("under way"),
             "{why}"
         );
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
@@ -234,11 +235,11 @@ async fn next_leader_completes_a_joint_configuration() {
     let replace = MemberChange::Replace { old, new: 4 };
     let left = loop {
         match change_within(&handle, replace.clone(), Ttl::from_millis(3_000)).await {
-            Err(Unchanged::Refused(why)) => assert!(why.contains("has not caught up yet"), "{why}"),
+            Err(MemberChangeError::Refused(why)) => assert!(why.contains("has not caught up yet"), "{why}"),
             left => break left,
         }
     };
-    assert_eq!(left, Err(Unchanged::Unknown));
+    assert_eq!(left, Err(MemberChangeError::Unknown));
     cluster.stop(leader).await;
     cluster.switch.mend();
     cluster.begin(leader).await;
@@ -275,7 +276,7 @@ async fn removed_id_stays_refused_across_leaders_and_snapshots() {
     change(&handle, add(4)).await.unwrap();
     change(&handle, MemberChange::Remove([4].into())).await.unwrap();
     let again = change(&handle, add(4)).await;
-    let is_refused = |done: &Result<Vec<MemberView>, Unchanged>| matches!(done, Err(Unchanged::Refused(why)) if why.contains("member 4 was removed") && why.contains("such as 5"));
+    let is_refused = |done: &Result<Vec<MemberView>, MemberChangeError>| matches!(done, Err(MemberChangeError::Refused(why)) if why.contains("member 4 was removed") && why.contains("such as 5"));
     assert!(is_refused(&again), "{again:?}");
     // More entries than the log keeps after a snapshot.
     for at in 0..3_000 {
@@ -320,7 +321,7 @@ async fn cluster_grows_transfers_leadership_and_shrinks_under_load() {
         match change(&handle, MemberChange::Promote([4, 5].into())).await {
             Ok(members) => break members,
             // The observers have not responded yet.
-            Err(Unchanged::Refused(why)) => assert!(why.contains("has not been heard of"), "{why}"),
+            Err(MemberChangeError::Refused(why)) => assert!(why.contains("has not been heard of"), "{why}"),
             Err(other) => panic!("{other}"),
         }
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
@@ -350,7 +351,10 @@ async fn clock_drift_transfers_leadership() {
     assert_eq!(token(&ask(&cluster.handle(next), extend(held, 3_600_000)).await), held);
 }
 
-async fn change(handle: &replica::Handle, change: MemberChange) -> Result<Vec<MemberView>, Unchanged> {
+async fn change(
+    handle: &replica::Handle,
+    change: MemberChange,
+) -> Result<Vec<MemberView>, MemberChangeError> {
     change_within(handle, change, Ttl::from_millis(10_000)).await
 }
 
@@ -358,7 +362,7 @@ async fn change_within(
     handle: &replica::Handle,
     change: MemberChange,
     within: Ttl,
-) -> Result<Vec<MemberView>, Unchanged> {
+) -> Result<Vec<MemberView>, MemberChangeError> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let reply = move |changed| _ = sender.send(changed);
     handle.change_members(change, within, Box::new(reply));

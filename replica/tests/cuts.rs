@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use common::cluster::Cluster;
 use common::{ask, claim, extend, token};
 use lease::Ttl;
-use replica::{Answer, Handle, MemberChange, MemberView, Unavailable, Unchanged};
+use replica::{Answer, Handle, MemberChange, MemberChangeError, MemberView, Unavailable};
 use tokio::sync::oneshot;
 
 const TTL: u64 = 60_000;
@@ -22,7 +22,7 @@ async fn until(is_so: impl Fn() -> bool) {
     }
 }
 
-async fn list(handle: &Handle, within: Ttl) -> Result<Vec<MemberView>, Unchanged> {
+async fn list(handle: &Handle, within: Ttl) -> Result<Vec<MemberView>, MemberChangeError> {
     let (sender, listed) = oneshot::channel();
     handle.change_members(MemberChange::List, within, Box::new(move |members| _ = sender.send(members)));
     listed.await.expect("every request is answered")
@@ -49,7 +49,7 @@ async fn isolated_leader_names_no_leader() {
     let status = cluster.status(old);
     assert_eq!((status.leads, status.leader, status.serving), (false, None, false));
     assert!(cluster.handle(old).members().iter().all(|member| !member.leads));
-    assert_eq!(list(&cluster.handle(old), Ttl::from_millis(1_000)).await, Err(Unchanged::NoLeader));
+    assert_eq!(list(&cluster.handle(old), Ttl::from_millis(1_000)).await, Err(MemberChangeError::NoLeader));
     let seen = list(&cluster.handle(new), Ttl::from_millis(5_000)).await.unwrap();
     let leaders: Vec<u64> = seen.iter().filter(|member| member.leads).map(|member| member.id).collect();
     assert_eq!(leaders, [new]);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use common::cluster::Cluster;
 use lease::Ttl;
-use replica::{Handle, MemberChange, MemberView, Unchanged};
+use replica::{Handle, MemberChange, MemberChangeError, MemberView};
 
 async fn change(handle: &Handle, change: MemberChange) -> Vec<MemberView> {
     loop {
@@ -16,7 +16,7 @@ async fn change(handle: &Handle, change: MemberChange) -> Vec<MemberView> {
         handle.change_members(
             change.clone(),
             deadline,
-            Box::new(|changed: Result<_, Unchanged>| drop(reply.send(changed))),
+            Box::new(|changed: Result<_, MemberChangeError>| drop(reply.send(changed))),
         );
         match changed.await.unwrap() {
             Ok(members) => return members,

@@ -12,7 +12,7 @@ use super::role::Role;
 use crate::clock::Mono;
 use crate::engine::Engine;
 use crate::inbox::PendingChange;
-use crate::members::{ChangeResult, MemberChange, Unchanged};
+use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// A change in progress.
@@ -43,12 +43,12 @@ impl Changes {
 
     fn take_overdue(&mut self, now: Mono) -> Vec<(PendingChange, ChangeResult)> {
         let late = self.waiting.extract_if(.., |pending| pending.due <= now);
-        let mut over: Vec<_> = late.map(|pending| (pending, Err(Unchanged::NoLeader))).collect();
+        let mut over: Vec<_> = late.map(|pending| (pending, Err(MemberChangeError::NoLeader))).collect();
         let under_way = self.under_way.extract_if(.., |(pending, _)| pending.due <= now);
         over.extend(under_way.map(|(pending, _)| {
             // A list has no effect, so its timeout only means that no leader responded.
             let is_list = matches!(pending.change, MemberChange::List);
-            (pending, Err(if is_list { Unchanged::NoLeader } else { Unchanged::Unknown }))
+            (pending, Err(if is_list { MemberChangeError::NoLeader } else { MemberChangeError::Unknown }))
         }));
         over
     }
@@ -70,7 +70,7 @@ impl<E: Engine> Driver<E> {
         for (pending, result) in std::mem::take(&mut self.changes.ended) {
             match result {
                 // Nothing was changed, so retry with the next leader.
-                Err(Unchanged::NoLeader) if !pending.is_forwarded => {
+                Err(MemberChangeError::NoLeader) if !pending.is_forwarded => {
                     self.changes.not_before = now.after(PAUSE);
                     self.changes.waiting.push(pending);
                 }
@@ -87,7 +87,7 @@ impl<E: Engine> Driver<E> {
             let done: ChangeFuture = match self.role {
                 Role::Leader => self.engine.change(pending.change.clone()),
                 _ if pending.is_forwarded => {
-                    (pending.reply)(Err(Unchanged::NoLeader));
+                    (pending.reply)(Err(MemberChangeError::NoLeader));
                     continue;
                 }
                 Role::Follower(leader) => self.ask_change(leader, &pending, now),
@@ -117,10 +117,10 @@ impl<E: Engine> Driver<E> {
             match response.await {
                 Ok(bytes) => match decode_response(&bytes) {
                     Ok(PeerResponse::Members(result)) => result,
-                    _ => Err(Unchanged::Unknown),
+                    _ => Err(MemberChangeError::Unknown),
                 },
-                Err(error) if !error.may_have_arrived => Err(Unchanged::NoLeader),
-                Err(_) => Err(Unchanged::Unknown),
+                Err(error) if !error.may_have_arrived => Err(MemberChangeError::NoLeader),
+                Err(_) => Err(MemberChangeError::Unknown),
             }
         })
     }

@@ -17,7 +17,7 @@ use crate::contact::Contact;
 use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::NoRoom;
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::Asked;
 use crate::peer_messages::{PeerRequest, decode_request};
 
@@ -69,8 +69,8 @@ impl Engine for SilentEngine {
     fn change(
         &self,
         _: MemberChange,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, Unchanged>> + Send>> {
-        Box::pin(ready(Err(Unchanged::NoLeader)))
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, MemberChangeError>> + Send>> {
+        Box::pin(ready(Err(MemberChangeError::NoLeader)))
     }
 
     async fn transfer_leadership(&self) -> bool {

@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use super::address::HOST_BYTES_MAX;
 use super::{
-    HEARD_LATELY, LAG_MAX, MEMBERS_MAX, MemberChange, MemberView, MembershipState, Step, UNDER_WAY,
-    Unchanged, VOTERS_MAX, is_address,
+    HEARD_LATELY, LAG_MAX, MEMBERS_MAX, MemberChange, MemberChangeError, MemberView, MembershipState, Step,
+    UNDER_WAY, VOTERS_MAX, is_address,
 };
 
-type PlanResult = Result<Step, Unchanged>;
+type PlanResult = Result<Step, MemberChangeError>;
 
 /// Returns the Raft operation for `change`.
 ///
 /// # Errors
 ///
-/// [`Unchanged::Refused`] if the change would break a rule, or has to wait.
+/// [`MemberChangeError::Refused`] if the change would break a rule, or has to wait.
 pub(crate) fn plan(state: &MembershipState, change: &MemberChange) -> PlanResult {
     if state.changing
         && !matches!(change, MemberChange::List | MemberChange::Knows(_) | MemberChange::Lead(_))
@@ -181,7 +181,7 @@ fn lead(state: &MembershipState, to: u64) -> PlanResult {
 }
 
 fn refused(why: String) -> PlanResult {
-    Err(Unchanged::Refused(why))
+    Err(MemberChangeError::Refused(why))
 }
 
 /// An id that was never used.
@@ -190,25 +190,32 @@ fn unused(state: &MembershipState) -> u64 {
     last.into_iter().flatten().max().map_or(1, |id| id.saturating_add(1))
 }
 
-fn known(state: &MembershipState, id: u64) -> Result<&MemberView, Unchanged> {
+fn known(state: &MembershipState, id: u64) -> Result<&MemberView, MemberChangeError> {
     let MembershipState { members, removed, .. } = state;
     members.get(&id).ok_or_else(|| {
         let ids: Vec<String> = members.keys().map(u64::to_string).collect();
         let was = if removed.contains(&id) { ", it was removed" } else { "" };
-        Unchanged::Refused(format!("there is no member {id}{was}: the members are {}", ids.join(", ")))
+        MemberChangeError::Refused(format!(
+            "there is no member {id}{was}: the members are {}",
+            ids.join(", ")
+        ))
     })
 }
 
-fn check_address(members: &BTreeMap<u64, MemberView>, id: u64, address: &str) -> Result<(), Unchanged> {
+fn check_address(
+    members: &BTreeMap<u64, MemberView>,
+    id: u64,
+    address: &str,
+) -> Result<(), MemberChangeError> {
     if !is_address(address) {
-        return Err(Unchanged::Refused(format!(
+        return Err(MemberChangeError::Refused(format!(
             "{} is not a valid peer address: give HOST:PORT, with a name of at most {HOST_BYTES_MAX} \
              bytes or an IP address (not the wildcards 0.0.0.0 or [::]), and a port from 1 to 65535",
             lease::Quoted(address)
         )));
     }
     match members.values().find(|member| member.address == address && member.id != id) {
-        Some(other) => Err(Unchanged::Refused(format!(
+        Some(other) => Err(MemberChangeError::Refused(format!(
             "{address} is the address of member {0}: give member {id} its own address, or another \
              port on the same machine",
             other.id
@@ -229,16 +236,16 @@ fn others_could_lead(members: &BTreeMap<u64, MemberView>, leader: u64) -> bool {
 }
 
 /// Checks that a member has nearly caught up. A lagging voter could stall the cluster.
-fn check_near(member: &MemberView) -> Result<(), Unchanged> {
+fn check_near(member: &MemberView) -> Result<(), MemberChangeError> {
     let id = member.id;
     match member.lacks {
         _ if member.is_voter && member.leads => Ok(()),
-        None => Err(Unchanged::Refused(format!(
+        None => Err(MemberChangeError::Refused(format!(
             "member {id} at {} has not been heard of: start it, and check with `tenure members list` \
              that it has caught up",
             member.address
         ))),
-        Some(lacks) if lacks > LAG_MAX => Err(Unchanged::Refused(format!(
+        Some(lacks) if lacks > LAG_MAX => Err(MemberChangeError::Refused(format!(
             "member {id} lacks {lacks} log entries, and the limit is {LAG_MAX}: wait until it has caught \
              up"
         ))),
@@ -250,8 +257,8 @@ fn check_voters(
     members: &BTreeMap<u64, MemberView>,
     promote: &BTreeSet<u64>,
     remove: &BTreeSet<u64>,
-) -> Result<(), Unchanged> {
-    let refused = |why: String| Err(Unchanged::Refused(why));
+) -> Result<(), MemberChangeError> {
+    let refused = |why: String| Err(MemberChangeError::Refused(why));
     let before: BTreeSet<u64> = members.values().filter(|it| it.is_voter).map(|it| it.id).collect();
     let after: BTreeSet<u64> = before.union(promote).copied().filter(|id| !remove.contains(id)).collect();
     let leaving = before.difference(&after).count();

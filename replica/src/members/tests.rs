@@ -31,7 +31,7 @@ fn state(voters: &[u64], observers: &[u64]) -> MembershipState {
 #[track_caller]
 fn refused(voters: &[u64], observers: &[u64], change: &MemberChange, why: &str) {
     let planned = plan(&state(voters, observers), change);
-    let Err(Unchanged::Refused(said)) = &planned else { panic!("{planned:?}") };
+    let Err(MemberChangeError::Refused(said)) = &planned else { panic!("{planned:?}") };
     assert!(said.contains(why), "{said}");
 }
 
@@ -62,7 +62,10 @@ fn one_voter_must_not_be_draining() {
     }
     let refused = |change: &MemberChange, why: &str| {
         let planned = plan(&state, change);
-        assert!(matches!(&planned, Err(Unchanged::Refused(said)) if said.contains(why)), "{planned:?}");
+        assert!(
+            matches!(&planned, Err(MemberChangeError::Refused(said)) if said.contains(why)),
+            "{planned:?}"
+        );
     };
     refused(&drain(3, true), "`tenure members drain ID --end`");
     refused(&MemberChange::Lead(Some(2)), "`tenure members drain 2 --end`");
@@ -128,13 +131,19 @@ fn lagging_member_is_neither_promoted_nor_made_leader() {
         &MembershipState { members: those.clone(), ..MembershipState::default() },
         &MemberChange::Promote(ids(&[4, 5])),
     );
-    assert!(matches!(&planned, Err(Unchanged::Refused(why)) if why.contains("lacks 1000000")), "{planned:?}");
+    assert!(
+        matches!(&planned, Err(MemberChangeError::Refused(why)) if why.contains("lacks 1000000")),
+        "{planned:?}"
+    );
     those.get_mut(&2).unwrap().lacks = None;
     let planned = plan(
         &MembershipState { members: those.clone(), ..MembershipState::default() },
         &MemberChange::Lead(Some(2)),
     );
-    assert!(matches!(&planned, Err(Unchanged::Refused(why)) if why.contains("start it")), "{planned:?}");
+    assert!(
+        matches!(&planned, Err(MemberChangeError::Refused(why)) if why.contains("start it")),
+        "{planned:?}"
+    );
     assert_eq!(
         plan(
             &MembershipState { members: those.clone(), ..MembershipState::default() },
@@ -156,15 +165,15 @@ fn lagging_member_is_neither_promoted_nor_made_leader() {
 fn removal_is_permanent_and_idempotent() {
     let state = MembershipState { removed: ids(&[3, 7]), ..state(&[1, 2, 4], &[]) };
     let planned = plan(&state, &add(3, "m3:7401"));
-    let Err(Unchanged::Refused(said)) = planned else { panic!("{planned:?}") };
+    let Err(MemberChangeError::Refused(said)) = planned else { panic!("{planned:?}") };
     assert!(said.contains("member 3 was removed") && said.contains("such as 8"), "{said}");
     assert_eq!(plan(&state, &add(8, "m3:7401")), Ok(Step::Add(8, "m3:7401".to_owned())));
     assert_eq!(plan(&state, &MemberChange::Remove(ids(&[3]))), Ok(Step::Nothing));
     let planned = plan(&state, &MemberChange::Remove(ids(&[3, 9])));
-    let Err(Unchanged::Refused(said)) = planned else { panic!("{planned:?}") };
+    let Err(MemberChangeError::Refused(said)) = planned else { panic!("{planned:?}") };
     assert!(said.contains("there is no member 9: the members are 1, 2, 4"), "{said}");
     let planned = plan(&state, &MemberChange::Promote(ids(&[3])));
-    let Err(Unchanged::Refused(said)) = planned else { panic!("{planned:?}") };
+    let Err(MemberChangeError::Refused(said)) = planned else { panic!("{planned:?}") };
     assert!(said.contains("there is no member 3, it was removed: the members are 1, 2, 4"), "{said}");
 }
 
@@ -175,14 +184,20 @@ fn join_token_works_once() {
     refused(&[1, 2, 3], &[4], &join(4), "the token is used: member 4");
     let state = MembershipState { removed: ids(&[4]), ..state(&[1, 2, 3], &[]) };
     let planned = plan(&state, &join(4));
-    assert!(matches!(&planned, Err(Unchanged::Refused(why)) if why.contains("was removed")), "{planned:?}");
+    assert!(
+        matches!(&planned, Err(MemberChangeError::Refused(why)) if why.contains("was removed")),
+        "{planned:?}"
+    );
 }
 
 #[test]
 fn there_is_one_change_at_a_time() {
     let changing = || MembershipState { changing: true, ..state(&[1, 2, 3], &[]) };
     let planned = plan(&changing(), &add(4, "m4:7401"));
-    assert!(matches!(&planned, Err(Unchanged::Refused(why)) if why.contains("under way")), "{planned:?}");
+    assert!(
+        matches!(&planned, Err(MemberChangeError::Refused(why)) if why.contains("under way")),
+        "{planned:?}"
+    );
     assert_eq!(plan(&changing(), &MemberChange::List), Ok(Step::Nothing));
 }
 
@@ -206,7 +221,7 @@ fn move_needs_a_free_address_and_another_leader() {
     );
     let lead = plan(&bare, &MemberChange::Lead(Some(3)));
     assert!(
-        matches!(&lead, Err(Unchanged::Refused(why)) if why.contains("last heard 6000ms ago")),
+        matches!(&lead, Err(MemberChangeError::Refused(why)) if why.contains("last heard 6000ms ago")),
         "{lead:?}"
     );
     let alone = plan(&state(&[1], &[2]), &to(1, "n1:7401"));

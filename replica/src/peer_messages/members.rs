@@ -17,7 +17,7 @@ use lease::{DecodeError, Ttl};
 use crate::codec::Reader;
 use crate::frame::{many, option, put_option, put_text, put_u32, put_u64, text};
 use crate::members::ChangeResult;
-use crate::members::{MemberChange, MemberView, Unchanged};
+use crate::members::{MemberChange, MemberChangeError, MemberView};
 
 /// Refusal messages and addresses are truncated to this many bytes.
 const WHY_BYTES_MAX: usize = 4_096;
@@ -74,9 +74,9 @@ pub(super) fn put_result(result: &ChangeResult, to: &mut Vec<u8>) {
             put_u32(members.len(), to);
             members.iter().for_each(|member| put_member(member, to));
         }
-        Err(Unchanged::NoLeader) => to.push(2),
-        Err(Unchanged::Unknown) => to.push(3),
-        Err(Unchanged::Refused(why)) => {
+        Err(MemberChangeError::NoLeader) => to.push(2),
+        Err(MemberChangeError::Unknown) => to.push(3),
+        Err(MemberChangeError::Refused(why)) => {
             to.push(4);
             put_text(&why[..why.floor_char_boundary(WHY_BYTES_MAX)], to);
         }
@@ -86,9 +86,9 @@ pub(super) fn put_result(result: &ChangeResult, to: &mut Vec<u8>) {
 pub(super) fn result(from: &mut Reader<'_>) -> Result<ChangeResult, DecodeError> {
     Ok(match from.u8()? {
         1 => Ok(many(from, member)?),
-        2 => Err(Unchanged::NoLeader),
-        3 => Err(Unchanged::Unknown),
-        4 => Err(Unchanged::Refused(address(from)?)),
+        2 => Err(MemberChangeError::NoLeader),
+        3 => Err(MemberChangeError::Unknown),
+        4 => Err(MemberChangeError::Refused(address(from)?)),
         _ => return Err(from.damaged()),
     })
 }
@@ -180,9 +180,9 @@ mod tests {
             MemberView { id: 2, lacks: None, heard_ago: None, leads: true, drains: true, ..view.clone() };
         let all = [
             Ok(vec![view, other]),
-            Err(Unchanged::NoLeader),
-            Err(Unchanged::Unknown),
-            Err(Unchanged::Refused("no".to_owned())),
+            Err(MemberChangeError::NoLeader),
+            Err(MemberChangeError::Unknown),
+            Err(MemberChangeError::Refused("no".to_owned())),
         ];
         for it in all {
             let mut bytes = Vec::new();

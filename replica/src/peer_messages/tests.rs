@@ -112,7 +112,7 @@ pub(crate) fn responses() -> Vec<PeerResponse> {
         PeerResponse::BootstrapStage(BootstrapStage::Begun),
         PeerResponse::Version(7),
         PeerResponse::Removed,
-        PeerResponse::Members(Err(Unchanged::Unknown)),
+        PeerResponse::Members(Err(MemberChangeError::Unknown)),
         PeerResponse::Members(Ok(vec![MemberView {
             id: 1,
             address: "a:7401".to_owned(),
@@ -216,7 +216,7 @@ fn non_canonical_encodings_are_rejected() {
         assert_eq!(read(&bytes, PeerRequest::read).is_some(), is_right, "3, {second}");
     }
     // A text cannot exceed the sender's limit.
-    let mut bytes = response_bytes(&PeerResponse::Members(Err(Unchanged::Refused(String::new()))));
+    let mut bytes = response_bytes(&PeerResponse::Members(Err(MemberChangeError::Refused(String::new()))));
     bytes.truncate(bytes.len() - 2);
     put_text(&"w".repeat(4_097), &mut bytes);
     assert_eq!(read(&bytes, PeerResponse::read), None);

@@ -7,7 +7,7 @@ use openraft::async_runtime::AsyncRuntime;
 
 use super::Raft;
 use crate::World;
-use crate::members::Unchanged;
+use crate::members::MemberChangeError;
 use crate::network::Link as _;
 use crate::peer_messages::{PeerRequest, decode_response, encode_request};
 
@@ -19,7 +19,7 @@ const TRIES: u32 = 3;
 
 impl<W: World> Raft<W> {
     /// Checks that `member` responds at `address`. The handshake proves its id and cluster.
-    pub(super) async fn check_address(&self, member: u64, address: &str) -> Result<(), Unchanged> {
+    pub(super) async fn check_address(&self, member: u64, address: &str) -> Result<(), MemberChangeError> {
         let link = self.links.temporary_link(member, address);
         let mut why = String::new();
         for _ in 0..TRIES {
@@ -40,7 +40,7 @@ impl<W: World> Raft<W> {
                 }
             }
         }
-        Err(Unchanged::Refused(format!(
+        Err(MemberChangeError::Refused(format!(
             "{why}. Nothing was changed: a member must respond at its new address first. Start member \
              {member} so that the others reach it at {address}, then retry. If it is permanently gone, \
              run `tenure members invite`, then `tenure members replace {member}` (or `remove` for an \

@@ -15,7 +15,7 @@ use super::bootstrap::{request_stage, request_version};
 use crate::World;
 use crate::bootstrap::BootstrapStage;
 use crate::engine::Engine as _;
-use crate::members::{MemberChange, MemberView, MembershipState, Step, UNDER_WAY, Unchanged, plan};
+use crate::members::{MemberChange, MemberChangeError, MemberView, MembershipState, Step, UNDER_WAY, plan};
 use crate::raft_types::{Peer, Types};
 
 /// The timeout of a leadership transfer.
@@ -59,14 +59,17 @@ impl<W: World> Raft<W> {
     }
 
     /// Executes a change on the leader, and returns the resulting members.
-    pub(super) async fn change_members(self, change: MemberChange) -> Result<Vec<MemberView>, Unchanged> {
+    pub(super) async fn change_members(
+        self,
+        change: MemberChange,
+    ) -> Result<Vec<MemberView>, MemberChangeError> {
         // A deposed leader could still list itself as leader, and a new leader may not have applied
         // the last removal. The barrier rules out both. Other changes need a quorum to commit
         // anyway.
         let needs_barrier =
             matches!(change, MemberChange::List | MemberChange::Add { .. } | MemberChange::Join { .. });
         if needs_barrier && !self.read_barrier().await {
-            return Err(Unchanged::NoLeader);
+            return Err(MemberChangeError::NoLeader);
         }
         let removed = self.shared.state().removed.clone();
         let mut step = self.plan(&change, &removed)?;
@@ -92,17 +95,17 @@ impl<W: World> Raft<W> {
     }
 
     /// Plans a change against the current membership.
-    fn plan(&self, change: &MemberChange, removed: &BTreeSet<u64>) -> Result<Step, Unchanged> {
+    fn plan(&self, change: &MemberChange, removed: &BTreeSet<u64>) -> Result<Step, MemberChangeError> {
         let (members, joint) = self.members();
         if !members.values().any(|member| member.leads && Some(member.id) == self.leader_here()) {
-            return Err(Unchanged::NoLeader);
+            return Err(MemberChangeError::NoLeader);
         }
         let changing = joint || self.changing.load(Ordering::Acquire);
         plan(&MembershipState { members, removed: removed.clone(), changing }, change)
     }
 
     /// Checks that each observer to be promoted has its mark: see [`crate::bootstrap`].
-    async fn check_begun(&self, promote: &BTreeSet<u64>) -> Result<(), Unchanged> {
+    async fn check_begun(&self, promote: &BTreeSet<u64>) -> Result<(), MemberChangeError> {
         let (members, _) = self.members();
         for member in promote.iter().filter_map(|id| members.get(id)).filter(|member| !member.is_voter) {
             let mut stage = None;
@@ -117,14 +120,14 @@ impl<W: World> Raft<W> {
             match stage {
                 Some(BootstrapStage::Begun) => {}
                 Some(_) => {
-                    return Err(Unchanged::Refused(format!(
+                    return Err(MemberChangeError::Refused(format!(
                         "member {} has not caught up yet: check its progress with `tenure members \
                          list`, then retry",
                         member.id
                     )));
                 }
                 None => {
-                    return Err(Unchanged::Refused(format!(
+                    return Err(MemberChangeError::Refused(format!(
                         "member {} at {} does not answer the leader's bootstrap check: make sure that \
                          it is running, is reachable there, and has the leader's version or a newer \
                          one",
@@ -142,7 +145,7 @@ impl<W: World> Raft<W> {
         (metrics.state == ServerState::Leader).then_some(metrics.id)
     }
 
-    async fn take(&self, step: Step) -> Result<(), Unchanged> {
+    async fn take(&self, step: Step) -> Result<(), MemberChangeError> {
         match step {
             Step::Nothing => Ok(()),
             Step::Add(id, address) => {
@@ -168,7 +171,7 @@ impl<W: World> Raft<W> {
 
     /// Starts or ends draining. A start returns only once the member no longer leads, because the
     /// operator may stop it next.
-    async fn drain(&self, id: u64, on: bool) -> Result<(), Unchanged> {
+    async fn drain(&self, id: u64, on: bool) -> Result<(), MemberChangeError> {
         if self.peer(id).is_none_or(|peer| peer.drains != on) {
             if on {
                 self.check_all_know_draining().await?;
@@ -185,7 +188,7 @@ impl<W: World> Raft<W> {
             }
             W::Runtime::sleep(POLL_INTERVAL).await;
         }
-        Err(Unchanged::Refused(format!(
+        Err(MemberChangeError::Refused(format!(
             "member {id} is draining but still leads: no other voter took over within \
              {TRANSFER_TIMEOUT:?}. It keeps trying. Check with `tenure members list` that another voter \
              is reachable and caught up, and wait until that voter leads before you stop member {id}"
@@ -195,11 +198,11 @@ impl<W: World> Raft<W> {
     /// Checks that all members support draining, because an older version could not decode the
     /// entry. The bootstrap stage request serves as the test: it was introduced together with
     /// draining.
-    async fn check_all_know_draining(&self) -> Result<(), Unchanged> {
+    async fn check_all_know_draining(&self) -> Result<(), MemberChangeError> {
         let me = self.leader_here();
         for member in self.members().0.into_values().filter(|member| Some(member.id) != me) {
             if request_stage(self, member.id, &member.address).await.is_none() {
-                return Err(Unchanged::Refused(format!(
+                return Err(MemberChangeError::Refused(format!(
                     "member {} did not confirm that it supports draining: it is down, or runs an \
                      older version that would crash. Nothing was changed: start it, or upgrade it, \
                      then retry",
@@ -212,9 +215,9 @@ impl<W: World> Raft<W> {
 
     /// Checks that all members support a cluster version. An older member could not decode its
     /// entries and would stop.
-    async fn check_all_know(&self, version: u32) -> Result<(), Unchanged> {
+    async fn check_all_know(&self, version: u32) -> Result<(), MemberChangeError> {
         let me = self.leader_here();
-        let refused = |why: String| Err(Unchanged::Refused(why));
+        let refused = |why: String| Err(MemberChangeError::Refused(why));
         if version > CLUSTER_VERSION_KNOWN {
             return refused(format!(
                 "the leader supports cluster version {CLUSTER_VERSION_KNOWN}, not {version}: upgrade \
@@ -237,33 +240,34 @@ impl<W: World> Raft<W> {
         Ok(())
     }
 
-    async fn set(&self, id: u64, set: impl FnOnce(&mut Peer)) -> Result<(), Unchanged> {
-        let gone = || Unchanged::Refused(format!("member {id} no longer exists: see `tenure members list`"));
+    async fn set(&self, id: u64, set: impl FnOnce(&mut Peer)) -> Result<(), MemberChangeError> {
+        let gone =
+            || MemberChangeError::Refused(format!("member {id} no longer exists: see `tenure members list`"));
         let mut peer = self.peer(id).ok_or_else(gone)?;
         set(&mut peer);
         self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, peer)]))).await
     }
 
-    async fn change(&self, changes: ChangeMembers<u64, Peer>) -> Result<(), Unchanged> {
+    async fn change(&self, changes: ChangeMembers<u64, Peer>) -> Result<(), MemberChangeError> {
         let _changing = ChangeGuard::begin(&self.changing);
         let changed = self.raft.change_membership(changes, false).await;
         changed.map(drop).map_err(|error| unchanged::<W>(&error))
     }
 
-    async fn transfer_leadership_to(&self, to: Option<u64>) -> Result<(), Unchanged> {
+    async fn transfer_leadership_to(&self, to: Option<u64>) -> Result<(), MemberChangeError> {
         let Some(to) = to.or_else(|| self.fit_to_lead()) else {
             let why = "no other voter is reachable and caught up: see `tenure members list`";
-            return Err(Unchanged::Refused(why.to_owned()));
+            return Err(MemberChangeError::Refused(why.to_owned()));
         };
         self.until_caught_up(to).await?;
-        self.raft.trigger().transfer_leader(to).await.map_err(|_| Unchanged::NoLeader)?;
+        self.raft.trigger().transfer_leader(to).await.map_err(|_| MemberChangeError::NoLeader)?;
         for _ in 0..how_often(TRANSFER_TIMEOUT) {
             if self.members().0.get(&to).is_some_and(|member| member.leads) {
                 return Ok(());
             }
             W::Runtime::sleep(POLL_INTERVAL).await;
         }
-        Err(Unchanged::Refused(format!(
+        Err(MemberChangeError::Refused(format!(
             "member {to} did not become leader within {TRANSFER_TIMEOUT:?}: `tenure members list` shows \
              the current leader"
         )))
@@ -272,18 +276,18 @@ impl<W: World> Raft<W> {
     /// Waits until a member has all current entries. A leader accepts no commands during a
     /// transfer, so a lagging target would stall the cluster until it caught up or another voter
     /// was elected.
-    async fn until_caught_up(&self, to: u64) -> Result<(), Unchanged> {
+    async fn until_caught_up(&self, to: u64) -> Result<(), MemberChangeError> {
         let last = self.raft.metrics().borrow_watched().last_log_index;
         for _ in 0..how_often(TRANSFER_TIMEOUT) {
             if self.leader_here().is_none() {
-                return Err(Unchanged::NoLeader);
+                return Err(MemberChangeError::NoLeader);
             }
             if self.matched(to) >= last {
                 return Ok(());
             }
             W::Runtime::sleep(POLL_INTERVAL).await;
         }
-        Err(Unchanged::Refused(format!(
+        Err(MemberChangeError::Refused(format!(
             "member {to} has not caught up within {TRANSFER_TIMEOUT:?}: wait until `tenure members \
              list` shows that it lacks no entries, or name another voter"
         )))
@@ -340,14 +344,14 @@ fn how_often(within: Duration) -> u128 {
 
 type WriteError<W> = RaftError<Types<<W as World>::Runtime>, ClientWriteError<Types<<W as World>::Runtime>>>;
 
-fn unchanged<W: World>(error: &WriteError<W>) -> Unchanged {
+fn unchanged<W: World>(error: &WriteError<W>) -> MemberChangeError {
     match error {
-        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Unchanged::NoLeader,
-        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => Unchanged::Unknown,
+        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => MemberChangeError::NoLeader,
+        RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => MemberChangeError::Unknown,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(
             _,
-        ))) => Unchanged::Refused(UNDER_WAY.to_owned()),
-        RaftError::APIError(error) => Unchanged::Refused(error.to_string()),
-        RaftError::Fatal(_) => Unchanged::Unknown,
+        ))) => MemberChangeError::Refused(UNDER_WAY.to_owned()),
+        RaftError::APIError(error) => MemberChangeError::Refused(error.to_string()),
+        RaftError::Fatal(_) => MemberChangeError::Unknown,
     }
 }

@@ -52,7 +52,7 @@ use openraft_rt::watch::WatchReceiver;
 use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
-use crate::members::{HEARD_LATELY, MemberChange, MemberView, Unchanged};
+use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
 use crate::network::{Asked, Unreached};
 use crate::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
@@ -241,7 +241,7 @@ impl<W: World> Engine for Raft<W> {
     fn change(
         &self,
         change: MemberChange,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, Unchanged>> + Send>> {
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, MemberChangeError>> + Send>> {
         Box::pin(self.clone().change_members(change))
     }
 

@@ -9,7 +9,7 @@ use lease::{Claim, Command, Key, RETRY_AFTER_MIN, Revision, Ttl};
 use super::{Shared, State};
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::inbox::{PendingChange, PendingWatch, Stage};
-use crate::members::{ChangeResult, MemberChange, Unchanged};
+use crate::members::{ChangeResult, MemberChange, MemberChangeError};
 use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, ReplyFn, Unavailable, WaitOutcome, send_all};
@@ -182,7 +182,7 @@ impl Shared {
         let mut inbox = self.inbox();
         if inbox.stage != Stage::Running {
             drop(inbox);
-            return reply(Err(Unchanged::NoLeader));
+            return reply(Err(MemberChangeError::NoLeader));
         }
         inbox.changes.push(PendingChange { change, due, is_forwarded: false, reply });
         drop(inbox);

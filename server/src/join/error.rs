@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lease::Quoted;
-use replica::Unchanged;
+use replica::MemberChangeError;
 
 use crate::error::{ExitKind, ServeError};
 
@@ -166,7 +166,7 @@ impl fmt::Display for JoinError {
             JoinError::Unknown { why } => write!(
                 f,
                 "{}: it is safe to repeat the same command ({})",
-                Unchanged::Unknown,
+                MemberChangeError::Unknown,
                 why.join("; ")
             ),
         }

@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 use address::Route;
 use folder::JoinFolder;
 use lease::Ttl;
-use replica::{Asks, Network as _, Unchanged, ask_to_join, is_address};
+use replica::{Asks, MemberChangeError, Network as _, ask_to_join, is_address};
 
 pub use error::JoinError;
 pub use token::{InvalidToken, JoinToken};
@@ -174,15 +174,15 @@ async fn ask(
             let asked = tokio::time::timeout(ANSWER_WITHIN, asked).await;
             match asked {
                 Ok(Ok(Ok(()))) => return Ok(()),
-                Ok(Ok(Err(Unchanged::Refused(why)))) => return Err(JoinError::Refused(why)),
-                Ok(Ok(Err(error @ Unchanged::NoLeader))) => why.push(format!("member {id}: {error}")),
+                Ok(Ok(Err(MemberChangeError::Refused(why)))) => return Err(JoinError::Refused(why)),
+                Ok(Ok(Err(error @ MemberChangeError::NoLeader))) => why.push(format!("member {id}: {error}")),
                 Ok(Err(error)) if !error.may_have_arrived => why.push(error.why),
                 // The request may have succeeded, so mark further requests as retries.
                 Ok(Err(error)) => {
                     asks = Asks::Again;
                     why.push(format!("member {id} at {at}: {}", error.why));
                 }
-                Ok(Ok(Err(Unchanged::Unknown))) | Err(_) => {
+                Ok(Ok(Err(MemberChangeError::Unknown))) | Err(_) => {
                     asks = Asks::Again;
                     why.push(format!("member {id} at {at} has not answered within {ANSWER_WITHIN:?}"));
                 }

@@ -2,8 +2,8 @@
 
 use lease::{Claim, Key, Revision, Table, Ttl};
 use replica::{
-    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberView, Proposal, Read, Reading, ReplyFn,
-    Status, Unavailable, Unchanged, WaitId, WaitOutcome, Wake, WatchError, WatchTarget,
+    Age, Answer, EventPage, FrozenState, Handle, MemberChange, MemberChangeError, MemberView, Proposal, Read,
+    Reading, ReplyFn, Status, Unavailable, WaitId, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
 /// A replica as the service sees it.
@@ -57,7 +57,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
 }
 
 /// The result of a membership change.
-pub(crate) type MembershipResult = Result<Vec<MemberView>, Unchanged>;
+pub(crate) type MembershipResult = Result<Vec<MemberView>, MemberChangeError>;
 
 /// The id of a registered wait, acquire or watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

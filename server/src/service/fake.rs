@@ -5,8 +5,8 @@ use std::thread::ThreadId;
 
 use lease::{Batch, Command, Key, Request, Revision, Table, Time, Token, Ttl};
 use replica::{
-    Age, Answer, EventPage, FrozenState, MemberChange, MemberView, Proposal, Read, Reading, ReplyFn, Status,
-    TokenMismatch, Unchanged, WaitOutcome, Wake, WatchError, WatchTarget,
+    Age, Answer, EventPage, FrozenState, MemberChange, MemberChangeError, MemberView, Proposal, Read,
+    Reading, ReplyFn, Status, TokenMismatch, WaitOutcome, Wake, WatchError, WatchTarget,
 };
 
 use super::backend::MembershipResult;
@@ -253,7 +253,7 @@ impl Backend for Fake {
     }
 
     fn change_members(&self, _: MemberChange, _: Ttl, reply: ReplyFn<MembershipResult>) {
-        reply(Err(Unchanged::NoLeader));
+        reply(Err(MemberChangeError::NoLeader));
     }
 
     fn age(&self) -> Age {

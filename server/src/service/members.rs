@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::{ChangeMembers, Code, Problem};
-use replica::{MemberChange, MemberView, ReplyFn, Unchanged};
+use replica::{MemberChange, MemberChangeError, MemberView, ReplyFn};
 
 use super::call_result::ClusterInfo;
 use super::{CallResult, Responder, Service, parse};
@@ -28,7 +28,7 @@ impl Service {
             Err(error) => return responder.reject(Problem::new(Code::Members, error.to_string())),
         };
         let (cluster, backend) = (format!("{:032x}", self.cluster), Arc::clone(&self.backend));
-        let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, Unchanged>| {
+        let reply: ReplyFn<_> = Box::new(move |changed: Result<Vec<MemberView>, MemberChangeError>| {
             let info = ClusterInfo { cluster, removed: backend.removed(), peer_ca };
             let done = CallResult::Members(changed, info);
             responder.respond(match from {
@@ -38,7 +38,7 @@ impl Service {
         });
         match from {
             // This member has applied nothing yet.
-            Some(_) if self.backend.members().is_empty() => reply(Err(Unchanged::NoLeader)),
+            Some(_) if self.backend.members().is_empty() => reply(Err(MemberChangeError::NoLeader)),
             Some(_) => reply(Ok(self.backend.members())),
             None => self.backend.change_members(change, deadline, reply),
         }

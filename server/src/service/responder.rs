@@ -85,12 +85,12 @@ fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<T
             return (AuditOutcome::Effective("done"), None);
         }
         CallResult::Reply(api::Reply::Error(problem)) => return (AuditOutcome::of(problem), None),
-        CallResult::Members(Err(replica::Unchanged::Unknown), _) => {
+        CallResult::Members(Err(replica::MemberChangeError::Unknown), _) => {
             return (AuditOutcome::Effective("unknown"), None);
         }
         // A refusal can leave a partial effect: a draining member that still leads, or a leadership
         // transfer that did not complete.
-        CallResult::Members(Err(replica::Unchanged::Refused(_)), _) => {
+        CallResult::Members(Err(replica::MemberChangeError::Refused(_)), _) => {
             return (AuditOutcome::Effective("refused"), None);
         }
         CallResult::Unavailable(_) => return (AuditOutcome::Refused("unavailable"), None),

@@ -2,7 +2,9 @@
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
 use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
-use replica::{Answer, MemberView, Reading, TokenMismatch, Unavailable, Unchanged, WaitOutcome, WatchError};
+use replica::{
+    Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,
+};
 
 use super::call_result::ClusterInfo;
 use super::convert::{
@@ -450,15 +452,15 @@ fn grant_label(request: &LeaseRequest) -> String {
 }
 
 /// The reply to a membership call.
-fn members(changed: Result<Vec<MemberView>, Unchanged>, info: ClusterInfo, random: u32) -> Reply {
+fn members(changed: Result<Vec<MemberView>, MemberChangeError>, info: ClusterInfo, random: u32) -> Reply {
     let ClusterInfo { cluster, removed, peer_ca } = info;
     match changed {
         Ok(members) => {
             let members = members.into_iter().map(member_of).collect();
             Reply::Members(Members { members, cluster, removed, peer_ca, stale: None })
         }
-        Err(Unchanged::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
-        Err(Unchanged::Unknown) => Reply::Error(unknown()),
-        Err(Unchanged::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, random)),
+        Err(MemberChangeError::Refused(why)) => Reply::Error(Problem::new(Code::Members, why)),
+        Err(MemberChangeError::Unknown) => Reply::Error(unknown()),
+        Err(MemberChangeError::NoLeader) => Reply::Error(unavailable(Unavailable::NoLeader, random)),
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use api::{Code, Problem};
 use lease::{Change, Command, Outcome, Refusal, Settings, Ttl};
-use replica::{Answer, MemberChange, Proposal, Read, TransferPolicy, Unchanged};
+use replica::{Answer, MemberChange, MemberChangeError, Proposal, Read, TransferPolicy};
 
 use super::{Backend, CallResult, Responder, responses};
 
@@ -61,16 +61,16 @@ impl<R: Responder> SettingsUpdate<R> {
 
     fn require_version(self, version: u64, mut changes: Vec<Change>, tries: u32) {
         let (backend, deadline, since) = (Arc::clone(&self.backend), self.deadline, self.since);
-        let reply = Box::new(move |all: Result<_, Unchanged>| match all {
+        let reply = Box::new(move |all: Result<_, MemberChangeError>| match all {
             Ok(_) => {
                 changes.insert(0, Change::ClusterVersion(since));
                 self.set(version, changes, tries);
             }
-            Err(Unchanged::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
-            Err(Unchanged::NoLeader) => {
+            Err(MemberChangeError::Refused(why)) => self.responder.reject(Problem::new(Code::Members, why)),
+            Err(MemberChangeError::NoLeader) => {
                 self.responder.respond(CallResult::Unavailable(replica::Unavailable::NoLeader))
             }
-            Err(Unchanged::Unknown) => {
+            Err(MemberChangeError::Unknown) => {
                 let message = "the leader did not confirm that all members support this change. Nothing was \
                      changed; check that all members run this member's version, then retry";
                 self.responder.reject(Problem::new(Code::Members, message));

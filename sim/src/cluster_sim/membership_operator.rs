@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::Ttl;
 use openraft_rt::{AsyncRuntime as _, Select2};
-use replica::{First, MemberChange, MemberView, Unchanged};
+use replica::{First, MemberChange, MemberChangeError, MemberView};
 
 use super::checker;
 use super::cluster::{Cluster, address};
@@ -70,11 +70,13 @@ impl MembershipOperator {
     /// Sends a change to the leader or a random member. After faults stop, it always prefers the
     /// leader. A host that never joined would wait until the deadline, and use up the recovery
     /// time.
-    async fn request(&self, change: MemberChange) -> Result<Members, Unchanged> {
+    async fn request(&self, change: MemberChange) -> Result<Members, MemberChangeError> {
         let any = with_rng(|it| it.pick(&self.cluster.ids()));
         let leader = self.cluster.leader().filter(|_| with_rng(|it| !it.one_in(4)) || self.is_calm());
         let member = leader.unwrap_or(any);
-        let Some((_, handle)) = self.cluster.handle_of(member) else { return Err(Unchanged::NoLeader) };
+        let Some((_, handle)) = self.cluster.handle_of(member) else {
+            return Err(MemberChangeError::NoLeader);
+        };
         if change != MemberChange::List {
             checker::trace_event(|| format!("membership request to m{member}: {change:?}"));
         }
@@ -93,12 +95,14 @@ impl MembershipOperator {
         let response = SimRuntime::select2(answered, sleep(6_000 * MILLI)).await;
         let response = match response {
             Select2::First(Ok(response)) => response,
-            _ => Err(Unchanged::Unknown),
+            _ => Err(MemberChangeError::Unknown),
         };
         match &response {
             // Changes do not overlap, so success means that none is in progress.
             Ok(_) if votes => self.cluster.set_reconfiguring(false),
-            Err(Unchanged::Refused(_) | Unchanged::NoLeader) => self.cluster.set_reconfiguring(before),
+            Err(MemberChangeError::Refused(_) | MemberChangeError::NoLeader) => {
+                self.cluster.set_reconfiguring(before)
+            }
             _ => {}
         }
         if change != MemberChange::List {
@@ -168,7 +172,7 @@ impl MembershipOperator {
         self.cluster.start(id);
         match self.request(MemberChange::Add { id, address: address(id) }).await {
             Ok(_) => checker::count(Counter::ObserverAdded),
-            Err(Unchanged::Unknown) => {}
+            Err(MemberChangeError::Unknown) => {}
             Err(_) => self.cluster.retire(id),
         }
     }

@@ -181,8 +181,9 @@ impl Engine for IdealEngine {
     fn change(
         &self,
         _: replica::MemberChange,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<replica::MemberView>, replica::Unchanged>> + Send>> {
-        Box::pin(std::future::ready(Err(replica::Unchanged::NoLeader)))
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<replica::MemberView>, replica::MemberChangeError>> + Send>>
+    {
+        Box::pin(std::future::ready(Err(replica::MemberChangeError::NoLeader)))
     }
 
     fn drains(&self) -> bool {

@@ -62,8 +62,8 @@ impl Engine for ManualEngine {
     fn change(
         &self,
         _: MemberChange,
-    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, Unchanged>> + Send>> {
-        Box::pin(ready(Err(Unchanged::NoLeader)))
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<MemberView>, MemberChangeError>> + Send>> {
+        Box::pin(ready(Err(MemberChangeError::NoLeader)))
     }
 
     async fn transfer_leadership(&self) -> bool {
