@@ -6,7 +6,7 @@
 use lease::Ttl;
 
 use crate::members::{MemberChange, MemberChangeError};
-use crate::network::{Link, Unreached};
+use crate::network::{Link, SendError};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 
 /// Whether this data folder has tried to join before.
@@ -21,7 +21,7 @@ pub enum Asks {
 /// Asks the member at `link` to add member `id` with the peer address `address`.
 ///
 /// # Errors
-/// The outer [`Unreached`] means that there was no response. The inner error says why the member
+/// The outer [`SendError`] means that there was no response. The inner error says why the member
 /// was not added.
 pub async fn ask_to_join(
     link: &impl Link,
@@ -29,7 +29,7 @@ pub async fn ask_to_join(
     address: &str,
     asks: Asks,
     within: Ttl,
-) -> Result<Result<(), MemberChangeError>, Unreached> {
+) -> Result<Result<(), MemberChangeError>, SendError> {
     let address = address.to_owned();
     let change = match asks {
         Asks::First => MemberChange::Join { id, address },
@@ -38,6 +38,6 @@ pub async fn ask_to_join(
     let bytes = link.ask(encode_request(&PeerRequest::Members(change, within))).await?;
     match decode_response(&bytes) {
         Ok(PeerResponse::Members(done)) => Ok(done.map(drop)),
-        _ => Err(Unreached::unanswered("this version cannot decode the member's response")),
+        _ => Err(SendError::unanswered("this version cannot decode the member's response")),
     }
 }

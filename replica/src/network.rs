@@ -21,36 +21,36 @@ pub trait Link: Send + Sync + 'static {
 }
 
 /// Resolves to the response to a frame.
-pub type Asked = Pin<Box<dyn Future<Output = Result<Vec<u8>, Unreached>> + Send>>;
+pub type Asked = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>> + Send>>;
 
 /// Why a frame got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unreached {
+pub struct SendError {
     /// A message for people.
     pub why: String,
     /// Whether the frame may still have arrived.
     pub may_have_arrived: bool,
 }
 
-impl Unreached {
+impl SendError {
     /// No byte of the frame was sent.
-    pub fn never_left(why: impl Into<String>) -> Unreached {
-        Unreached { why: why.into(), may_have_arrived: false }
+    pub fn never_left(why: impl Into<String>) -> SendError {
+        SendError { why: why.into(), may_have_arrived: false }
     }
 
     /// The frame may have arrived, but there was no response.
-    pub fn unanswered(why: impl Into<String>) -> Unreached {
-        Unreached { why: why.into(), may_have_arrived: true }
+    pub fn unanswered(why: impl Into<String>) -> SendError {
+        SendError { why: why.into(), may_have_arrived: true }
     }
 }
 
-impl fmt::Display for Unreached {
+impl fmt::Display for SendError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.why)
     }
 }
 
-impl std::error::Error for Unreached {}
+impl std::error::Error for SendError {}
 
 /// The network of a single-member cluster, on which every request fails.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,7 +66,7 @@ impl Network for Alone {
 
 impl Link for Alone {
     fn ask(&self, _: Vec<u8>) -> Asked {
-        let why = Unreached::never_left("this member was started without a network");
+        let why = SendError::never_left("this member was started without a network");
         Box::pin(std::future::ready(Err(why)))
     }
 }

@@ -85,7 +85,7 @@ impl<N: Network> Links<N> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::network::Unreached;
+    use crate::network::SendError;
 
     /// Links that fail with their target as the message.
     struct Signposts;
@@ -102,7 +102,7 @@ mod tests {
 
     impl Link for Signpost {
         fn ask(&self, _: Vec<u8>) -> Asked {
-            Box::pin(std::future::ready(Err(Unreached::unanswered(&self.0))))
+            Box::pin(std::future::ready(Err(SendError::unanswered(&self.0))))
         }
     }
 

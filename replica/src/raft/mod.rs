@@ -53,7 +53,7 @@ use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
-use crate::network::{Asked, Unreached};
+use crate::network::{Asked, SendError};
 use crate::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
@@ -233,7 +233,7 @@ impl<W: World> Engine for Raft<W> {
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> Asked {
         let Some(peer) = self.peer(member) else {
             let why = format!("member {member} does not belong to this cluster");
-            return Box::pin(std::future::ready(Err(Unreached::never_left(why))));
+            return Box::pin(std::future::ready(Err(SendError::never_left(why))));
         };
         self.ask_at(member, &peer.address, frame, timeout)
     }
@@ -300,13 +300,13 @@ impl<W: World> Raft<W> {
         let asked = self.links.route(member, address).ask(frame);
         let removal = self.removal.clone();
         Box::pin(async move {
-            let late = || Unreached::unanswered(format!("no answer within {timeout:?}"));
+            let late = || SendError::unanswered(format!("no answer within {timeout:?}"));
             let answer =
                 <W::Runtime as AsyncRuntime>::timeout(timeout, asked).await.unwrap_or_else(|_| Err(late()));
             match answer {
                 Ok(bytes) if says_removed(&bytes) => {
                     removal.stop_member();
-                    Err(Unreached::never_left("this member was removed"))
+                    Err(SendError::never_left("this member was removed"))
                 }
                 answer => answer,
             }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::MemoryDisk;
 use replica::{
-    Asked, Clock, First, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, Status, Unreached,
+    Asked, Clock, First, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, SendError, Status,
     World,
 };
 use tokio::sync::{mpsc, oneshot};
@@ -72,7 +72,7 @@ impl Link for Port {
         let answer = self.switch.carry(self.from, self.to, frame);
         let (switch, pair) = (self.switch.clone(), [self.from, self.to]);
         Box::pin(async move {
-            let lost = || Unreached::unanswered("the wire is cut");
+            let lost = || SendError::unanswered("the wire is cut");
             let answer = answer?.await.map_err(|_| lost())?;
             if switch.is_cut(pair) { Err(lost()) } else { Ok(answer) }
         })
@@ -98,8 +98,8 @@ impl Switch {
         pair.iter().any(|member| wires.cut.contains(member))
     }
 
-    fn carry(&self, from: u64, to: u64, frame: Vec<u8>) -> Result<oneshot::Receiver<Vec<u8>>, Unreached> {
-        let lost = || Unreached::unanswered("the wire is cut");
+    fn carry(&self, from: u64, to: u64, frame: Vec<u8>) -> Result<oneshot::Receiver<Vec<u8>>, SendError> {
+        let lost = || SendError::unanswered("the wire is cut");
         if self.is_cut([from, to]) {
             return Err(lost());
         }
@@ -115,7 +115,7 @@ impl Switch {
             .members
             .get(&to)
             .cloned()
-            .ok_or_else(|| Unreached::never_left("the member is not running"))?;
+            .ok_or_else(|| SendError::never_left("the member is not running"))?;
         let connection = wires.connections.entry((from, to)).or_insert_with(|| connect(&peers, from));
         let (answer, answered) = oneshot::channel();
         let (is_piece, is_probe) = (frame[3] == PIECE, frame[3] == PROBE);

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use replica::Unreached;
+use replica::SendError;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{interval, sleep, timeout};
@@ -81,7 +81,7 @@ impl Dialer {
                 }
                 Err(why) => {
                     let why = why.to_string();
-                    fail(first, Unreached::never_left(self.describe(&why)));
+                    fail(first, SendError::never_left(self.describe(&why)));
                     (why, false)
                 }
             };
@@ -116,13 +116,13 @@ impl Dialer {
             why = receive(read, &unanswered, silence) => why,
         };
         let why = why.to_string();
-        unanswered.fail(&Unreached::unanswered(self.describe(&why)));
+        unanswered.fail(&SendError::unanswered(self.describe(&why)));
         why
     }
 
     /// Waits for `pause`, and fails all queued and new requests meanwhile.
     async fn back_off(&mut self, why: &str, pause: Duration) {
-        let why = Unreached::never_left(self.describe(why));
+        let why = SendError::never_left(self.describe(why));
         let pause = sleep(pause);
         tokio::pin!(pause);
         loop {
@@ -164,7 +164,7 @@ impl Dialer {
     }
 }
 
-fn fail(request: QueuedRequest, why: Unreached) {
+fn fail(request: QueuedRequest, why: SendError) {
     // The requester may have given up.
     drop(request.answer.send(Err(why)));
 }
@@ -278,7 +278,7 @@ impl PendingRequests {
             true => drop(waiting.insert(number, (Instant::now(), answer))),
             false => {
                 let why = format!("the limit of {UNANSWERED_MAX} unanswered requests is reached");
-                drop(answer.send(Err(Unreached::never_left(why))));
+                drop(answer.send(Err(SendError::never_left(why))));
             }
         }
         has_room
@@ -296,7 +296,7 @@ impl PendingRequests {
         let _: Option<Result<(), _>> = waiting.map(|(_, waiting)| waiting.send(Ok(bytes)));
     }
 
-    fn fail(self, why: &Unreached) {
+    fn fail(self, why: &SendError) {
         let waiting = self.0.into_inner().unwrap_or_else(PoisonError::into_inner);
         waiting.into_values().for_each(|(_, waiting)| drop(waiting.send(Err(why.clone()))));
     }

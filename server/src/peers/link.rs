@@ -6,7 +6,7 @@ use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use replica::{Asked, Link, Network, PEER_FRAME_BYTES_MAX, Unreached};
+use replica::{Asked, Link, Network, PEER_FRAME_BYTES_MAX, SendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
@@ -67,10 +67,10 @@ impl TcpLink {
         TcpLink { address: address.to_owned(), requests, queued: Arc::default() }
     }
 
-    fn reserve(&self, frame: &[u8]) -> Result<Reservation, Unreached> {
+    fn reserve(&self, frame: &[u8]) -> Result<Reservation, SendError> {
         if frame.len() > PEER_FRAME_BYTES_MAX {
             let bytes = frame.len();
-            return Err(Unreached::never_left(format!(
+            return Err(SendError::never_left(format!(
                 "a frame of {bytes} bytes; the limit is {PEER_FRAME_BYTES_MAX}"
             )));
         }
@@ -78,7 +78,7 @@ impl TcpLink {
         let room = |queued| (queued == 0 || queued + cost <= QUEUED_BYTES_MAX).then_some(queued + cost);
         match self.queued.fetch_update(Ordering::AcqRel, Ordering::Acquire, room) {
             Ok(_) => Ok(Reservation { queued: Arc::clone(&self.queued), cost }),
-            Err(queued) => Err(Unreached::never_left(format!(
+            Err(queued) => Err(SendError::never_left(format!(
                 "{queued} bytes are already queued for {}; the limit is {QUEUED_BYTES_MAX}",
                 self.address
             ))),
@@ -98,7 +98,7 @@ impl Link for TcpLink {
         let address = self.address.clone();
         Box::pin(async move {
             answered.await.unwrap_or_else(|_| {
-                Err(Unreached::unanswered(format!("the connection to {address} was shut down")))
+                Err(SendError::unanswered(format!("the connection to {address} was shut down")))
             })
         })
     }

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use replica::Unreached;
+use replica::SendError;
 use tokio::sync::oneshot;
 
 /// The channel for a request's response.
-pub(super) type ResponseSender = oneshot::Sender<Result<Vec<u8>, Unreached>>;
+pub(super) type ResponseSender = oneshot::Sender<Result<Vec<u8>, SendError>>;
 
 /// A queued frame and the channel for its response.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::simulation::asks_for_vote;
-use replica::{Asked, Connection, Link, Network, Peers, Unreached};
+use replica::{Asked, Connection, Link, Network, Peers, SendError};
 
 use tokio::sync::oneshot;
 
@@ -86,7 +86,7 @@ impl Link for Port {
                 port.deliver(frame, answer);
             }
         });
-        let lost = || Unreached::unanswered("the connection is lost");
+        let lost = || SendError::unanswered("the connection is lost");
         Box::pin(async move {
             // Model the socket's read timeout.
             match SimRuntime::select2(answered, executor::sleep(3_000 * MILLI)).await {

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use lease::{Applied, Batch};
 use replica::engine::{Engine, Leadership, Proposed};
-use replica::{Asked, Unreached};
+use replica::{Asked, SendError};
 
 /// A one-shot result that may never arrive.
 pub(crate) struct Promise<T>(Arc<Mutex<Option<T>>>);
@@ -72,7 +72,7 @@ pub(crate) struct PeerRequest {
     pub(crate) to: usize,
     pub(crate) frame: Vec<u8>,
     pub(crate) patience: Duration,
-    pub(crate) answer: Promise<Result<Vec<u8>, Unreached>>,
+    pub(crate) answer: Promise<Result<Vec<u8>, SendError>>,
 }
 
 pub(crate) struct Log {

@@ -31,7 +31,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ::client::machine::{Effect, Input, LinkId};
 use lease::{Batch, Change, Command, NamespaceSettings, Request, Table, Time};
-use replica::Unreached;
+use replica::SendError;
 
 use self::client::Client;
 use self::log::Promise;
@@ -75,7 +75,7 @@ pub(crate) enum Event {
     StepDown { m: usize },
     Up { m: usize },
     PeerRequest { m: usize, from: usize, frame: Vec<u8>, answer: peers::Answer },
-    PeerResponse { m: usize, result: Box<Result<Vec<u8>, Unreached>>, answer: peers::Answer },
+    PeerResponse { m: usize, result: Box<Result<Vec<u8>, SendError>>, answer: peers::Answer },
     Check,
 }
 

@@ -3,13 +3,13 @@
 use std::task::{Context, Poll, Waker};
 
 use replica::simulation::Served;
-use replica::{Answering, Unreached};
+use replica::{Answering, SendError};
 
 use super::log::{PeerRequest, Promise};
 use super::{Event, World};
 
 /// The pending response to a peer request.
-pub(crate) type Answer = Promise<Result<Vec<u8>, Unreached>>;
+pub(crate) type Answer = Promise<Result<Vec<u8>, SendError>>;
 
 /// A peer request that is being served.
 pub(crate) struct PendingPeerRequest {
@@ -23,7 +23,7 @@ impl World {
     pub(crate) fn send_peer_requests(&mut self, m: usize) {
         let requests = std::mem::take(&mut self.log.get().views[m].requests);
         for PeerRequest { to, frame, patience, answer } in requests {
-            let late = Err(Unreached::unanswered("timed out"));
+            let late = Err(SendError::unanswered("timed out"));
             self.after(
                 patience.as_nanos() as u64,
                 Event::PeerResponse { m, result: Box::new(late), answer: answer.clone() },
@@ -37,7 +37,7 @@ impl World {
     /// Delivers a peer request.
     pub(crate) fn on_peer_request(&mut self, m: usize, from: usize, frame: &[u8], answer: Answer) {
         let Some(leader) = &self.members[m].leader else {
-            let refused = Err(Unreached::never_left("connection refused"));
+            let refused = Err(SendError::never_left("connection refused"));
             return self.schedule_peer_response(from, refused, answer);
         };
         let served = leader.serve(frame);
@@ -68,18 +68,18 @@ impl World {
     /// Fails the peer requests that a crashed member was serving.
     pub(crate) fn fail_peer_requests(&mut self, m: usize) {
         for PendingPeerRequest { from, answer, .. } in std::mem::take(&mut self.members[m].serving) {
-            self.schedule_peer_response(from, Err(Unreached::unanswered("the member crashed")), answer);
+            self.schedule_peer_response(from, Err(SendError::unanswered("the member crashed")), answer);
         }
     }
 
-    fn schedule_peer_response(&mut self, m: usize, result: Result<Vec<u8>, Unreached>, answer: Answer) {
+    fn schedule_peer_response(&mut self, m: usize, result: Result<Vec<u8>, SendError>, answer: Answer) {
         if let Some(after) = self.latency() {
             self.after(after, Event::PeerResponse { m, result: Box::new(result), answer });
         }
     }
 
     /// Delivers a peer response.
-    pub(crate) fn on_peer_response(&mut self, m: usize, result: Result<Vec<u8>, Unreached>, answer: &Answer) {
+    pub(crate) fn on_peer_response(&mut self, m: usize, result: Result<Vec<u8>, SendError>, answer: &Answer) {
         answer.set(result);
         self.step_soon(m);
     }
