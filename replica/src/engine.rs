@@ -17,7 +17,7 @@ use lease::{Batch, Outcome};
 
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
-use crate::network::Asked;
+use crate::network::ResponseFuture;
 use crate::response::Reading;
 
 /// The consensus engine of one group.
@@ -51,7 +51,7 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Sends a frame to another member's [`Peers`](crate::Peers). Fails if no response arrives
     /// within `timeout`.
-    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> Asked;
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture;
 
     /// Whether this member is draining, according to the newest membership in its log.
     fn drains(&self) -> bool;

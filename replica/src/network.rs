@@ -17,11 +17,11 @@ pub trait Network: Send + Sync + 'static {
 pub trait Link: Send + Sync + 'static {
     /// Sends a frame, after all earlier frames of this link, and returns its response. Dropping the
     /// future does not cancel the request.
-    fn ask(&self, frame: Vec<u8>) -> Asked;
+    fn ask(&self, frame: Vec<u8>) -> ResponseFuture;
 }
 
 /// Resolves to the response to a frame.
-pub type Asked = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>> + Send>>;
+pub type ResponseFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>> + Send>>;
 
 /// Why a frame got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl Network for Alone {
 }
 
 impl Link for Alone {
-    fn ask(&self, _: Vec<u8>) -> Asked {
+    fn ask(&self, _: Vec<u8>) -> ResponseFuture {
         let why = SendError::never_left("this member was started without a network");
         Box::pin(std::future::ready(Err(why)))
     }

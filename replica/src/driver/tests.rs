@@ -18,7 +18,7 @@ use crate::events::Window;
 use crate::handle::Handle;
 use crate::log::NoRoom;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
-use crate::network::Asked;
+use crate::network::ResponseFuture;
 use crate::peer_messages::{PeerRequest, decode_request};
 
 /// An engine that records requests and never responds.
@@ -53,7 +53,7 @@ impl Engine for SilentEngine {
         None
     }
 
-    fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> Asked {
+    fn ask(&self, _: u64, frame: Vec<u8>, _: Duration) -> ResponseFuture {
         self.asked.lock().unwrap().push(frame);
         Box::pin(pending())
     }

@@ -12,7 +12,7 @@ use super::role::Role;
 use super::{Driver, MemberIdentity};
 use crate::clock::Mono;
 use crate::engine::Engine;
-use crate::network::Asked;
+use crate::network::ResponseFuture;
 use crate::peer_messages::{
     PeerRequest, PeerResponse, SyncRequest, SyncResponse, WaiterChange, decode_response, encode_request,
 };
@@ -40,7 +40,7 @@ pub(super) struct Waiters {
 struct InFlightSync {
     registration: u32,
     announced: Vec<u64>,
-    future: Asked,
+    future: ResponseFuture,
 }
 
 /// A completed sync request, with its response if there was one.

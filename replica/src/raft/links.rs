@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::network::{Asked, Link, Network};
+use crate::network::{Link, Network, ResponseFuture};
 
 /// One route to each other member.
 pub(crate) struct Links<N: Network> {
@@ -34,7 +34,7 @@ impl<L: Link> Route<L> {
     }
 
     /// Sends a frame to the member's current address.
-    pub(crate) fn ask(&self, frame: Vec<u8>) -> Asked {
+    pub(crate) fn ask(&self, frame: Vec<u8>) -> ResponseFuture {
         let link = Arc::clone(&self.target().link);
         link.ask(frame)
     }
@@ -101,7 +101,7 @@ mod tests {
     }
 
     impl Link for Signpost {
-        fn ask(&self, _: Vec<u8>) -> Asked {
+        fn ask(&self, _: Vec<u8>) -> ResponseFuture {
             Box::pin(std::future::ready(Err(SendError::unanswered(&self.0))))
         }
     }

@@ -53,7 +53,7 @@ use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, Proposed};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
-use crate::network::{Asked, SendError};
+use crate::network::{ResponseFuture, SendError};
 use crate::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
@@ -230,7 +230,7 @@ impl<W: World> Engine for Raft<W> {
         self.log.no_room()
     }
 
-    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> Asked {
+    fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
         let Some(peer) = self.peer(member) else {
             let why = format!("member {member} does not belong to this cluster");
             return Box::pin(std::future::ready(Err(SendError::never_left(why))));
@@ -296,7 +296,13 @@ impl<W: World> Raft<W> {
     }
 
     /// Sends a request to `member` at `address`.
-    pub(crate) fn ask_at(&self, member: u64, address: &str, frame: Vec<u8>, timeout: Duration) -> Asked {
+    pub(crate) fn ask_at(
+        &self,
+        member: u64,
+        address: &str,
+        frame: Vec<u8>,
+        timeout: Duration,
+    ) -> ResponseFuture {
         let asked = self.links.route(member, address).ask(frame);
         let removal = self.removal.clone();
         Box::pin(async move {

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::MemoryDisk;
 use replica::{
-    Asked, Clock, First, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, SendError, Status,
-    World,
+    Clock, First, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, ResponseFuture,
+    SendError, Status, World,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -68,7 +68,7 @@ impl Network for Port {
 }
 
 impl Link for Port {
-    fn ask(&self, frame: Vec<u8>) -> Asked {
+    fn ask(&self, frame: Vec<u8>) -> ResponseFuture {
         let answer = self.switch.carry(self.from, self.to, frame);
         let (switch, pair) = (self.switch.clone(), [self.from, self.to]);
         Box::pin(async move {

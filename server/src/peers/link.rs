@@ -6,7 +6,7 @@ use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use replica::{Asked, Link, Network, PEER_FRAME_BYTES_MAX, SendError};
+use replica::{Link, Network, PEER_FRAME_BYTES_MAX, ResponseFuture, SendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
@@ -87,7 +87,7 @@ impl TcpLink {
 }
 
 impl Link for TcpLink {
-    fn ask(&self, frame: Vec<u8>) -> Asked {
+    fn ask(&self, frame: Vec<u8>) -> ResponseFuture {
         let reservation = match self.reserve(&frame) {
             Ok(reservation) => reservation,
             Err(why) => return Box::pin(ready(Err(why))),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use openraft_rt::{AsyncRuntime as _, Select2};
 use replica::simulation::asks_for_vote;
-use replica::{Asked, Connection, Link, Network, Peers, SendError};
+use replica::{Connection, Link, Network, Peers, ResponseFuture, SendError};
 
 use tokio::sync::oneshot;
 
@@ -75,7 +75,7 @@ impl Network for Port {
 }
 
 impl Link for Port {
-    fn ask(&self, frame: Vec<u8>) -> Asked {
+    fn ask(&self, frame: Vec<u8>) -> ResponseFuture {
         let (answer, answered) = oneshot::channel();
         let port = self.clone();
         let (at, generation) = self.network.arrives(self.from, self.to);

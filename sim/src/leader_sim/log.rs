@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use lease::{Applied, Batch};
 use replica::engine::{Engine, Leadership, Proposed};
-use replica::{Asked, SendError};
+use replica::{ResponseFuture, SendError};
 
 /// A one-shot result that may never arrive.
 pub(crate) struct Promise<T>(Arc<Mutex<Option<T>>>);
@@ -166,7 +166,7 @@ impl Engine for IdealEngine {
         None
     }
 
-    fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> Asked {
+    fn ask(&self, member: u64, frame: Vec<u8>, patience: Duration) -> ResponseFuture {
         let answer = Promise::new();
         let ask = PeerRequest { to: member as usize, frame, patience, answer: answer.clone() };
         self.log.get().views[self.me].requests.push(ask);

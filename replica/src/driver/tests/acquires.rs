@@ -47,7 +47,7 @@ impl Engine for ManualEngine {
         None
     }
 
-    fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> Asked {
+    fn ask(&self, _: u64, _: Vec<u8>, _: Duration) -> ResponseFuture {
         Box::pin(pending())
     }
 
