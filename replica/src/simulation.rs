@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::frame::WireError;
 use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
 pub use crate::queue::InLine;
-use crate::raft::Answering;
+use crate::raft::ReplyFuture;
 pub use crate::raft::asks_for_vote;
 use crate::raft_types::{CommittedLeaderId, LogId};
 use crate::response::Reading;
@@ -28,7 +28,7 @@ pub struct Leader<E: Engine> {
 /// An accepted frame from another member.
 pub struct Served {
     /// The reply.
-    pub answering: Answering,
+    pub answering: ReplyFuture,
     /// Whether the frame removes a waiter.
     pub takes_out: bool,
     /// The claims that the frame forwards.

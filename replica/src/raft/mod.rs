@@ -31,7 +31,7 @@ pub(crate) mod peers;
 mod probe;
 pub(crate) mod removal;
 
-pub use peers::{Answering, Connection, Peers, asks_for_vote};
+pub use peers::{Connection, Peers, ReplyFuture, asks_for_vote};
 
 use std::collections::BTreeMap;
 use std::future::Future;

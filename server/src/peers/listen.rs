@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use replica::{Answering, Connection, Peers, WireError, World};
+use replica::{Connection, Peers, ReplyFuture, WireError, World};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -44,7 +44,7 @@ pub(crate) trait RequestHandler: Send + 'static {
     ///
     /// # Errors
     /// The frame is invalid, and the connection must be closed.
-    fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError>;
+    fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError>;
 }
 
 impl<W: World> HandlerFactory for Peers<W> {
@@ -56,7 +56,7 @@ impl<W: World> HandlerFactory for Peers<W> {
 }
 
 impl<W: World> RequestHandler for Connection<W> {
-    fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
+    fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         Connection::take(self, frame)
     }
 }
@@ -182,7 +182,7 @@ async fn exchange(stream: Stream, connection: impl RequestHandler) -> Option<Str
 }
 
 /// A dispatched request: its id, its future response, and its in-flight permit.
-type PendingResponse = (u64, Answering, OwnedSemaphorePermit);
+type PendingResponse = (u64, ReplyFuture, OwnedSemaphorePermit);
 
 async fn take(
     from: impl AsyncRead + Unpin,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use replica::{Answering, Link, Network, PEER_FRAME_BYTES_MAX, WireError};
+use replica::{Link, Network, PEER_FRAME_BYTES_MAX, ReplyFuture, WireError};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -43,7 +43,7 @@ impl HandlerFactory for Echo {
 }
 
 impl RequestHandler for EchoHandler {
-    fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
+    fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         let (frame, number, mut gate) = (frame.to_vec(), self.number, self.gate.clone());
         if frame == b"garbage" {
             return Err(WireError::Version { theirs: 9, ours: 1 });

@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, Waker};
 
 use replica::simulation::Served;
-use replica::{Answering, SendError};
+use replica::{ReplyFuture, SendError};
 
 use super::log::{PeerRequest, Promise};
 use super::{Event, World};
@@ -14,7 +14,7 @@ pub(crate) type Answer = Promise<Result<Vec<u8>, SendError>>;
 /// A peer request that is being served.
 pub(crate) struct PendingPeerRequest {
     from: usize,
-    answering: Answering,
+    answering: ReplyFuture,
     answer: Answer,
 }
 

@@ -125,7 +125,7 @@ fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
 }
 
 /// Resolves to the encoded reply to a frame.
-pub type Answering = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
+pub type ReplyFuture = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
 impl<W: World> Connection<W> {
     /// Handles a frame. Frames must be passed in order of arrival; their replies may complete in
@@ -133,7 +133,7 @@ impl<W: World> Connection<W> {
     ///
     /// # Errors
     /// [`WireError`]: the connection must be closed.
-    pub fn take(&mut self, frame: &[u8]) -> Result<Answering, WireError> {
+    pub fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         let peers = self.peers.clone();
         let request = Request::decode(frame)?;
         if let Some(why) = caller(&request).and_then(|caller| peers.lost_to(caller)) {
@@ -218,7 +218,7 @@ fn makes_voter<R: AsyncRuntime>(append: &Rpc<R>, member: u64) -> bool {
     memberships.into_iter().any(|membership| membership.voter_ids().any(|id| id == member))
 }
 
-fn answering<R: AsyncRuntime>(reply: impl Future<Output = Reply<R>> + Send + 'static) -> Answering {
+fn answering<R: AsyncRuntime>(reply: impl Future<Output = Reply<R>> + Send + 'static) -> ReplyFuture {
     Box::pin(async move { reply.await.encode() })
 }
 
