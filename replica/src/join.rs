@@ -11,7 +11,7 @@ use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_re
 
 /// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asks {
+pub enum JoinAttempt {
     /// The first attempt: an existing member with this id is a different member.
     First,
     /// A retry: the earlier attempt may have succeeded although its response was lost.
@@ -27,13 +27,13 @@ pub async fn ask_to_join(
     link: &impl Link,
     id: u64,
     address: &str,
-    asks: Asks,
+    asks: JoinAttempt,
     within: Ttl,
 ) -> Result<Result<(), MemberChangeError>, SendError> {
     let address = address.to_owned();
     let change = match asks {
-        Asks::First => MemberChange::Join { id, address },
-        Asks::Again => MemberChange::Add { id, address },
+        JoinAttempt::First => MemberChange::Join { id, address },
+        JoinAttempt::Again => MemberChange::Add { id, address },
     };
     let bytes = link.ask(encode_request(&PeerRequest::Members(change, within))).await?;
     match decode_response(&bytes) {

@@ -8,7 +8,7 @@
 //! | the same, and locked | `Served` | its server continues once the member is added |
 //! | has caught up before | error | it is already a member |
 
-use replica::Asks;
+use replica::JoinAttempt;
 
 use super::{JoinError, JoinToken};
 use crate::config::Config;
@@ -52,10 +52,10 @@ impl JoinFolder {
     }
 
     /// Whether a join request may already have been sent for this folder.
-    pub(super) fn asks(&self) -> Asks {
+    pub(super) fn asks(&self) -> JoinAttempt {
         match self {
-            JoinFolder::New(_) => Asks::First,
-            JoinFolder::Again(_) | JoinFolder::Waiting(_) | JoinFolder::Served => Asks::Again,
+            JoinFolder::New(_) => JoinAttempt::First,
+            JoinFolder::Again(_) | JoinFolder::Waiting(_) | JoinFolder::Served => JoinAttempt::Again,
         }
     }
 

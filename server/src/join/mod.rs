@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 use address::Route;
 use folder::JoinFolder;
 use lease::Ttl;
-use replica::{Asks, MemberChangeError, Network as _, ask_to_join, is_address};
+use replica::{JoinAttempt, MemberChangeError, Network as _, ask_to_join, is_address};
 
 pub use error::JoinError;
 pub use token::{InvalidToken, JoinToken};
@@ -160,7 +160,7 @@ async fn ask(
     network: &TcpNetwork,
     token: &JoinToken,
     address: &str,
-    mut asks: Asks,
+    mut asks: JoinAttempt,
     patience: Duration,
 ) -> Result<(), JoinError> {
     let began = Instant::now();
@@ -179,11 +179,11 @@ async fn ask(
                 Ok(Err(error)) if !error.may_have_arrived => why.push(error.why),
                 // The request may have succeeded, so mark further requests as retries.
                 Ok(Err(error)) => {
-                    asks = Asks::Again;
+                    asks = JoinAttempt::Again;
                     why.push(format!("member {id} at {at}: {}", error.why));
                 }
                 Ok(Ok(Err(MemberChangeError::Unknown))) | Err(_) => {
-                    asks = Asks::Again;
+                    asks = JoinAttempt::Again;
                     why.push(format!("member {id} at {at} has not answered within {ANSWER_WITHIN:?}"));
                 }
             }
@@ -191,7 +191,7 @@ async fn ask(
         tokio::time::sleep(PAUSE).await;
     }
     match asks {
-        Asks::Again => Err(JoinError::Unknown { why }),
-        Asks::First => Err(JoinError::Unreached { why }),
+        JoinAttempt::Again => Err(JoinError::Unknown { why }),
+        JoinAttempt::First => Err(JoinError::Unreached { why }),
     }
 }
