@@ -86,7 +86,7 @@ pub struct Leadership {
 #[derive(Debug)]
 pub enum Proposed {
     /// It was applied.
-    Applied(Done),
+    Applied(EntryResult),
     /// It was certainly not appended, and may be retried.
     NotAppended,
     /// It may have been appended, and may yet be applied.
@@ -97,7 +97,7 @@ pub enum Proposed {
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Done {
+pub struct EntryResult {
     /// One outcome for each command, in order.
     pub outcomes: Vec<Outcome>,
     /// The state after the entry.

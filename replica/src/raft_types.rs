@@ -10,7 +10,7 @@ use openraft::async_runtime::AsyncRuntime;
 use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
 use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 
-use crate::engine::Done;
+use crate::engine::EntryResult;
 
 /// openraft's types, over any runtime: tokio's in the server, a simulated one in the simulator.
 pub struct Types<R>(PhantomData<fn() -> R>);
@@ -26,7 +26,7 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Pe
 
 impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type D = Data;
-    type R = Done;
+    type R = EntryResult;
     type NodeId = u64;
     type Node = Peer;
     type Term = u64;

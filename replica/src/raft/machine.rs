@@ -14,7 +14,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 
 use crate::World;
-use crate::engine::Done;
+use crate::engine::EntryResult;
 use crate::log::is_room;
 use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::shared::{Shared, State};
@@ -29,7 +29,7 @@ pub(crate) struct Machine<W> {
 }
 
 impl<W: World> Machine<W> {
-    fn apply_entry(&self, entry: Entry) -> Done {
+    fn apply_entry(&self, entry: Entry) -> EntryResult {
         let batch = match entry.payload {
             EntryPayload::Blank => None,
             EntryPayload::Membership(membership) => {
@@ -43,7 +43,7 @@ impl<W: World> Machine<W> {
             let (id, state) = (super::log::record_id(entry.log_id), self.shared.state());
             W::applied(self.snapshots.owner.member, id, batch, &applied, &state.table);
         }
-        Done { outcomes: applied.outcomes, reading }
+        EntryResult { outcomes: applied.outcomes, reading }
     }
 
     /// Replaces the state with a snapshot's, and returns the old table.

@@ -2,7 +2,7 @@
 //! restarts.
 
 use lease::Table;
-use replica::engine::{Done, Leadership, Proposed};
+use replica::engine::{EntryResult, Leadership, Proposed};
 
 use super::log::{Log, Promise};
 use super::{Event, World};
@@ -97,7 +97,7 @@ impl World {
                 let pending = &mut views[m].pending;
                 if let Some(at) = pending.iter().position(|(of, _)| *of == Some(index)) {
                     let (_, promise) = pending.remove(at);
-                    promise.set(Proposed::Applied(Done { outcomes: applied.outcomes, reading }));
+                    promise.set(Proposed::Applied(EntryResult { outcomes: applied.outcomes, reading }));
                 }
             }
             member.applied = member.applied.max(upto);

@@ -3,7 +3,7 @@
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::engine::Done;
+use crate::engine::EntryResult;
 use crate::raft_types::{CommittedLeaderId, LogId};
 use crate::request::WaitId;
 
@@ -101,11 +101,11 @@ impl Rig {
         rig
     }
 
-    fn apply(&mut self, batch: Option<&Batch>) -> Done {
+    fn apply(&mut self, batch: Option<&Batch>) -> EntryResult {
         self.index += 1;
         let id = LogId::new(CommittedLeaderId::new(TERM), self.index);
         let (applied, reading) = self.shared.apply(id, batch);
-        Done { outcomes: applied.outcomes, reading }
+        EntryResult { outcomes: applied.outcomes, reading }
     }
 
     fn step(&mut self) {
