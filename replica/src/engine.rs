@@ -3,8 +3,8 @@
 //! `raft` implements it with openraft, and the simulator with a log of its own. An implementation
 //! must guarantee:
 //! * A batch is appended only as an entry of its own term.
-//! * [`Proposed::Applied`] is reported after the entry was applied locally.
-//!   [`Proposed::NotAppended`] is reported only if it will never be applied.
+//! * [`ProposeResult::Applied`] is reported after the entry was applied locally.
+//!   [`ProposeResult::NotAppended`] is reported only if it will never be applied.
 //! * A barrier passes only after a quorum has confirmed the leader since it was requested, and
 //!   every command answered earlier is applied locally.
 
@@ -23,7 +23,7 @@ use crate::response::Reading;
 /// The consensus engine of one group.
 pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
-    type Proposing: Future<Output = Proposed> + Send + Unpin;
+    type Proposing: Future<Output = ProposeResult> + Send + Unpin;
 
     /// Who leads, as far as this member knows.
     fn leadership(&self) -> Leadership;
@@ -84,7 +84,7 @@ pub struct Leadership {
 
 /// The result of proposing a batch.
 #[derive(Debug)]
-pub enum Proposed {
+pub enum ProposeResult {
     /// It was applied.
     Applied(EntryResult),
     /// It was certainly not appended, and may be retried.

@@ -29,13 +29,13 @@ struct SilentEngine {
 }
 
 impl Engine for SilentEngine {
-    type Proposing = Never<Proposed>;
+    type Proposing = Never<ProposeResult>;
 
     fn leadership(&self) -> Leadership {
         self.leadership
     }
 
-    async fn propose(&self, _: Arc<Batch>) -> Option<Never<Proposed>> {
+    async fn propose(&self, _: Arc<Batch>) -> Option<Never<ProposeResult>> {
         None
     }
 

@@ -50,7 +50,7 @@ use openraft::{Config, ReadPolicy, ServerState, SnapshotPolicy};
 use openraft_rt::watch::WatchReceiver;
 
 use crate::bootstrap::BootstrapStage;
-use crate::engine::{Engine, Leadership, Proposed};
+use crate::engine::{Engine, Leadership, ProposeResult};
 use crate::log::{Log, NoRoom};
 use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError};
@@ -98,9 +98,9 @@ type WriteReceiver<W> = <<<W as World>::Runtime as AsyncRuntime>::Oneshot as One
 >;
 
 impl<W: World> Future for Proposing<W> {
-    type Output = Proposed;
+    type Output = ProposeResult;
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Proposed> {
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<ProposeResult> {
         Pin::new(&mut self.0).poll(cx).map(proposed)
     }
 }
@@ -385,15 +385,15 @@ pub(crate) enum CatchUpState {
 }
 
 /// Translates openraft's result of a proposal.
-fn proposed<R: AsyncRuntime, E>(result: Result<ClientWriteResult<Types<R>>, E>) -> Proposed {
+fn proposed<R: AsyncRuntime, E>(result: Result<ClientWriteResult<Types<R>>, E>) -> ProposeResult {
     match result {
-        Ok(Ok(response)) => Proposed::Applied(response.data),
+        Ok(Ok(response)) => ProposeResult::Applied(response.data),
         Ok(Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::PreconditionFailed(_))) => {
-            Proposed::NotAppended
+            ProposeResult::NotAppended
         }
         Ok(Err(ClientWriteError::LogEntryDiscarded(_) | ClientWriteError::ChangeMembershipError(_))) => {
-            Proposed::Unknown
+            ProposeResult::Unknown
         }
-        Err(_) => Proposed::Ended,
+        Err(_) => ProposeResult::Ended,
     }
 }

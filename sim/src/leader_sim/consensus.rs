@@ -2,7 +2,7 @@
 //! restarts.
 
 use lease::Table;
-use replica::engine::{EntryResult, Leadership, Proposed};
+use replica::engine::{EntryResult, Leadership, ProposeResult};
 
 use super::log::{Log, Promise};
 use super::{Event, World};
@@ -97,7 +97,7 @@ impl World {
                 let pending = &mut views[m].pending;
                 if let Some(at) = pending.iter().position(|(of, _)| *of == Some(index)) {
                     let (_, promise) = pending.remove(at);
-                    promise.set(Proposed::Applied(EntryResult { outcomes: applied.outcomes, reading }));
+                    promise.set(ProposeResult::Applied(EntryResult { outcomes: applied.outcomes, reading }));
                 }
             }
             member.applied = member.applied.max(upto);
@@ -186,7 +186,7 @@ impl World {
             view.leadership = leadership;
             for (index, promise) in view.pending.drain(..) {
                 let surely_not = index.is_none() && self.rng.one_in(2);
-                promise.set(if surely_not { Proposed::NotAppended } else { Proposed::Unknown });
+                promise.set(if surely_not { ProposeResult::NotAppended } else { ProposeResult::Unknown });
             }
             view.barriers
                 .drain(..)

@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use lease::{Applied, Batch};
-use replica::engine::{Engine, Leadership, Proposed};
+use replica::engine::{Engine, Leadership, ProposeResult};
 use replica::{ResponseFuture, SendError};
 
 /// A one-shot result that may never arrive.
@@ -60,7 +60,7 @@ pub(crate) struct Entry {
 pub(crate) struct View {
     pub(crate) leadership: Leadership,
     /// Proposals without an outcome, each with the index of its entry, if it has one.
-    pub(crate) pending: Vec<(Option<usize>, Promise<Proposed>)>,
+    pub(crate) pending: Vec<(Option<usize>, Promise<ProposeResult>)>,
     /// Pending read barriers.
     pub(crate) barriers: Vec<Promise<bool>>,
     /// Unsent requests to other members.
@@ -92,14 +92,14 @@ impl Log {
         self.entries.push(entry);
     }
 
-    fn propose(&mut self, me: usize, batch: Arc<Batch>) -> Promise<Proposed> {
+    fn propose(&mut self, me: usize, batch: Arc<Batch>) -> Promise<ProposeResult> {
         let Leadership { term, leads, .. } = self.views[me].leadership;
         // This mirrors openraft's `with_leader`.
         let refused = !leads || batch.term != term;
         let is_leader = self.leader == me && self.term == term || lease::planted!(BatchOfAnotherTerm);
         if refused {
             let promise = Promise::new();
-            promise.set(Proposed::NotAppended);
+            promise.set(ProposeResult::NotAppended);
             return promise;
         }
         let promise = Promise::new();
@@ -140,13 +140,13 @@ pub(crate) struct IdealEngine {
 }
 
 impl Engine for IdealEngine {
-    type Proposing = Promise<Proposed>;
+    type Proposing = Promise<ProposeResult>;
 
     fn leadership(&self) -> Leadership {
         self.log.get().views[self.me].leadership
     }
 
-    async fn propose(&self, batch: Arc<Batch>) -> Option<Promise<Proposed>> {
+    async fn propose(&self, batch: Arc<Batch>) -> Option<Promise<ProposeResult>> {
         Some(self.log.get().propose(self.me, batch))
     }
 

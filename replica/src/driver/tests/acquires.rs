@@ -11,7 +11,7 @@ const TERM: u64 = 1;
 /// The ttl that each acquire requests.
 const WANTED: Ttl = Ttl::from_millis(600_000);
 
-type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<Proposed>)>>>;
+type Proposals = Arc<Mutex<Vec<(Arc<Batch>, oneshot::Sender<ProposeResult>)>>>;
 
 /// A single-voter engine that commits only when the test says so.
 #[derive(Default)]
@@ -21,7 +21,7 @@ struct ManualEngine {
 }
 
 impl Engine for ManualEngine {
-    type Proposing = Pin<Box<dyn Future<Output = Proposed> + Send>>;
+    type Proposing = Pin<Box<dyn Future<Output = ProposeResult> + Send>>;
 
     fn leadership(&self) -> Leadership {
         Leadership { term: TERM, leader: self.leads.then_some(1), leads: self.leads }
@@ -30,7 +30,7 @@ impl Engine for ManualEngine {
     async fn propose(&self, batch: Arc<Batch>) -> Option<Self::Proposing> {
         let (sender, proposed) = oneshot::channel();
         self.proposals.lock().unwrap().push((batch, sender));
-        Some(Box::pin(async move { proposed.await.unwrap_or(Proposed::Ended) }))
+        Some(Box::pin(async move { proposed.await.unwrap_or(ProposeResult::Ended) }))
     }
 
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
@@ -139,7 +139,7 @@ impl Rig {
         let proposals = std::mem::take(&mut *self.proposals.lock().unwrap());
         for (batch, sender) in proposals {
             let done = self.apply(Some(&batch));
-            assert!(sender.send(Proposed::Applied(done)).is_ok(), "the driver waits for it");
+            assert!(sender.send(ProposeResult::Applied(done)).is_ok(), "the driver waits for it");
         }
         self.step();
     }
@@ -202,7 +202,7 @@ fn failed_second_claim_yields_an_unconfirmed_grant() {
     rig.commit();
     assert_eq!(rig.take_claims(), [WANTED]);
     for (_, sender) in std::mem::take(&mut *rig.proposals.lock().unwrap()) {
-        assert!(sender.send(Proposed::Unknown).is_ok(), "the driver waits for it");
+        assert!(sender.send(ProposeResult::Unknown).is_ok(), "the driver waits for it");
     }
     rig.step();
     let (_, confirmed) = granted(&mut answered);
