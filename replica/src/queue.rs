@@ -39,7 +39,7 @@ use lease::{
 
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, ReplyFn, Unavailable};
-pub use lease_queue::InLine;
+pub use lease_queue::WaiterView;
 
 pub(crate) use lease_queue::Ticket;
 use lease_queue::{LeaseQueue, Presence, Waiter};
@@ -413,9 +413,9 @@ impl Queue {
     }
 
     /// The waiters of `key` in order; for simulations.
-    pub(crate) fn waiters(&self, key: &Key) -> Vec<InLine> {
+    pub(crate) fn waiters(&self, key: &Key) -> Vec<WaiterView> {
         let waiters = self.queues.get(key).into_iter().flat_map(|queue| &queue.waiters);
-        let shown = |(ticket, waiter): (&Ticket, &Waiter)| InLine {
+        let shown = |(ticket, waiter): (&Ticket, &Waiter)| WaiterView {
             ticket: (ticket.term, ticket.number),
             holder: waiter.identity.0.clone(),
             instance: waiter.identity.1,

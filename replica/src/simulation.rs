@@ -11,7 +11,7 @@ use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
 use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
-pub use crate::queue::InLine;
+pub use crate::queue::WaiterView;
 use crate::raft::ReplyFuture;
 pub use crate::raft::asks_for_vote;
 use crate::raft_types::{CommittedLeaderId, LogId};
@@ -94,7 +94,7 @@ impl<E: Engine> Leader<E> {
     }
 
     /// The waiters of `key`, in order.
-    pub fn line(&self, key: &Key) -> Vec<InLine> {
+    pub fn line(&self, key: &Key) -> Vec<WaiterView> {
         self.shared.state().queue.waiters(key)
     }
 

@@ -73,7 +73,7 @@ impl LeaseQueue {
 
 /// A waiter in the leader's queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InLine {
+pub struct WaiterView {
     /// The term in which it joined, and its sequence number.
     pub ticket: (u64, u64),
     /// The waiting holder.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use lease::{Command, Holder, Instance, Key, Outcome, Seq, What};
-use replica::simulation::InLine;
+use replica::simulation::WaiterView;
 
 use super::CheckResult;
 
@@ -11,7 +11,7 @@ use super::CheckResult;
 struct Arrival {
     at: u64,
     term: u64,
-    first: Option<InLine>,
+    first: Option<WaiterView>,
 }
 
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(crate) struct TicketOrder {
 
 impl TicketOrder {
     /// Checks that a proposed grant goes to the first live waiter.
-    pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), queue: &[InLine]) -> CheckResult {
+    pub(crate) fn proposed(&self, key: &Key, to: (&Holder, Instance), queue: &[WaiterView]) -> CheckResult {
         match queue.iter().find(|waiter| waiter.live) {
             Some(first) if (&first.holder, first.instance) != to => Err(format!(
                 "{key} goes to {} of instance {}, but {} of instance {} is ahead in the queue",
@@ -42,9 +42,9 @@ impl TicketOrder {
         at: u64,
         term: u64,
         claim: (&Holder, Instance, Seq),
-        queue: &[InLine],
+        queue: &[WaiterView],
     ) {
-        let is_own = |waiter: &&InLine| (&waiter.holder, waiter.instance) == (claim.0, claim.1);
+        let is_own = |waiter: &&WaiterView| (&waiter.holder, waiter.instance) == (claim.0, claim.1);
         let own = queue.iter().any(|waiter| is_own(&waiter));
         let first = queue.iter().find(|waiter| waiter.live).filter(|_| !own).cloned();
         self.claims.entry((member, claim.1, claim.2)).or_insert(Arrival { at, term, first });
@@ -83,13 +83,13 @@ impl TicketOrder {
         member: usize,
         term: u64,
         claim: &lease::Claim,
-        queue: &[InLine],
+        queue: &[WaiterView],
     ) -> CheckResult {
         let arrival =
             self.claims.get(&(member, claim.instance, claim.seq)).filter(|arrival| arrival.term == term);
         let Some(Arrival { at, first: Some(first), .. }) = arrival else { return Ok(()) };
         // The claimant may have regained an older ticket from an earlier term.
-        let is_first = |waiter: &InLine| {
+        let is_first = |waiter: &WaiterView| {
             (&waiter.holder, waiter.instance) == (&claim.holder, claim.instance)
                 && waiter.ticket < first.ticket
         };
