@@ -26,7 +26,7 @@ pub struct Leader<E: Engine> {
 }
 
 /// An accepted frame from another member.
-pub struct Served {
+pub struct ServedFrame {
     /// The reply.
     pub answering: ReplyFuture,
     /// Whether the frame removes a waiter.
@@ -74,7 +74,7 @@ impl<E: Engine> Leader<E> {
     ///
     /// # Errors
     /// The frame is not one that [`Engine::ask`] sends.
-    pub fn serve(&self, frame: &[u8]) -> Result<Served, WireError> {
+    pub fn serve(&self, frame: &[u8]) -> Result<ServedFrame, WireError> {
         let ask = decode_request(frame)?;
         let leaves = |change: &WaiterChange| !matches!(change, WaiterChange::Joins { .. });
         let takes_out = matches!(&ask, PeerRequest::Sync(request) if request.changes.iter().any(leaves));
@@ -85,7 +85,11 @@ impl<E: Engine> Leader<E> {
             _ => Vec::new(),
         };
         let said = self.shared.serve(ask);
-        Ok(Served { answering: Box::pin(async move { encode_response(&said.await) }), takes_out, claims })
+        Ok(ServedFrame {
+            answering: Box::pin(async move { encode_response(&said.await) }),
+            takes_out,
+            claims,
+        })
     }
 
     /// Whether the waiters of a silent follower are being skipped.

@@ -2,7 +2,7 @@
 
 use std::task::{Context, Poll, Waker};
 
-use replica::simulation::Served;
+use replica::simulation::ServedFrame;
 use replica::{ReplyFuture, SendError};
 
 use super::log::{PeerRequest, Promise};
@@ -41,7 +41,7 @@ impl World {
             return self.schedule_peer_response(from, refused, answer);
         };
         let served = leader.serve(frame);
-        let Served { answering, takes_out, claims } =
+        let ServedFrame { answering, takes_out, claims } =
             served.unwrap_or_else(|error| panic!("cannot decode our own frame: {error}"));
         self.members[m].takes_out |= takes_out;
         claims.iter().for_each(|claim| self.note_claim(m, claim));
