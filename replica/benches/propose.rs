@@ -58,7 +58,7 @@ impl Node {
         let options = Options {
             cluster: 1,
             member: 1,
-            first: replica::First::Alone,
+            first: replica::BootstrapMode::Alone,
             begun: false,
             unprovable_tail: UnprovableTail::Refuse,
             segment_bytes: None,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::UnprovableTail;
-use replica::{First, Handle, Options, Parts, Peer, World};
+use replica::{BootstrapMode, Handle, Options, Parts, Peer, World};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
@@ -173,12 +173,12 @@ fn options(config: &Config, data: &DataFolder) -> Options {
     }
 }
 
-fn first(config: &Config, joined: bool) -> First {
+fn first(config: &Config, joined: bool) -> BootstrapMode {
     let peer = |(id, address): (&u64, &String)| (*id, Peer::at(address));
     match config.peer_voters.is_empty() {
-        _ if config.peer_join || joined => First::Added,
-        true => First::Alone,
-        false => First::With(config.peer_voters.iter().map(peer).collect()),
+        _ if config.peer_join || joined => BootstrapMode::Added,
+        true => BootstrapMode::Alone,
+        false => BootstrapMode::With(config.peer_voters.iter().map(peer).collect()),
     }
 }
 
@@ -275,7 +275,7 @@ mod tests {
         let options = Options {
             cluster: 7,
             member: 1,
-            first: First::Alone,
+            first: BootstrapMode::Alone,
             begun: false,
             unprovable_tail: UnprovableTail::Refuse,
             segment_bytes: Some(1024 * 1024),

@@ -12,7 +12,7 @@ use crate::bootstrap::{BootstrapStage, OnBegun, lost, lost_vote};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::raft_types::Peer;
 use crate::shared::Shared;
-use crate::{First, StartError, World};
+use crate::{BootstrapMode, StartError, World};
 
 /// The interval for polling the other voters, and for checking whether this member has caught up.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -27,7 +27,7 @@ const POLLS_PER_LOG_LINE: u32 = 100;
 pub(crate) async fn begin<W: World>(
     raft: &Raft<W>,
     (me, begun): (u64, bool),
-    first: First,
+    first: BootstrapMode,
     mark: OnBegun,
 ) -> Result<(), StartError> {
     let has_members = raft.has_members().await?;
@@ -37,16 +37,16 @@ pub(crate) async fn begin<W: World>(
         (true, true, _) => {}
         // An initial voter writes the mark before its first entry. A membership without a mark
         // therefore came from a leader, whatever the configuration says now.
-        (true, false, _) | (false, _, First::Added) => {
+        (true, false, _) | (false, _, BootstrapMode::Added) => {
             shared.set_bootstrap_stage(BootstrapStage::Waiting);
             spawn::<W>(&shared, wait_until_caught_up(raft.clone(), me, mark));
             return Ok(());
         }
-        (false, _, First::Alone) => {
+        (false, _, BootstrapMode::Alone) => {
             write_mark::<W>(mark).await.map_err(at_once)?;
             raft.form(BTreeMap::from([(me, Peer::default())])).await?;
         }
-        (false, _, First::With(voters)) => {
+        (false, _, BootstrapMode::With(voters)) => {
             shared.set_bootstrap_stage(if begun { BootstrapStage::Ready } else { BootstrapStage::Forming });
             spawn::<W>(&shared, form(raft.clone(), me, voters, mark));
             return Ok(());

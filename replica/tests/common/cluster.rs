@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::MemoryDisk;
 use replica::{
-    Clock, First, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, ResponseFuture,
+    BootstrapMode, Clock, Handle, Link, Member, Mono, Network, Options, Parts, Peer, Peers, ResponseFuture,
     SendError, Status, World,
 };
 use tokio::sync::{mpsc, oneshot};
@@ -223,17 +223,17 @@ impl Cluster {
     pub async fn begin(&mut self, id: u64) {
         let peer = |id: u64| (id, Peer::at(format!("m{id}:7401")));
         let voters = (1..=self.size).map(peer).collect();
-        self.begin_as(id, First::With(voters)).await;
+        self.begin_as(id, BootstrapMode::With(voters)).await;
     }
 
     /// Starts a member that is to be added.
     pub async fn add(&mut self, id: u64) {
-        self.begin_as(id, First::Added).await;
+        self.begin_as(id, BootstrapMode::Added).await;
     }
 
     /// Starts a member as a cluster of its own.
     pub async fn begin_alone(&mut self, id: u64) {
-        self.begin_as(id, First::Alone).await;
+        self.begin_as(id, BootstrapMode::Alone).await;
     }
 
     /// Waits until a member stops by itself, and returns its error, which must name the remedy.
@@ -256,7 +256,7 @@ impl Cluster {
         self.disks.insert(id, (log, MemoryDisk::new()));
     }
 
-    async fn begin_as(&mut self, id: u64, first: First) {
+    async fn begin_as(&mut self, id: u64, first: BootstrapMode) {
         let new = || (MemoryDisk::new(), MemoryDisk::new());
         let (log, snapshots) = self.disks.entry(id).or_insert_with(new).clone();
         let begun = self.begun.lock().unwrap().contains_key(&id);

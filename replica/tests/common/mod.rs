@@ -37,7 +37,7 @@ pub fn options() -> Options {
     Options {
         cluster: 7,
         member: 1,
-        first: replica::First::Alone,
+        first: replica::BootstrapMode::Alone,
         begun: false,
         unprovable_tail: UnprovableTail::Refuse,
         segment_bytes: Some(1024 * 1024),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use replica::{First, Handle, Peer, Status};
+use replica::{BootstrapMode, Handle, Peer, Status};
 
 use super::checker;
 use super::disk::{Disks, Trap};
@@ -33,7 +33,7 @@ pub(crate) struct Host {
     pub(crate) handle: Option<Handle>,
     /// When the current incarnation finished starting.
     pub(crate) up_at: u64,
-    pub(crate) first: First,
+    pub(crate) first: BootstrapMode,
     pub(crate) begun: bool,
     /// A bit on its disks has flipped since its last successful start.
     pub(crate) corrupted: bool,
@@ -88,7 +88,7 @@ impl Cluster {
         let peer = |id| (id, Peer::at(address(id)));
         let voters: BTreeMap<u64, Peer> = (1..=parameters.voters).map(peer).collect();
         for _ in 0..parameters.voters {
-            cluster.add(First::With(voters.clone()));
+            cluster.add(BootstrapMode::With(voters.clone()));
         }
         if with_rng(|it| it.one_in(12)) {
             let stray = with_rng(|it| it.between(1, parameters.voters));
@@ -99,7 +99,7 @@ impl Cluster {
     }
 
     /// Adds a host with empty disks, and returns its new member id.
-    pub(crate) fn add(&self, first: First) -> u64 {
+    pub(crate) fn add(&self, first: BootstrapMode) -> u64 {
         let id = next(&self.ids_last);
         let host = Host {
             disks: Disks::default(),

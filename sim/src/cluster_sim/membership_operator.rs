@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lease::Ttl;
 use openraft_rt::{AsyncRuntime as _, Select2};
-use replica::{First, MemberChange, MemberChangeError, MemberView};
+use replica::{BootstrapMode, MemberChange, MemberChangeError, MemberView};
 
 use super::checker;
 use super::cluster::{Cluster, address};
@@ -168,7 +168,7 @@ impl MembershipOperator {
 
     /// Starts a new member and adds it as an observer.
     async fn add_observer(&mut self) {
-        let id = self.cluster.add(First::Added);
+        let id = self.cluster.add(BootstrapMode::Added);
         self.cluster.start(id);
         match self.request(MemberChange::Add { id, address: address(id) }).await {
             Ok(_) => checker::count(Counter::ObserverAdded),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use replica::log::{CutKind, UnprovableTail};
-use replica::{Clock, First, Member, Mono, Options, Parts, Window};
+use replica::{BootstrapMode, Clock, Member, Mono, Options, Parts, Window};
 
 use super::cluster::Cluster;
 use super::disk::CrashPoint;
@@ -84,7 +84,7 @@ impl Cluster {
         });
     }
 
-    fn options(&self, member: u64, first: First, begun: bool, corrupted: bool) -> Options {
+    fn options(&self, member: u64, first: BootstrapMode, begun: bool, corrupted: bool) -> Options {
         Options {
             cluster: 7,
             member,

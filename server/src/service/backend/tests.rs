@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use api::{Call, Claim, Code, Get, Problem, Reply};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{MemoryDisk, UnprovableTail};
-use replica::{Alone, First, Options, Parts, Unavailable, Window};
+use replica::{Alone, BootstrapMode, Options, Parts, Unavailable, Window};
 use tokio::sync::oneshot;
 
 use crate::clock::MachineClock;
@@ -32,7 +32,7 @@ async fn blocked_reads_report_the_full_disk() {
     let options = Options {
         cluster: 7,
         member: 1,
-        first: First::Alone,
+        first: BootstrapMode::Alone,
         begun: false,
         unprovable_tail: UnprovableTail::Refuse,
         segment_bytes: Some(8 * 1024),
