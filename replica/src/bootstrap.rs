@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 /// Writes the bootstrap mark durably, and may block. Afterwards this member may vote and must have
 /// its log.
-pub type OnBegun = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
+pub type WriteMark = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
 
 /// The progress of a member's bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use openraft::async_runtime::AsyncRuntime;
 
 use super::{CatchUpState, Raft};
-use crate::bootstrap::{BootstrapStage, OnBegun, lost, lost_vote};
+use crate::bootstrap::{BootstrapStage, WriteMark, lost, lost_vote};
 use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_request};
 use crate::raft_types::Peer;
 use crate::shared::Shared;
@@ -28,7 +28,7 @@ pub(crate) async fn begin<W: World>(
     raft: &Raft<W>,
     (me, begun): (u64, bool),
     first: BootstrapMode,
-    mark: OnBegun,
+    mark: WriteMark,
 ) -> Result<(), StartError> {
     let has_members = raft.has_members().await?;
     let shared = raft.shared();
@@ -66,7 +66,7 @@ fn spawn<W: World>(shared: &Arc<Shared>, goes_on: impl Future<Output = Result<()
     }));
 }
 
-fn write_mark<W: World>(mark: OnBegun) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> {
+fn write_mark<W: World>(mark: WriteMark) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> {
     let made = <W::Runtime as AsyncRuntime>::spawn_blocking(move || mark());
     Box::pin(async move {
         made.await.and_then(|made| made).map_err(|error| {
@@ -83,7 +83,7 @@ async fn form<W: World>(
     raft: Raft<W>,
     me: u64,
     voters: BTreeMap<u64, Peer>,
-    mark: OnBegun,
+    mark: WriteMark,
 ) -> Result<(), String> {
     let shared = raft.shared();
     let others: BTreeMap<u64, Peer> =
@@ -179,7 +179,7 @@ pub(crate) async fn request_version<W: World>(raft: &Raft<W>, member: u64, addre
 
 /// Writes the mark once this member has caught up as an observer. Fails if it is already a voter,
 /// because it has then lost its data.
-async fn wait_until_caught_up<W: World>(raft: Raft<W>, me: u64, mark: OnBegun) -> Result<(), String> {
+async fn wait_until_caught_up<W: World>(raft: Raft<W>, me: u64, mark: WriteMark) -> Result<(), String> {
     for round in 0_u32.. {
         match raft.catch_up_state() {
             CatchUpState::Voter => return Err(lost_vote(me)),

@@ -33,7 +33,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use replica::OnBegun;
+use replica::WriteMark;
 
 pub use error::DataError;
 pub(crate) use identity::{Identity, founder, has_joined, identity_of};
@@ -130,7 +130,7 @@ impl DataFolder {
 
     /// Returns a callback that records that this member may vote, after which its log must exist.
     /// Call it only while the folder is open.
-    pub(crate) fn on_begun(&self) -> OnBegun {
+    pub(crate) fn on_begun(&self) -> WriteMark {
         let (root, identity) = (self.root.clone(), Identity { begun: true, ..self.identity });
         Arc::new(move || identity::write(&root, &identity).map_err(io::Error::other))
     }
