@@ -74,7 +74,7 @@ impl Handle {
     }
 
     /// Reports that an acquire's connection is gone. Its position is kept for
-    /// [`crate::PLACE_KEPT`], so that the same holder and instance can resume it.
+    /// [`crate::TICKET_RETENTION`], so that the same holder and instance can resume it.
     pub fn leave(&self, acquire: WaitId) {
         self.shared.leave(acquire);
     }

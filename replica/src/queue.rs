@@ -45,7 +45,7 @@ pub(crate) use lease_queue::Ticket;
 use lease_queue::{LeaseQueue, Presence, Waiter};
 
 /// How long a disconnected waiter keeps its position: long enough to reconnect.
-pub const PLACE_KEPT: Ttl = Ttl::from_millis(5_000);
+pub const TICKET_RETENTION: Ttl = Ttl::from_millis(5_000);
 
 /// The follower that an acquire came through, and the acquire's id there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,7 +12,7 @@
 //! registers again.
 //!
 //! Requests are also heartbeats. The waiters of a silent follower are skipped after
-//! [`SILENT_AFTER`], and dropped after [`PLACE_KEPT`].
+//! [`SILENT_AFTER`], and dropped after [`TICKET_RETENTION`].
 //!
 //! This module reads no clock and does not touch the queue: it returns commands for the queue.
 
@@ -22,7 +22,7 @@ use lease::{Claim, Ttl};
 
 use crate::clock::Mono;
 use crate::peer_messages::{SyncRequest, SyncResponse, WaiterChange, WaiterUpdate};
-use crate::queue::{PLACE_KEPT, RemoteAcquire, Ticket};
+use crate::queue::{RemoteAcquire, TICKET_RETENTION, Ticket};
 use crate::response::{Answer, ReplyFn};
 
 /// How long a request is held while there is no update. The follower then sends the next one.
@@ -174,7 +174,8 @@ impl WaiterSessions {
                 commands.push(QueueCommand::Silent(*member, true));
             }
         }
-        let dead = self.sessions.extract_if(.., |_, session| session.last_request.after(PLACE_KEPT) <= now);
+        let dead =
+            self.sessions.extract_if(.., |_, session| session.last_request.after(TICKET_RETENTION) <= now);
         commands.extend(dead.flat_map(|(_, session)| session.close()).map(QueueCommand::GiveUp));
         commands
     }
@@ -263,7 +264,7 @@ impl Session {
 
     fn next_timeout(&self) -> Mono {
         let held = self.held.as_ref().map(|(since, _)| since.after(LONG_POLL));
-        let next = self.last_request.after(if self.silent { PLACE_KEPT } else { SILENT_AFTER });
+        let next = self.last_request.after(if self.silent { TICKET_RETENTION } else { SILENT_AFTER });
         held.map_or(next, |held| held.min(next))
     }
 

@@ -13,7 +13,7 @@
 use lease::{Granted, Outcome};
 
 use super::lease_queue::{Presence, Waiter};
-use super::{Acquire, AcquireChange, DueAnswer, PLACE_KEPT, Queue};
+use super::{Acquire, AcquireChange, DueAnswer, Queue, TICKET_RETENTION};
 use crate::clock::Mono;
 use crate::response::{Answer, Reading, Unavailable};
 
@@ -107,7 +107,7 @@ impl Queue {
         let Some(ticket) = place else { return };
         let queue = self.queues.get_mut(&claim.key);
         if let Some(waiter) = queue.and_then(|queue| queue.waiters.get_mut(&ticket)) {
-            let until = now.after(PLACE_KEPT);
+            let until = now.after(TICKET_RETENTION);
             waiter.presence = Presence::Absent { until };
             self.absent.push_back((until, claim.key, ticket));
         }

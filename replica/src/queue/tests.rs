@@ -175,7 +175,7 @@ fn absent_waiter_is_skipped_until_it_returns_or_expires() {
     rig.join(3, claim("h1", 1, 1));
     rig.join(4, claim("h3", 1, 1));
     rig.queue.leave(3, Mono(5));
-    let kept = PLACE_KEPT.as_nanos();
+    let kept = TICKET_RETENTION.as_nanos();
     rig.queue.forget_absent(Mono(kept));
     rig.join(5, claim("h1", 1, 1));
     rig.release();
