@@ -16,21 +16,21 @@
 use std::fmt::{self, Write as _};
 
 use api::JujuNamespace;
-use lease::{Event, Key, Shown, What};
+use lease::{Event, EventKind, Key, Shown};
 use time::OffsetDateTime;
 
 /// Whether the event is logged.
 pub fn has_line(event: &Event) -> bool {
-    matches!(event.what, What::Granted { .. } | What::Ended { .. })
+    matches!(event.what, EventKind::Granted { .. } | EventKind::Ended { .. })
 }
 
 /// Formats an event, or returns `None` if it is not logged.
 pub fn line(event: &Event, at: &Stamp) -> Option<String> {
     match &event.what {
-        What::Granted { key, holder, .. } => {
+        EventKind::Granted { key, holder, .. } => {
             Some(format!("{at} claimed {} for \"{}\"", Id(key), Part(holder.as_str(), false)))
         }
-        What::Ended { key, .. } => Some(format!("{at} expired {}", Id(key))),
+        EventKind::Ended { key, .. } => Some(format!("{at} expired {}", Id(key))),
         _ => None,
     }
 }
@@ -90,7 +90,7 @@ mod tests {
         let (holder, token) = (Holder::parse(holder).unwrap(), Token::from_u64(7));
         Event {
             revision: Revision(1),
-            what: What::Granted { key, holder, token, confirmed: true, value: None },
+            what: EventKind::Granted { key, holder, token, confirmed: true, value: None },
         }
     }
 

@@ -8,12 +8,12 @@ pub struct Event {
     /// The event's sequence number.
     pub revision: Revision,
     /// The change.
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// The kind of an event, with its details.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum EventKind {
     /// A new grant.
     Granted {
         /// The key.
@@ -82,18 +82,18 @@ pub enum What {
     },
 }
 
-impl What {
+impl EventKind {
     /// The affected key, or `None` for a settings event.
     pub fn key(&self) -> Option<&Key> {
         match self {
-            What::Granted { key, .. }
-            | What::Confirmed { key, .. }
-            | What::Valued { key, .. }
-            | What::Ended { key, .. }
-            | What::Ending { key, .. }
-            | What::Pinned { key, .. }
-            | What::Unpinned { key, .. } => Some(key),
-            What::Settings { .. } => None,
+            EventKind::Granted { key, .. }
+            | EventKind::Confirmed { key, .. }
+            | EventKind::Valued { key, .. }
+            | EventKind::Ended { key, .. }
+            | EventKind::Ending { key, .. }
+            | EventKind::Pinned { key, .. }
+            | EventKind::Unpinned { key, .. } => Some(key),
+            EventKind::Settings { .. } => None,
         }
     }
 }

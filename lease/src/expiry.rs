@@ -17,7 +17,7 @@
 use crate::record::{Expiry, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
-use crate::{Holder, Key, Successor, Table, Time, Ttl, What, Why};
+use crate::{EventKind, Holder, Key, Successor, Table, Time, Ttl, Why};
 
 impl Table {
     /// Ends at most `limit` grants and cooldowns that are over.
@@ -98,7 +98,7 @@ impl Table {
         if end.token < step.first {
             step.applied.freed.push(key.clone());
         }
-        self.emit(What::Ended { key: key.clone(), end: (*end).clone() }, step);
+        self.emit(EventKind::Ended { key: key.clone(), end: (*end).clone() }, step);
         if self.lease(slot).grant.is_some() {
             self.mint(slot);
             let holder = Holder::unchecked(self.lease(slot).holder());

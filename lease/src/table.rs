@@ -36,8 +36,9 @@ use crate::record::{Lease, Revocation, Slot};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    Applied, Batch, Change, Claim, Command, Entity, Event, GrantNext, Granted, Holder, Key, Outcome, Reason,
-    Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl, What, Why, planted,
+    Applied, Batch, Change, Claim, Command, Entity, Event, EventKind, GrantNext, Granted, Holder, Key,
+    Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl, Why,
+    planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -202,7 +203,7 @@ impl Table {
         }
         if let Some(value) = claim.value.as_ref().filter(|value| lease.value() != Some(value)) {
             lease.extras_mut().value = Some(value.clone());
-            let what = What::Valued { key: self.key(slot), token: granted.token, value: value.clone() };
+            let what = EventKind::Valued { key: self.key(slot), token: granted.token, value: value.clone() };
             self.emit(what, step);
         }
         Outcome::Granted(granted)
@@ -223,7 +224,7 @@ impl Table {
         let confirms = lease.extend(now, ttl);
         let granted = granted(lease, ttl);
         if confirms {
-            let what = What::Confirmed { key: self.key(slot), token: granted.token };
+            let what = EventKind::Confirmed { key: self.key(slot), token: granted.token };
             self.emit(what, step);
         }
         Outcome::Extended(granted)
@@ -257,7 +258,7 @@ impl Table {
             (RevokeWhen::AtDeadline, Some(grant)) => {
                 let deadline = grant.deadline;
                 if is_news {
-                    self.emit(What::Ending { key: self.key(slot), token, why, heir }, step);
+                    self.emit(EventKind::Ending { key: self.key(slot), token, why, heir }, step);
                 }
                 Outcome::Ending { token, deadline }
             }
@@ -287,7 +288,7 @@ impl Table {
             place.is_err()
         });
         if is_new {
-            self.emit(What::Pinned { key: key.clone(), entity: entity.clone() }, step);
+            self.emit(EventKind::Pinned { key: key.clone(), entity: entity.clone() }, step);
         }
         Outcome::Done
     }
@@ -296,7 +297,7 @@ impl Table {
         let Some(slot) = slot else { return Outcome::Done };
         if self.lease(slot).pins().iter().any(|(present, _)| present == entity) {
             self.edit(slot, |lease| lease.extras_mut().pins.retain(|(present, _)| present != entity));
-            self.emit(What::Unpinned { key: key.clone(), entity: entity.clone() }, step);
+            self.emit(EventKind::Unpinned { key: key.clone(), entity: entity.clone() }, step);
             step.maybe_unused = Some(slot);
         }
         Outcome::Done
@@ -314,7 +315,7 @@ impl Table {
             self.trim(id);
         }
         let version = self.settings.version;
-        self.emit(What::Settings { version }, step);
+        self.emit(EventKind::Settings { version }, step);
         Outcome::Set { version }
     }
 
@@ -327,7 +328,7 @@ impl Table {
         token
     }
 
-    pub(crate) fn emit(&mut self, what: What, step: &mut BatchState) {
+    pub(crate) fn emit(&mut self, what: EventKind, step: &mut BatchState) {
         self.revision.0 += 1;
         step.applied.events.push(Event { revision: self.revision, what });
     }
@@ -344,7 +345,7 @@ impl Table {
         let lease = self.lease(slot);
         let Some(grant) = &lease.grant else { broken("a new grant is missing") };
         let outcome = granted(lease, grant.ttl);
-        let what = What::Granted {
+        let what = EventKind::Granted {
             key,
             holder,
             token: grant.token,

@@ -33,8 +33,8 @@ mod lease_queue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use lease::{
-    Applied, CONFIRM_MAX, CONFIRM_MIN, Claim, GrantNext, GrantView, Granted, Holder, Instance, Key, Refusal,
-    Successor, Table, Token, Ttl, What,
+    Applied, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantNext, GrantView, Granted, Holder, Instance,
+    Key, Refusal, Successor, Table, Token, Ttl,
 };
 
 use crate::clock::Mono;
@@ -319,13 +319,13 @@ impl Queue {
         let mut due = Vec::new();
         for event in &applied.events {
             match &event.what {
-                What::Granted { key, token, confirmed, .. } => {
+                EventKind::Granted { key, token, confirmed, .. } => {
                     due.extend(self.granted(key, *token, table, at));
                     if *confirmed {
                         self.confirmed(key, *token, table);
                     }
                 }
-                What::Confirmed { key, token } => self.confirmed(key, *token, table),
+                EventKind::Confirmed { key, token } => self.confirmed(key, *token, table),
                 _ => {}
             }
         }

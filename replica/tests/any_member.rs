@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use common::cluster::Cluster;
 use common::{acquire, ask, ask_named, claim, extend, key, read, token};
-use lease::{Command, Instance, Outcome, Refusal, Revision, Token, Ttl, What};
+use lease::{Command, EventKind, Instance, Outcome, Refusal, Revision, Token, Ttl};
 use replica::{
     Answer, GrantIdentity, Handle, TokenMismatch, Unavailable, WaitOutcome, WatchError, WatchTarget,
 };
@@ -192,7 +192,7 @@ async fn followers_serve_waits_and_watches() {
             break event.clone();
         }
     };
-    assert!(matches!(&ended.what, What::Ended { .. }), "{ended:?}");
+    assert!(matches!(&ended.what, EventKind::Ended { .. }), "{ended:?}");
     // A follower also rejects a future revision.
     let ahead = wait(&cluster.handle(one), "a", Some(Revision(1_000_000))).await.unwrap();
     assert!(matches!(ahead, WaitOutcome::Ahead { .. }), "{ahead:?}");

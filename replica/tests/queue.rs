@@ -7,7 +7,7 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use lease::{Command, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl, What};
+use lease::{Command, EventKind, Holder, Instance, Outcome, Revision, RevokeWhen, Successor, Token, Ttl};
 use replica::{Answer, Handle, Proposal, TransferPolicy, WatchError, WatchTarget};
 use tokio::sync::{Notify, oneshot};
 
@@ -210,8 +210,8 @@ async fn a_watch_sees_what_happens_to_its_lease() {
         }
     }
     assert!(seen.iter().all(|event| event.revision > from));
-    assert!(matches!(&seen[0].what, What::Granted { token, .. } if *token == held));
-    assert!(matches!(&seen[1].what, What::Ended { end, .. } if end.why == lease::Why::Released));
+    assert!(matches!(&seen[0].what, EventKind::Granted { token, .. } if *token == held));
+    assert!(matches!(&seen[1].what, EventKind::Ended { end, .. } if end.why == lease::Why::Released));
     handle.unwatch(watch);
     assert_eq!(handle.status().watches, 0);
     let (sender, begun) = oneshot::channel();

@@ -179,7 +179,7 @@ mod tests {
     use std::os::unix::fs::OpenOptionsExt;
     use std::sync::Mutex;
 
-    use lease::{Event, Holder, Key, Name, Namespace, Revision, Token, What};
+    use lease::{Event, EventKind, Holder, Key, Name, Namespace, Revision, Token};
 
     use super::*;
 
@@ -188,7 +188,7 @@ mod tests {
         let (holder, token) = (Holder::parse(holder).unwrap(), Token::from_u64(7));
         Event {
             revision: Revision(1),
-            what: What::Granted { key, holder, token, confirmed: true, value: None },
+            what: EventKind::Granted { key, holder, token, confirmed: true, value: None },
         }
     }
 

@@ -15,7 +15,7 @@
 //! ```
 
 use super::{Reader, Writer};
-use crate::{DecodeError, Entity, Event, Holder, Reason, Revision, Value, What};
+use crate::{DecodeError, Entity, Event, EventKind, Holder, Reason, Revision, Value};
 
 const SETTINGS: u8 = 8;
 
@@ -29,25 +29,25 @@ impl Event {
             to.key(key);
         }
         match &self.what {
-            What::Granted { holder, token, confirmed, value, .. } => {
+            EventKind::Granted { holder, token, confirmed, value, .. } => {
                 to.u64(token.as_u64());
                 to.text(holder.as_str());
                 to.u8(u8::from(*confirmed));
                 to.option(value.as_ref(), |to, value| to.text(value.as_str()));
             }
-            What::Confirmed { token, .. } => to.u64(token.as_u64()),
-            What::Valued { token, value, .. } => {
+            EventKind::Confirmed { token, .. } => to.u64(token.as_u64()),
+            EventKind::Valued { token, value, .. } => {
                 to.u64(token.as_u64());
                 to.text(value.as_str());
             }
-            What::Ended { end, .. } => to.ended(end),
-            What::Ending { token, why, heir, .. } => {
+            EventKind::Ended { end, .. } => to.ended(end),
+            EventKind::Ending { token, why, heir, .. } => {
                 to.u64(token.as_u64());
                 to.text(why.as_str());
                 to.option(heir.as_ref(), |to, heir| to.text(heir.as_str()));
             }
-            What::Pinned { entity, .. } | What::Unpinned { entity, .. } => to.text(entity.as_str()),
-            What::Settings { version } => to.u64(*version),
+            EventKind::Pinned { entity, .. } | EventKind::Unpinned { entity, .. } => to.text(entity.as_str()),
+            EventKind::Settings { version } => to.u64(*version),
         }
     }
 
@@ -73,45 +73,45 @@ impl Event {
     }
 }
 
-fn kind_of(what: &What) -> u8 {
+fn kind_of(what: &EventKind) -> u8 {
     match what {
-        What::Granted { .. } => 1,
-        What::Confirmed { .. } => 2,
-        What::Valued { .. } => 3,
-        What::Ended { .. } => 4,
-        What::Ending { .. } => 5,
-        What::Pinned { .. } => 6,
-        What::Unpinned { .. } => 7,
-        What::Settings { .. } => SETTINGS,
+        EventKind::Granted { .. } => 1,
+        EventKind::Confirmed { .. } => 2,
+        EventKind::Valued { .. } => 3,
+        EventKind::Ended { .. } => 4,
+        EventKind::Ending { .. } => 5,
+        EventKind::Pinned { .. } => 6,
+        EventKind::Unpinned { .. } => 7,
+        EventKind::Settings { .. } => SETTINGS,
     }
 }
 
 impl Reader<'_> {
-    fn what(&mut self) -> Result<What, DecodeError> {
+    fn what(&mut self) -> Result<EventKind, DecodeError> {
         let kind = self.u8()?;
         if kind == SETTINGS {
-            return Ok(What::Settings { version: self.u64()? });
+            return Ok(EventKind::Settings { version: self.u64()? });
         }
         let key = self.key()?;
         Ok(match kind {
-            1 => What::Granted {
+            1 => EventKind::Granted {
                 key,
                 token: self.token()?,
                 holder: self.text(Holder::stored)?,
                 confirmed: self.flag()?,
                 value: self.option(|from| from.text(Value::stored))?,
             },
-            2 => What::Confirmed { key, token: self.token()? },
-            3 => What::Valued { key, token: self.token()?, value: self.text(Value::stored)? },
-            4 => What::Ended { key, end: self.ended()? },
-            5 => What::Ending {
+            2 => EventKind::Confirmed { key, token: self.token()? },
+            3 => EventKind::Valued { key, token: self.token()?, value: self.text(Value::stored)? },
+            4 => EventKind::Ended { key, end: self.ended()? },
+            5 => EventKind::Ending {
                 key,
                 token: self.token()?,
                 why: self.text(Reason::stored)?,
                 heir: self.option(|from| from.text(Holder::stored))?,
             },
-            6 => What::Pinned { key, entity: self.text(Entity::stored)? },
-            7 => What::Unpinned { key, entity: self.text(Entity::stored)? },
+            6 => EventKind::Pinned { key, entity: self.text(Entity::stored)? },
+            7 => EventKind::Unpinned { key, entity: self.text(Entity::stored)? },
             _ => return self.damaged(),
         })
     }
@@ -123,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    fn each() -> Vec<What> {
+    fn each() -> Vec<EventKind> {
         let key = || Key { namespace: Namespace::parse("db").unwrap(), name: Name::parse("a/ü").unwrap() };
         let holder = || Holder::parse("h/1").unwrap();
         let why = || Reason::parse("moved").unwrap();
@@ -140,17 +140,23 @@ mod tests {
             remained: Ttl::from_nanos(6),
         };
         vec![
-            What::Granted { key: key(), holder: holder(), token, confirmed: true, value: None },
-            What::Granted { key: key(), holder: holder(), token, confirmed: false, value: Some(value()) },
-            What::Confirmed { key: key(), token },
-            What::Valued { key: key(), token, value: value() },
-            What::Ended { key: key(), end: end(Why::Expired) },
-            What::Ended { key: key(), end: end(Why::Revoked(why())) },
-            What::Ending { key: key(), token, why: why(), heir: None },
-            What::Ending { key: key(), token, why: why(), heir: Some(holder()) },
-            What::Pinned { key: key(), entity: entity() },
-            What::Unpinned { key: key(), entity: entity() },
-            What::Settings { version: 9 },
+            EventKind::Granted { key: key(), holder: holder(), token, confirmed: true, value: None },
+            EventKind::Granted {
+                key: key(),
+                holder: holder(),
+                token,
+                confirmed: false,
+                value: Some(value()),
+            },
+            EventKind::Confirmed { key: key(), token },
+            EventKind::Valued { key: key(), token, value: value() },
+            EventKind::Ended { key: key(), end: end(Why::Expired) },
+            EventKind::Ended { key: key(), end: end(Why::Revoked(why())) },
+            EventKind::Ending { key: key(), token, why: why(), heir: None },
+            EventKind::Ending { key: key(), token, why: why(), heir: Some(holder()) },
+            EventKind::Pinned { key: key(), entity: entity() },
+            EventKind::Unpinned { key: key(), entity: entity() },
+            EventKind::Settings { version: 9 },
         ]
     }
 

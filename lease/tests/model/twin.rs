@@ -151,7 +151,7 @@ impl Twin {
         }
     }
 
-    fn event(&mut self, what: What) {
+    fn event(&mut self, what: EventKind) {
         self.revision += 1;
         self.last.events.push(Event { revision: Revision(self.revision), what });
     }
@@ -178,7 +178,7 @@ impl Twin {
         }
         self.history.push((key.clone(), end.clone()));
         self.note_freed(key);
-        self.event(What::Ended { key: key.clone(), end });
+        self.event(EventKind::Ended { key: key.clone(), end });
         if let Some(heir) = heir {
             self.grant_unconfirmed(key, &heir);
         }
@@ -208,7 +208,7 @@ impl Twin {
         lease.cooldown = None;
         lease.remained = length;
         lease.grant = Some(grant.clone());
-        self.event(What::Granted {
+        self.event(EventKind::Granted {
             key: key.clone(),
             holder: grant.holder.clone(),
             token: grant.token,
@@ -244,7 +244,7 @@ impl Twin {
             Command::Unpin { key, entity } => {
                 self.touch(key);
                 if self.leases.get_mut(key).and_then(|lease| lease.pins.remove(entity)).is_some() {
-                    self.event(What::Unpinned { key: key.clone(), entity: entity.clone() });
+                    self.event(EventKind::Unpinned { key: key.clone(), entity: entity.clone() });
                 }
                 Ok(Outcome::Done)
             }
@@ -275,7 +275,7 @@ impl Twin {
             grant.seq = *seq;
             if let Some(value) = value.clone().filter(|value| grant.value.as_ref() != Some(value)) {
                 grant.value = Some(value.clone());
-                self.event(What::Valued { key: key.clone(), token: granted.token, value });
+                self.event(EventKind::Valued { key: key.clone(), token: granted.token, value });
             }
             return Ok(Outcome::Granted(granted));
         }
@@ -333,7 +333,7 @@ impl Twin {
         let was = std::mem::replace(&mut grant.confirmed, true);
         let granted = Granted { token: grant.token, ttl, deadline: grant.deadline, confirmed: true };
         if !was {
-            self.event(What::Confirmed { key: key.clone(), token: granted.token });
+            self.event(EventKind::Confirmed { key: key.clone(), token: granted.token });
         }
         Outcome::Extended(granted)
     }
@@ -364,7 +364,7 @@ impl Twin {
             return Ok(Outcome::Released { token });
         }
         if before != (Some(why.clone()), heir.clone()) {
-            self.event(What::Ending { key, token, why, heir });
+            self.event(EventKind::Ending { key, token, why, heir });
         }
         Ok(Outcome::Ending { token, deadline })
     }
@@ -377,7 +377,7 @@ impl Twin {
                 return Err(Refusal::Full { what: Full::Pins, limit: PINS_MAX as u64 });
             }
             self.room(key)?;
-            self.event(What::Pinned { key: key.clone(), entity: entity.clone() });
+            self.event(EventKind::Pinned { key: key.clone(), entity: entity.clone() });
         }
         self.leases.entry(key.clone()).or_default().pins.insert(entity.clone(), why.clone());
         Ok(Outcome::Done)
@@ -400,7 +400,7 @@ impl Twin {
         }
         self.settings.version += 1;
         let version = self.settings.version;
-        self.event(What::Settings { version });
+        self.event(EventKind::Settings { version });
         Ok(Outcome::Set { version })
     }
 }

@@ -95,22 +95,24 @@ pub(crate) fn end(end: &End) -> String {
     )
 }
 
-fn what(what: &What) -> String {
+fn what(what: &EventKind) -> String {
     match what {
-        What::Granted { key, holder, token: it, confirmed, value } => {
+        EventKind::Granted { key, holder, token: it, confirmed, value } => {
             let confirmed = if *confirmed { "" } else { " unconfirmed" };
             let value = value.as_ref().map_or(String::new(), |value| format!(" value={value}"));
             format!("granted {key} {holder} token={}{confirmed}{value}", token(*it))
         }
-        What::Confirmed { key, token: it } => format!("confirmed {key} token={}", token(*it)),
-        What::Valued { key, token: it, value } => format!("valued {key} token={} value={value}", token(*it)),
-        What::Ended { key, end: it } => format!("ended {key} {}", end(it)),
-        What::Ending { key, token: it, why, heir } => {
+        EventKind::Confirmed { key, token: it } => format!("confirmed {key} token={}", token(*it)),
+        EventKind::Valued { key, token: it, value } => {
+            format!("valued {key} token={} value={value}", token(*it))
+        }
+        EventKind::Ended { key, end: it } => format!("ended {key} {}", end(it)),
+        EventKind::Ending { key, token: it, why, heir } => {
             format!("ending {key} token={} {:?}{}", token(*it), why.as_str(), next(heir.as_ref()))
         }
-        What::Pinned { key, entity } => format!("pinned {key} {entity}"),
-        What::Unpinned { key, entity } => format!("unpinned {key} {entity}"),
-        What::Settings { version } => format!("settings {version}"),
+        EventKind::Pinned { key, entity } => format!("pinned {key} {entity}"),
+        EventKind::Unpinned { key, entity } => format!("unpinned {key} {entity}"),
+        EventKind::Settings { version } => format!("settings {version}"),
     }
 }
 

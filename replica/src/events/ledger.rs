@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-use lease::{Event, Revision, What};
+use lease::{Event, EventKind, Revision};
 
 use super::{Events, StoredEvent, Wake};
 
@@ -61,7 +61,7 @@ impl Ledger {
 
 /// Whether the ledger reports this kind of event.
 fn belongs(event: &Event) -> bool {
-    matches!(event.what, What::Granted { .. } | What::Ended { .. })
+    matches!(event.what, EventKind::Granted { .. } | EventKind::Ended { .. })
 }
 
 impl Events {
@@ -113,7 +113,7 @@ mod tests {
     use crate::clock::Mono;
 
     fn pinned(revision: u64) -> Event {
-        let what = What::Pinned { key: key("a"), entity: Entity::parse("e").unwrap() };
+        let what = EventKind::Pinned { key: key("a"), entity: Entity::parse("e").unwrap() };
         Event { revision: Revision(revision), what }
     }
 

@@ -1,6 +1,6 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use lease::{Holder, Token, What};
+use lease::{EventKind, Holder, Token};
 
 use super::*;
 
@@ -9,7 +9,7 @@ pub(super) fn key(name: &str) -> Key {
 }
 
 pub(super) fn granted(revision: u64, name: &str) -> Event {
-    let what = What::Granted {
+    let what = EventKind::Granted {
         key: key(name),
         holder: Holder::parse("h").unwrap(),
         token: Token::from_u64(revision),

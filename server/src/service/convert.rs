@@ -121,28 +121,30 @@ pub(super) fn event_of(event: &lease::Event) -> Option<Event> {
     let key = event.what.key()?;
     let text = |text: &str| text.to_owned();
     let what = match &event.what {
-        lease::What::Granted { holder, token, confirmed, value, .. } => What::Granted(EventGrant {
+        lease::EventKind::Granted { holder, token, confirmed, value, .. } => What::Granted(EventGrant {
             token: token.as_u64(),
             holder: text(holder.as_str()),
             confirmed: *confirmed,
             value: value.as_ref().map(|value| text(value.as_str())),
         }),
-        lease::What::Confirmed { token, .. } => What::Confirmed(EventToken { token: token.as_u64() }),
-        lease::What::Valued { token, value, .. } => {
+        lease::EventKind::Confirmed { token, .. } => What::Confirmed(EventToken { token: token.as_u64() }),
+        lease::EventKind::Valued { token, value, .. } => {
             What::Valued(EventValue { token: token.as_u64(), value: text(value.as_str()) })
         }
-        lease::What::Ended { end, .. } => {
+        lease::EventKind::Ended { end, .. } => {
             // Times in an event are relative to the moment of the event.
             What::Ended(end_of(end.clone(), Reading { revision: event.revision, now: end.at }))
         }
-        lease::What::Ending { token, why, heir, .. } => What::Ending(EventEnding {
+        lease::EventKind::Ending { token, why, heir, .. } => What::Ending(EventEnding {
             token: token.as_u64(),
             reason: text(why.as_str()),
             heir: heir.as_ref().map(|heir| text(heir.as_str())),
         }),
-        lease::What::Pinned { entity, .. } => What::Pinned(EventPin { entity: text(entity.as_str()) }),
-        lease::What::Unpinned { entity, .. } => What::Unpinned(EventPin { entity: text(entity.as_str()) }),
-        lease::What::Settings { .. } => return None,
+        lease::EventKind::Pinned { entity, .. } => What::Pinned(EventPin { entity: text(entity.as_str()) }),
+        lease::EventKind::Unpinned { entity, .. } => {
+            What::Unpinned(EventPin { entity: text(entity.as_str()) })
+        }
+        lease::EventKind::Settings { .. } => return None,
     };
     let (namespace, name) = (text(key.namespace.as_str()), text(key.name.as_str()));
     Some(Event { revision: event.revision.0, namespace, name, what })

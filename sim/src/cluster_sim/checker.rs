@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use api::Call;
-use lease::{Applied, Batch, Command, Key, Outcome, Table, Token, What, Why};
+use lease::{Applied, Batch, Command, EventKind, Key, Outcome, Table, Token, Why};
 use replica::log::LogId;
 
 use super::executor::{self, Incarnation, now};
@@ -160,8 +160,8 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &Applied) {
     summary.counters.count(Counter::Applied);
     for event in &applied.events {
         match &event.what {
-            What::Granted { .. } => summary.counters.count(Counter::Granted),
-            What::Ended { end, .. } => summary.counters.count(match end.why {
+            EventKind::Granted { .. } => summary.counters.count(Counter::Granted),
+            EventKind::Ended { end, .. } => summary.counters.count(match end.why {
                 Why::Expired => Counter::Expired,
                 Why::Unconfirmed => Counter::Unconfirmed,
                 Why::Transferred => Counter::Transferred,

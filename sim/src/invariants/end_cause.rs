@@ -1,14 +1,14 @@
 //! Every end of a grant has a cause: its deadline, or a command that names its token. That command
 //! is in the same entry, or is an earlier revoke.
 
-use lease::{Command, End, Outcome, RevokeWhen, What, Why};
+use lease::{Command, End, EventKind, Outcome, RevokeWhen, Why};
 
 use super::{CheckResult, CommittedEntry, Ledger};
 
 pub(crate) fn committed(ledger: &mut Ledger, entry: &CommittedEntry<'_>) -> CheckResult {
     ledger.note_ending(entry);
     for event in &entry.applied.events {
-        let What::Ended { key, end } = &event.what else { continue };
+        let EventKind::Ended { key, end } = &event.what else { continue };
         if !is_caused(ledger, entry, end) {
             return Err(format!(
                 "{key}: the grant of token {} ended as {:?} without a cause",

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lease::{Command, Outcome, RevokeWhen, Time, Token, What};
+use lease::{Command, EventKind, Outcome, RevokeWhen, Time, Token};
 
 use super::CommittedEntry;
 
@@ -22,8 +22,10 @@ impl Ledger {
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) {
         for event in &entry.applied.events {
             match &event.what {
-                What::Granted { token, .. } | What::Confirmed { token, .. } => self.refresh(entry, *token),
-                What::Ended { end, .. } => self.forget(end.token),
+                EventKind::Granted { token, .. } | EventKind::Confirmed { token, .. } => {
+                    self.refresh(entry, *token)
+                }
+                EventKind::Ended { end, .. } => self.forget(end.token),
                 _ => {}
             }
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Token, What, Why};
+use lease::{EventKind, Token, Why};
 
 use super::{CheckResult, CommittedEntry, Ledger};
 use crate::clock::Seconds;
@@ -24,7 +24,7 @@ impl EarlyEndCheck {
 
     pub(crate) fn committed(&mut self, ledger: &Ledger, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
-            let What::Ended { key, end } = &event.what else { continue };
+            let EventKind::Ended { key, end } = &event.what else { continue };
             let until = self.stands_until.remove(&end.token).unwrap_or(0);
             let own = matches!(end.why, Why::Released | Why::Transferred) || ledger.cut.contains(&end.token);
             if !own && entry.at < until {

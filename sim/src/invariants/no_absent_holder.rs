@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use lease::{CONFIRM_MAX, Claim, Command, Holder, Instance, Outcome, Seq, What};
+use lease::{CONFIRM_MAX, Claim, Command, EventKind, Holder, Instance, Outcome, Seq};
 
 use super::{CheckResult, CommittedEntry};
 
@@ -23,7 +23,7 @@ impl NoAbsentHolder {
                 continue;
             };
             let by_acquire = self.0.contains(&(claim.holder.clone(), claim.instance, claim.seq));
-            let is_new = |what: &What| matches!(what, What::Granted { token, .. } if *token == granted.token);
+            let is_new = |what: &EventKind| matches!(what, EventKind::Granted { token, .. } if *token == granted.token);
             let is_new = entry.applied.events.iter().any(|event| is_new(&event.what));
             if by_acquire && is_new && granted.ttl > CONFIRM_MAX {
                 return Err(format!(

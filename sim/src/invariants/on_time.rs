@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Token, What};
+use lease::{EventKind, Token};
 
 use super::{CheckResult, CommittedEntry};
 use crate::clock::Seconds;
@@ -26,14 +26,14 @@ impl LateExpiryCheck {
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
             match &event.what {
-                What::Granted { token, .. } => self.set(entry, *token),
-                What::Ended { end, .. } => {
+                EventKind::Granted { token, .. } => self.set(entry, *token),
+                EventKind::Ended { end, .. } => {
                     if let Some(due) = self.due.remove(&end.token) {
                         check(end.token, &due, entry.at, entry.disruption)?;
                     }
                 }
                 // Stop tracking a grant once its pins change.
-                What::Pinned { key, .. } | What::Unpinned { key, .. } => {
+                EventKind::Pinned { key, .. } | EventKind::Unpinned { key, .. } => {
                     let grant = entry.table.get(key).and_then(|view| view.grant);
                     if let Some(grant) = grant {
                         self.due.remove(&grant.token);

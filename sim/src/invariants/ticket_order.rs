@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Command, Holder, Instance, Key, Outcome, Seq, What};
+use lease::{Command, EventKind, Holder, Instance, Key, Outcome, Seq};
 use replica::simulation::WaiterView;
 
 use super::CheckResult;
@@ -62,7 +62,7 @@ impl TicketOrder {
         // A grant to a successor starts unconfirmed, so it is excluded even if a claim then takes
         // it over.
         let new = |token| {
-            let is_new = |what: &What| matches!(what, What::Granted { token: it, confirmed: true, .. } if *it == token);
+            let is_new = |what: &EventKind| matches!(what, EventKind::Granted { token: it, confirmed: true, .. } if *it == token);
             applied.events.iter().any(|event| is_new(&event.what))
         };
         batch.requests.iter().zip(&applied.outcomes).filter_map(move |(request, outcome)| {

@@ -1,6 +1,6 @@
 //! Each grant has a higher token than all earlier grants.
 
-use lease::{Token, What};
+use lease::{EventKind, Token};
 
 use super::{CheckResult, CommittedEntry};
 
@@ -12,7 +12,7 @@ pub(crate) struct TokenOrder {
 impl TokenOrder {
     pub(crate) fn committed(&mut self, entry: &CommittedEntry<'_>) -> CheckResult {
         for event in &entry.applied.events {
-            let What::Granted { key, token, .. } = &event.what else { continue };
+            let EventKind::Granted { key, token, .. } = &event.what else { continue };
             if self.last >= Some(*token) {
                 return Err(format!("{key} was granted under token {token}, after {:?}", self.last));
             }
