@@ -17,7 +17,7 @@
 use crate::record::{Expiry, Slot};
 use crate::table::BatchState;
 use crate::tokens::TokenState;
-use crate::{EventKind, Holder, Key, Successor, Table, Time, Ttl, Why};
+use crate::{EndReason, EventKind, Holder, Key, Successor, Table, Time, Ttl};
 
 impl Table {
     /// Ends at most `limit` grants and cooldowns that are over.
@@ -79,7 +79,7 @@ impl Table {
 
     /// Ends the live grant of `slot`. In the same step, grants the key to `heir`, or else to the
     /// successor that a revoke named.
-    pub(crate) fn end(&mut self, slot: Slot, why: Why, heir: Option<Successor>, step: &mut BatchState) {
+    pub(crate) fn end(&mut self, slot: Slot, why: EndReason, heir: Option<Successor>, step: &mut BatchState) {
         let (now, next, key) = (self.now, self.next_token, self.key(slot));
         let lease = self.lease(slot);
         let before = lease.last_end().map(|end| end.token);

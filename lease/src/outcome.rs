@@ -142,7 +142,7 @@ pub struct End {
     /// claim.
     pub seq: Seq,
     /// Why the grant ended.
-    pub why: Why,
+    pub why: EndReason,
     /// When it ended, on the lease clock.
     pub at: Time,
     /// The time that was left at its last extend or repeated claim. Shows how close it came to
@@ -152,7 +152,7 @@ pub struct End {
 
 /// Why a grant ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum EndReason {
     /// Its deadline passed.
     Expired,
     /// An unconfirmed grant was not confirmed in time.

@@ -16,7 +16,9 @@
 
 use std::sync::Arc;
 
-use crate::{Claim, End, Entity, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl, Value, Why};
+use crate::{
+    Claim, End, EndReason, Entity, Holder, Instance, Reason, Seq, Successor, Time, Token, Ttl, Value,
+};
 
 /// A record's position in the slab.
 pub(crate) type Slot = u32;
@@ -92,7 +94,7 @@ pub(crate) struct Cooldown {
     /// The only holder that may claim the key. `None` refuses all claims.
     pub(crate) admitted: Option<Holder>,
     /// Why the preceding grant ended.
-    pub(crate) why: Why,
+    pub(crate) why: EndReason,
     /// The preceding grant's token, which breaks ties in the sweep order.
     pub(crate) token: Token,
 }
@@ -175,16 +177,16 @@ impl Lease {
     }
 
     /// Why a grant that is over ended.
-    pub(crate) fn why_over(&self) -> Why {
+    pub(crate) fn why_over(&self) -> EndReason {
         match self.revoked() {
-            Some(revoked) => Why::Revoked(revoked.why.clone()),
-            None if self.confirmed => Why::Expired,
-            None => Why::Unconfirmed,
+            Some(revoked) => EndReason::Revoked(revoked.why.clone()),
+            None if self.confirmed => EndReason::Expired,
+            None => EndReason::Unconfirmed,
         }
     }
 
     /// Ends the grant, if any. Clears its value and revocation, and keeps the pins.
-    fn end(&mut self, now: Time, why: Why) -> Option<(Arc<End>, Option<Successor>)> {
+    fn end(&mut self, now: Time, why: EndReason) -> Option<(Arc<End>, Option<Successor>)> {
         let grant = self.grant.take()?;
         self.confirmed = false;
         let holder = Holder::unchecked(self.holder());
@@ -210,7 +212,7 @@ impl Lease {
     pub(crate) fn finish(
         &mut self,
         now: Time,
-        why: Why,
+        why: EndReason,
         heir: Option<Successor>,
         cooldown: Ttl,
         next: Token,
@@ -218,7 +220,7 @@ impl Lease {
         let (end, kept) = self.end(now, why)?;
         match heir.or(kept) {
             Some(heir) => self.grant_successor(now, next, &heir),
-            None if end.why == Why::Expired && cooldown > Ttl::ZERO => {
+            None if end.why == EndReason::Expired && cooldown > Ttl::ZERO => {
                 self.cool_down(now.after(cooldown), &end)
             }
             None => {}

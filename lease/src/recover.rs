@@ -11,7 +11,7 @@
 
 use crate::record::{Cooldown, Lease, Slot};
 use crate::table::BatchState;
-use crate::{Applied, Table, Time, Token, Why};
+use crate::{Applied, EndReason, Table, Time, Token};
 
 /// The kind of recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,10 +63,10 @@ impl Table {
             return;
         };
         self.edit(slot, |lease| lease.forget_revoke());
-        self.end(slot, Why::Restored, None, step);
+        self.end(slot, EndReason::Restored, None, step);
         if how == Recovery::Restore {
             let until = self.now.after(ttl);
-            let cooldown = Cooldown { until, admitted: None, why: Why::Restored, token };
+            let cooldown = Cooldown { until, admitted: None, why: EndReason::Restored, token };
             self.edit(slot, |lease| lease.extras_mut().cooldown = Some(Box::new(cooldown)));
         }
         if let Some(slot) = step.maybe_unused.take() {

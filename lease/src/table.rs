@@ -36,8 +36,8 @@ use crate::record::{Lease, Revocation, Slot};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    Applied, Batch, Change, Claim, Command, Entity, Event, EventKind, GrantNext, Granted, Holder, Key,
-    Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl, Why,
+    Applied, Batch, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantNext, Granted, Holder,
+    Key, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl,
     planted,
 };
 
@@ -231,12 +231,12 @@ impl Table {
     }
 
     fn release(&mut self, slot: Slot, token: Token, step: &mut BatchState) -> Outcome {
-        self.end(slot, Why::Released, None, step);
+        self.end(slot, EndReason::Released, None, step);
         Outcome::Released { token }
     }
 
     fn transfer(&mut self, slot: Slot, to: &Successor, step: &mut BatchState) -> Outcome {
-        self.end(slot, Why::Transferred, Some(to.clone()), step);
+        self.end(slot, EndReason::Transferred, Some(to.clone()), step);
         Outcome::Granted(granted(self.lease(slot), to.ttl))
     }
 
@@ -263,7 +263,7 @@ impl Table {
                 Outcome::Ending { token, deadline }
             }
             _ => {
-                self.end(slot, Why::Revoked(why), None, step);
+                self.end(slot, EndReason::Revoked(why), None, step);
                 Outcome::Released { token }
             }
         }

@@ -8,8 +8,8 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use crate::namespace::NamespaceState;
 use crate::record::{Lease, Revocation};
 use crate::{
-    End, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table, Time, Token,
-    Ttl, Value, Why,
+    End, EndReason, Entity, Holder, Instance, Key, Name, Namespace, Reason, Revision, Seq, Settings, Table,
+    Time, Token, Ttl, Value,
 };
 
 /// A lease as readers see it.
@@ -60,7 +60,7 @@ pub struct CooldownView {
     /// The only holder that may claim the key. `None` refuses all claims.
     pub admitted: Option<Holder>,
     /// Why the preceding grant ended.
-    pub why: Why,
+    pub why: EndReason,
 }
 
 /// The key and instance of a live or ended grant. A token's key never changes.

@@ -9,7 +9,7 @@ fn token(number: u64) -> Token {
     Token::from_u64(number)
 }
 
-fn end(why: Why) -> End {
+fn end(why: EndReason) -> End {
     End {
         token: token(7),
         holder: Holder::parse("mysql/0").unwrap(),
@@ -24,7 +24,13 @@ fn end(why: Why) -> End {
 fn refusals() -> Vec<Refusal> {
     let holder = Holder::parse("mysql/1").unwrap();
     let remaining = Ttl::from_millis(5);
-    let whys = [Why::Expired, Why::Unconfirmed, Why::Released, Why::Transferred, Why::Restored];
+    let whys = [
+        EndReason::Expired,
+        EndReason::Unconfirmed,
+        EndReason::Released,
+        EndReason::Transferred,
+        EndReason::Restored,
+    ];
     let lost = whys.map(|why| Refusal::Lost { end: Some(end(why)) });
     let fulls = [Full::Leases, Full::Pins, Full::Namespaces].map(|what| Refusal::Full { what, limit: 16 });
     let others = [
@@ -33,7 +39,7 @@ fn refusals() -> Vec<Refusal> {
         Refusal::Cooldown { holder: None, remaining },
         Refusal::StaleToken { current: token(2) },
         Refusal::Lost { end: None },
-        Refusal::Lost { end: Some(end(Why::Revoked(Reason::parse("maintenance").unwrap()))) },
+        Refusal::Lost { end: Some(end(EndReason::Revoked(Reason::parse("maintenance").unwrap()))) },
         Refusal::NeverGiven { newest: None },
         Refusal::NeverGiven { newest: Some(token(3)) },
         Refusal::Ending { deadline: Time::from_nanos(4) },

@@ -77,7 +77,7 @@ fn restore_ends_grants_and_keeps_pins_and_settings() {
     table.recover(0, Recovery::Restore);
     let lost = table.refusal(table.now(), &Command::Extend { token, ttl: Ttl::from_millis(2_000) });
     let Some(Refusal::Lost { end: Some(end) }) = lost else { panic!("{lost:?}") };
-    assert_eq!((end.token, end.why), (token, Why::Restored));
+    assert_eq!((end.token, end.why), (token, EndReason::Restored));
     assert_eq!(table.settings(), &settings);
     assert_eq!(table.get(&key("b")).unwrap().pins.len(), 1);
     assert_eq!(table.history(&key("b").namespace, None, 10).len(), HELD.len());

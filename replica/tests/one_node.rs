@@ -132,7 +132,7 @@ async fn expiry_answers_a_wait() {
     // Ticks alone expire the lease, after its ttl and the new leader's grace.
     let WaitOutcome::Free(at) = told.await.unwrap() else { panic!("the wait failed") };
     let why = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap().why).await;
-    assert_eq!(why, lease::Why::Expired);
+    assert_eq!(why, lease::EndReason::Expired);
     assert!(at.revision >= Revision(2));
     assert_eq!(handle.status().waits, 0);
     member.stop().await;

@@ -81,7 +81,7 @@ async fn unconfirmed_grant_passes_to_the_next_waiter() {
     let second = next.granted().await;
     assert!(second.token > first.token);
     let end = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap()).await;
-    assert_eq!((end.token, end.why), (first.token, lease::Why::Unconfirmed));
+    assert_eq!((end.token, end.why), (first.token, lease::EndReason::Unconfirmed));
     assert_eq!(token(&ask(&handle, extend(second.token, TTL)).await), second.token);
     member.stop().await;
 }
@@ -165,7 +165,7 @@ async fn successor_is_granted_when_a_revoked_grant_ends() {
     ask(&handle, Command::Revoke { token: held, why: why.clone(), when: RevokeWhen::AtDeadline, heir }).await;
     let granted = waiting.granted().await;
     let end = read(&handle, |table, _| table.get(&key("a")).unwrap().last_end.unwrap()).await;
-    assert_eq!((end.token, end.why), (held, lease::Why::Revoked(why)));
+    assert_eq!((end.token, end.why), (held, lease::EndReason::Revoked(why)));
     assert!(granted.token > held);
     member.stop().await;
 }
@@ -211,7 +211,7 @@ async fn a_watch_sees_what_happens_to_its_lease() {
     }
     assert!(seen.iter().all(|event| event.revision > from));
     assert!(matches!(&seen[0].what, EventKind::Granted { token, .. } if *token == held));
-    assert!(matches!(&seen[1].what, EventKind::Ended { end, .. } if end.why == lease::Why::Released));
+    assert!(matches!(&seen[1].what, EventKind::Ended { end, .. } if end.why == lease::EndReason::Released));
     handle.unwatch(watch);
     assert_eq!(handle.status().watches, 0);
     let (sender, begun) = oneshot::channel();

@@ -7,7 +7,7 @@ mod common;
 use std::sync::Arc;
 
 use common::*;
-use lease::{Command, Outcome, Recovery, Refusal, Token, Ttl, Why};
+use lease::{Command, EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
 use replica::{Answer, Backup, BackupError, Handle, Home, Options, Restored};
 
@@ -88,7 +88,7 @@ async fn restored_cluster_blocks_held_keys_for_their_ttl() {
         let Refusal::Lost { end: Some(end) } = refused(ask(&handle, extend(lost, 5_000)).await) else {
             panic!()
         };
-        assert_eq!(end.why, Why::Restored);
+        assert_eq!(end.why, EndReason::Restored);
     }
     for name in ["short", "long"] {
         let answer = ask(&handle, claim(name, "h3", 1, 5_000)).await;

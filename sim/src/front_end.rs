@@ -3,8 +3,8 @@
 
 use api::{Call, Code, Problem, Reply};
 use lease::{
-    Command, DEADLINE_DEFAULT, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq, Successor,
-    TTL_DEFAULT, Token, Ttl, Why,
+    Command, DEADLINE_DEFAULT, EndReason, Holder, Instance, Key, Name, Namespace, Outcome, Refusal, Seq,
+    Successor, TTL_DEFAULT, Token, Ttl,
 };
 use replica::{Answer, GrantIdentity, Reading, TransferPolicy, Unavailable, WaitOutcome};
 
@@ -223,12 +223,12 @@ fn refused(refusal: Refusal, at: Reading) -> Reply {
 
 fn ended(end: lease::End, at: Reading) -> api::End {
     let why = match end.why {
-        Why::Expired => "expired",
-        Why::Unconfirmed => "unconfirmed",
-        Why::Released => "released",
-        Why::Transferred => "transferred",
-        Why::Revoked(_) => "revoked",
-        Why::Restored => "restored",
+        EndReason::Expired => "expired",
+        EndReason::Unconfirmed => "unconfirmed",
+        EndReason::Released => "released",
+        EndReason::Transferred => "transferred",
+        EndReason::Revoked(_) => "revoked",
+        EndReason::Restored => "restored",
     };
     api::End {
         token: end.token.as_u64(),

@@ -119,7 +119,7 @@ impl Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::{End, Instance, Key, Name, Namespace, Seq, Time, Token, Ttl, Why};
+    use crate::{End, EndReason, Instance, Key, Name, Namespace, Seq, Time, Token, Ttl};
 
     use super::*;
 
@@ -150,8 +150,8 @@ mod tests {
             },
             EventKind::Confirmed { key: key(), token },
             EventKind::Valued { key: key(), token, value: value() },
-            EventKind::Ended { key: key(), end: end(Why::Expired) },
-            EventKind::Ended { key: key(), end: end(Why::Revoked(why())) },
+            EventKind::Ended { key: key(), end: end(EndReason::Expired) },
+            EventKind::Ended { key: key(), end: end(EndReason::Revoked(why())) },
             EventKind::Ending { key: key(), token, why: why(), heir: None },
             EventKind::Ending { key: key(), token, why: why(), heir: Some(holder()) },
             EventKind::Pinned { key: key(), entity: entity() },

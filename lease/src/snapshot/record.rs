@@ -5,7 +5,9 @@ use std::sync::Arc;
 use crate::codec::{Reader, Writer};
 use crate::history::Item;
 use crate::record::{Cooldown, Grant, Lease, NamespaceId, Revocation, Slot};
-use crate::{DecodeError, End, Entity, Holder, Instance, Name, PINS_MAX, Reason, Seq, Token, Value, Why};
+use crate::{
+    DecodeError, End, EndReason, Entity, Holder, Instance, Name, PINS_MAX, Reason, Seq, Token, Value,
+};
 
 const HELD: u8 = 1;
 const CONFIRMED: u8 = 2;
@@ -65,17 +67,17 @@ impl Writer<'_> {
         self.ttl(end.remained);
     }
 
-    fn why(&mut self, why: &Why) {
+    fn why(&mut self, why: &EndReason) {
         match why {
-            Why::Expired => self.u8(0),
-            Why::Unconfirmed => self.u8(1),
-            Why::Released => self.u8(2),
-            Why::Transferred => self.u8(3),
-            Why::Revoked(reason) => {
+            EndReason::Expired => self.u8(0),
+            EndReason::Unconfirmed => self.u8(1),
+            EndReason::Released => self.u8(2),
+            EndReason::Transferred => self.u8(3),
+            EndReason::Revoked(reason) => {
                 self.u8(4);
                 self.text(reason.as_str());
             }
-            Why::Restored => self.u8(5),
+            EndReason::Restored => self.u8(5),
         }
     }
 
@@ -191,14 +193,14 @@ impl Reader<'_> {
         })
     }
 
-    fn why(&mut self) -> Result<Why, DecodeError> {
+    fn why(&mut self) -> Result<EndReason, DecodeError> {
         Ok(match self.u8()? {
-            0 => Why::Expired,
-            1 => Why::Unconfirmed,
-            2 => Why::Released,
-            3 => Why::Transferred,
-            4 => Why::Revoked(self.text(Reason::stored)?),
-            5 => Why::Restored,
+            0 => EndReason::Expired,
+            1 => EndReason::Unconfirmed,
+            2 => EndReason::Released,
+            3 => EndReason::Transferred,
+            4 => EndReason::Revoked(self.text(Reason::stored)?),
+            5 => EndReason::Restored,
             _ => return self.damaged_before(1),
         })
     }

@@ -100,9 +100,9 @@ impl Twin {
                 grant.deadline = grant.deadline.max(until);
                 continue;
             }
-            self.end(&key, Why::Restored, None);
+            self.end(&key, EndReason::Restored, None);
             if how == Recovery::Restore {
-                let view = CooldownView { until, admitted: None, why: Why::Restored };
+                let view = CooldownView { until, admitted: None, why: EndReason::Restored };
                 self.leases.get_mut(&key).unwrap().cooldown = Some((view, grant.token));
             }
             self.forget();
@@ -131,9 +131,9 @@ impl Twin {
         match &lease.grant {
             Some(grant) => {
                 let why = match (&grant.ending, grant.confirmed) {
-                    (Some(reason), _) => Why::Revoked(reason.clone()),
-                    (None, true) => Why::Expired,
-                    (None, false) => Why::Unconfirmed,
+                    (Some(reason), _) => EndReason::Revoked(reason.clone()),
+                    (None, true) => EndReason::Expired,
+                    (None, false) => EndReason::Unconfirmed,
                 };
                 let heir = lease.heir.take();
                 self.end(key, why, heir);
@@ -156,7 +156,7 @@ impl Twin {
         self.last.events.push(Event { revision: Revision(self.revision), what });
     }
 
-    fn end(&mut self, key: &Key, why: Why, heir: Option<Successor>) {
+    fn end(&mut self, key: &Key, why: EndReason, heir: Option<Successor>) {
         let cooldown = self.limits(key).cooldown;
         let now = self.now;
         let lease = self.leases.get_mut(key).unwrap();
@@ -172,7 +172,7 @@ impl Twin {
             remained: lease.remained,
         };
         lease.last_end = Some(end.clone());
-        if why == Why::Expired && cooldown > Ttl::ZERO && heir.is_none() {
+        if why == EndReason::Expired && cooldown > Ttl::ZERO && heir.is_none() {
             let admitted = Some(grant.holder);
             lease.cooldown = Some((CooldownView { until: now.after(cooldown), admitted, why }, grant.token));
         }
@@ -227,14 +227,14 @@ impl Twin {
             Command::Release { token } => {
                 let key = self.live_grant(*token)?;
                 let heir = self.leases.get_mut(&key).unwrap().heir.take();
-                self.end(&key, Why::Released, heir);
+                self.end(&key, EndReason::Released, heir);
                 Ok(Outcome::Released { token: *token })
             }
             Command::Transfer { token, to } => {
                 let key = self.live_grant(*token)?;
                 self.not_ending(&key)?;
                 self.check_heir(&key, to)?;
-                self.end(&key, Why::Transferred, Some(to.clone()));
+                self.end(&key, EndReason::Transferred, Some(to.clone()));
                 let grant = self.leases[&key].grant.as_ref().unwrap();
                 let (token, deadline) = (grant.token, grant.deadline);
                 Ok(Outcome::Granted(Granted { token, ttl: to.ttl, deadline, confirmed: false }))
@@ -360,7 +360,7 @@ impl Twin {
         let (why, heir, deadline) = (grant.ending.clone().unwrap(), grant.heir.clone(), grant.deadline);
         if when == RevokeWhen::Now {
             let heir = lease.heir.take();
-            self.end(&key, Why::Revoked(why), heir);
+            self.end(&key, EndReason::Revoked(why), heir);
             return Ok(Outcome::Released { token });
         }
         if before != (Some(why.clone()), heir.clone()) {

@@ -6,7 +6,9 @@ use api::{
     Checked, Cooldown, End, EndOf, Ends, Event, EventEnding, EventGrant, EventPin, EventToken, EventValue,
     Held, Lease, Member, NamespaceView, Namespaces, Page, Pinned, TokenView, Tokens, What,
 };
-use lease::{Credential, CredentialId, Key, LeaseView, Namespace, NamespaceSettings, PAGE_BYTES_MAX, Why};
+use lease::{
+    Credential, CredentialId, EndReason, Key, LeaseView, Namespace, NamespaceSettings, PAGE_BYTES_MAX,
+};
 use replica::{MemberView, Reading};
 
 use super::{LeaseAction, LeaseRequest, page};
@@ -45,7 +47,7 @@ fn json_bytes_max(view: &LeaseView) -> usize {
     let admitted = view.cooldown.as_ref().and_then(|cooldown| cooldown.admitted.as_ref());
     let end = view.last_end.as_ref().map_or(0, |end| {
         let reason = match &end.why {
-            Why::Revoked(reason) => reason.as_str().len(),
+            EndReason::Revoked(reason) => reason.as_str().len(),
             _ => 0,
         };
         end.holder.as_str().len() + reason
@@ -156,12 +158,12 @@ pub(super) fn pin_of((entity, why): (lease::Entity, lease::Reason)) -> Pinned {
 
 pub(super) fn end_of(end: lease::End, at: Reading) -> End {
     let (why, reason) = match end.why {
-        Why::Expired => ("expired", None),
-        Why::Unconfirmed => ("unconfirmed", None),
-        Why::Released => ("released", None),
-        Why::Transferred => ("transferred", None),
-        Why::Revoked(reason) => ("revoked", Some(reason.as_str().to_owned())),
-        Why::Restored => ("restored", None),
+        EndReason::Expired => ("expired", None),
+        EndReason::Unconfirmed => ("unconfirmed", None),
+        EndReason::Released => ("released", None),
+        EndReason::Transferred => ("transferred", None),
+        EndReason::Revoked(reason) => ("revoked", Some(reason.as_str().to_owned())),
+        EndReason::Restored => ("restored", None),
     };
     End {
         token: end.token.as_u64(),

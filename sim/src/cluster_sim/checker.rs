@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use api::Call;
-use lease::{Applied, Batch, Command, EventKind, Key, Outcome, Table, Token, Why};
+use lease::{Applied, Batch, Command, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
 
 use super::executor::{self, Incarnation, now};
@@ -162,11 +162,11 @@ fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &Applied) {
         match &event.what {
             EventKind::Granted { .. } => summary.counters.count(Counter::Granted),
             EventKind::Ended { end, .. } => summary.counters.count(match end.why {
-                Why::Expired => Counter::Expired,
-                Why::Unconfirmed => Counter::Unconfirmed,
-                Why::Transferred => Counter::Transferred,
-                Why::Revoked(_) => Counter::Revoked,
-                Why::Released | Why::Restored => Counter::Released,
+                EndReason::Expired => Counter::Expired,
+                EndReason::Unconfirmed => Counter::Unconfirmed,
+                EndReason::Transferred => Counter::Transferred,
+                EndReason::Revoked(_) => Counter::Revoked,
+                EndReason::Released | EndReason::Restored => Counter::Released,
             }),
             _ => {}
         }

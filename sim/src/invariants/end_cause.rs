@@ -1,7 +1,7 @@
 //! Every end of a grant has a cause: its deadline, or a command that names its token. That command
 //! is in the same entry, or is an earlier revoke.
 
-use lease::{Command, End, EventKind, Outcome, RevokeWhen, Why};
+use lease::{Command, End, EndReason, EventKind, Outcome, RevokeWhen};
 
 use super::{CheckResult, CommittedEntry, Ledger};
 
@@ -22,14 +22,14 @@ pub(crate) fn committed(ledger: &mut Ledger, entry: &CommittedEntry<'_>) -> Chec
 fn is_caused(ledger: &mut Ledger, entry: &CommittedEntry<'_>, end: &End) -> bool {
     let is_over = || ledger.deadlines.get(&end.token).is_some_and(|deadline| *deadline < entry.table.now());
     match end.why {
-        Why::Expired | Why::Unconfirmed => is_over(),
-        Why::Released => {
+        EndReason::Expired | EndReason::Unconfirmed => is_over(),
+        EndReason::Released => {
             commands(entry).any(|it| matches!(it, Command::Release { token } if *token == end.token))
         }
-        Why::Transferred => {
+        EndReason::Transferred => {
             commands(entry).any(|it| matches!(it, Command::Transfer { token, .. } if *token == end.token))
         }
-        Why::Revoked(_) => {
+        EndReason::Revoked(_) => {
             let at_once = |it: &Command| matches!(it, Command::Revoke { token, when: RevokeWhen::Now, .. } if *token == end.token);
             let cut = commands(entry).any(at_once);
             let over = ledger.ending.contains(&end.token) && is_over();
@@ -38,7 +38,7 @@ fn is_caused(ledger: &mut Ledger, entry: &CommittedEntry<'_>, end: &End) -> bool
             }
             cut || over
         }
-        Why::Restored => false,
+        EndReason::Restored => false,
     }
 }
 

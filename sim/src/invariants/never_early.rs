@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{EventKind, Token, Why};
+use lease::{EndReason, EventKind, Token};
 
 use super::{CheckResult, CommittedEntry, Ledger};
 use crate::clock::Seconds;
@@ -26,7 +26,8 @@ impl EarlyEndCheck {
         for event in &entry.applied.events {
             let EventKind::Ended { key, end } = &event.what else { continue };
             let until = self.stands_until.remove(&end.token).unwrap_or(0);
-            let own = matches!(end.why, Why::Released | Why::Transferred) || ledger.cut.contains(&end.token);
+            let own = matches!(end.why, EndReason::Released | EndReason::Transferred)
+                || ledger.cut.contains(&end.token);
             if !own && entry.at < until {
                 return Err(format!(
                     "{key}: the grant of token {} ended as {:?}, but was promised until {}",

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Command, End, Outcome, Refusal, Token, Why};
+use lease::{Command, End, EndReason, Outcome, Refusal, Token};
 
 use super::{CheckResult, CommittedEntry};
 
@@ -28,7 +28,7 @@ impl TimelyExtend {
         for (request, outcome) in entry.outcomes() {
             let (
                 Command::Extend { token, .. },
-                Outcome::Refused(Refusal::Lost { end: Some(End { why: Why::Expired, .. }) }),
+                Outcome::Refused(Refusal::Lost { end: Some(End { why: EndReason::Expired, .. }) }),
             ) = (&request.command, outcome)
             else {
                 continue;
