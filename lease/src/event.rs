@@ -100,7 +100,7 @@ impl EventKind {
 
 /// The result of applying one batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Applied {
+pub struct BatchResult {
     /// One outcome for each request, in order.
     pub outcomes: Vec<Outcome>,
     /// The events, in order.

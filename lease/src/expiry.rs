@@ -12,7 +12,7 @@
 //! * Only a confirmed, unrevoked grant ends as expired and starts a cooldown. The others end as
 //!   revoked or unconfirmed.
 //! * Ending a cooldown, including that of a restore, counts towards N. It produces no event, but
-//!   adds the key to [`Applied::freed`](crate::Applied::freed).
+//!   adds the key to [`Applied::freed`](crate::BatchResult::freed).
 
 use crate::record::{Expiry, Slot};
 use crate::table::BatchState;

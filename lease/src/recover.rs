@@ -11,7 +11,7 @@
 
 use crate::record::{Cooldown, Lease, Slot};
 use crate::table::BatchState;
-use crate::{Applied, EndReason, Table, Time, Token};
+use crate::{BatchResult, EndReason, Table, Time, Token};
 
 /// The kind of recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Table {
     /// Tokens continue in `epoch` (seconds since 2020) or in the table's next epoch, whichever is
     /// higher. In the last possible epoch, which the clock reaches in 2156, the counter just
     /// continues.
-    pub fn recover(&mut self, epoch: u32, how: Recovery) -> Applied {
+    pub fn recover(&mut self, epoch: u32, how: Recovery) -> BatchResult {
         let mut step = self.step(0);
         for slot in self.slots_where(|lease| lease.grant.is_some()) {
             match how {

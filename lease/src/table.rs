@@ -36,9 +36,9 @@ use crate::record::{Lease, Revocation, Slot};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    Applied, Batch, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantNext, Granted, Holder,
-    Key, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token, Ttl,
-    planted,
+    Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantNext, Granted,
+    Holder, Key, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token,
+    Ttl, planted,
 };
 
 /// The number of commands for which records are prefetched together.
@@ -72,7 +72,7 @@ pub struct Table {
 /// The state of a batch while it is applied.
 #[derive(Debug)]
 pub(crate) struct BatchState {
-    pub(crate) applied: Applied,
+    pub(crate) applied: BatchResult,
     /// The first token that this batch can issue. Grants with lower tokens predate the batch.
     pub(crate) first: Token,
     /// A record that the current command may have left unused.
@@ -87,11 +87,11 @@ impl Table {
     }
 
     /// Applies a committed batch. `term` is the term of its log entry.
-    pub fn apply(&mut self, term: u64, batch: &Batch) -> Applied {
+    pub fn apply(&mut self, term: u64, batch: &Batch) -> BatchResult {
         if batch.term != term && !planted!(BatchOfAnotherTerm) {
-            return Applied {
+            return BatchResult {
                 outcomes: vec![Outcome::Refused(Refusal::Retry); batch.requests.len()],
-                ..Applied::default()
+                ..BatchResult::default()
             };
         }
         self.now = self.now.max(batch.stamp);
@@ -108,12 +108,12 @@ impl Table {
     }
 
     pub(crate) fn step(&self, requests: usize) -> BatchState {
-        let applied = Applied { outcomes: Vec::with_capacity(requests), ..Applied::default() };
+        let applied = BatchResult { outcomes: Vec::with_capacity(requests), ..BatchResult::default() };
         BatchState { applied, first: self.next_token, maybe_unused: None }
     }
 
     /// Completes the batch. Drops keys from `freed` that are not free at its end.
-    pub(crate) fn finish(&self, mut step: BatchState) -> Applied {
+    pub(crate) fn finish(&self, mut step: BatchState) -> BatchResult {
         step.applied.freed.retain(|key| self.is_free(key));
         step.applied
     }

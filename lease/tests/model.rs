@@ -205,7 +205,7 @@ impl StateMachineTest for Tables {
     }
 }
 
-fn step(table: &mut Table, term: u64, batch: &Batch, expected: &Applied) {
+fn step(table: &mut Table, term: u64, batch: &Batch, expected: &BatchResult) {
     let frozen = table.freeze();
     let before: Vec<_> = frozen.sections().collect();
     let asked = match &batch.requests[..] {

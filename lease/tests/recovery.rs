@@ -27,7 +27,7 @@ fn claim_by(name: &str, holder: &str, seq: u64, ttl_s: u64) -> Command {
     })
 }
 
-fn apply(table: &mut Table, stamp: Time, commands: Vec<Command>) -> Applied {
+fn apply(table: &mut Table, stamp: Time, commands: Vec<Command>) -> BatchResult {
     let requests = commands.into_iter().map(|command| Request { not_after: None, command }).collect();
     let applied = table.apply(1, &Batch { term: 1, stamp, sweep: SWEEP_MAX, requests });
     assert_eq!(table.check(), Ok(()));

@@ -33,7 +33,7 @@ mod lease_queue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use lease::{
-    Applied, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantNext, GrantView, Granted, Holder, Instance,
+    BatchResult, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantNext, GrantView, Granted, Holder, Instance,
     Key, Refusal, Successor, Table, Token, Ttl,
 };
 
@@ -314,7 +314,7 @@ impl Queue {
     }
 
     /// Updates the queues after an applied batch. Returns the answers for the granted waiters.
-    pub(crate) fn on_applied(&mut self, applied: &Applied, table: &Table, at: Reading) -> Vec<DueAnswer> {
+    pub(crate) fn on_applied(&mut self, applied: &BatchResult, table: &Table, at: Reading) -> Vec<DueAnswer> {
         self.freed(&applied.freed);
         let mut due = Vec::new();
         for event in &applied.events {

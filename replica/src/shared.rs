@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Context;
 
 use futures_util::task::AtomicWaker;
-use lease::{Applied, Batch, QUEUE_MAX, Table};
+use lease::{Batch, BatchResult, QUEUE_MAX, Table};
 
 use crate::bootstrap::BootstrapStage;
 use crate::clock::Clock;
@@ -119,10 +119,10 @@ impl Shared {
 
     /// Applies a committed entry, and notifies the affected waiters and watches. `batch` is `None`
     /// for an entry without commands.
-    pub(crate) fn apply(&self, id: LogId, batch: Option<&Batch>) -> (Applied, Reading) {
+    pub(crate) fn apply(&self, id: LogId, batch: Option<&Batch>) -> (BatchResult, Reading) {
         let mut state = self.state();
         state.applied = Some(id);
-        let Some(batch) = batch else { return (Applied::default(), state.reading()) };
+        let Some(batch) = batch else { return (BatchResult::default(), state.reading()) };
         let applied = state.table.apply(id.leader_id.term, batch);
         let reading = state.reading();
         let notifications = state.on_applied(id.leader_id.term, &applied, reading, self.clock.now());

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use lease::{Applied, Batch, Claim, Command, Key, Table};
+use lease::{Batch, BatchResult, Claim, Command, Key, Table};
 
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
@@ -66,7 +66,7 @@ impl<E: Engine> Leader<E> {
 
     /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's
     /// first entry.
-    pub fn apply(&self, index: u64, term: u64, batch: Option<&Batch>) -> (Applied, Reading) {
+    pub fn apply(&self, index: u64, term: u64, batch: Option<&Batch>) -> (BatchResult, Reading) {
         self.shared.apply(LogId::new(CommittedLeaderId::new(term), index), batch)
     }
 

@@ -17,7 +17,7 @@ pub(crate) struct Twin {
     pub(crate) leases: BTreeMap<Key, Lease>,
     /// Oldest first.
     pub(crate) history: Vec<(Key, End)>,
-    pub(crate) last: Applied,
+    pub(crate) last: BatchResult,
     free_before: BTreeMap<Key, bool>,
 }
 
@@ -60,7 +60,7 @@ impl Twin {
     }
 
     pub(crate) fn apply(&mut self, term: u64, batch: &Batch) {
-        self.last = Applied::default();
+        self.last = BatchResult::default();
         if term != batch.term {
             self.last.outcomes = batch.requests.iter().map(|_| Outcome::Refused(Refusal::Retry)).collect();
             return;
@@ -88,7 +88,7 @@ impl Twin {
 
     /// Models `Table::recover`.
     pub(crate) fn recover(&mut self, epoch: u32, how: Recovery) {
-        self.last = Applied::default();
+        self.last = BatchResult::default();
         self.free_before = self.leases.iter().map(|(key, lease)| (key.clone(), lease.free())).collect();
         for key in self.leases.keys().cloned().collect::<Vec<_>>() {
             let grant = self.leases.get(&key).and_then(|lease| lease.grant.clone());

@@ -2,7 +2,7 @@
 
 use lease::*;
 
-pub(crate) fn applied(applied: &Applied) -> String {
+pub(crate) fn applied(applied: &BatchResult) -> String {
     let mut lines: Vec<String> = applied.outcomes.iter().map(outcome).collect();
     lines.extend(applied.events.iter().map(|event| format!("  #{} {}", event.revision.0, what(&event.what))));
     lines.extend(applied.freed.iter().map(|key| format!("  freed {key}")));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lease::{Applied, Table};
+use lease::{BatchResult, Table};
 
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
@@ -46,7 +46,7 @@ impl State {
     pub(crate) fn on_applied(
         &mut self,
         term: u64,
-        applied: &Applied,
+        applied: &BatchResult,
         at: Reading,
         now: Mono,
     ) -> Notifications {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use api::Call;
-use lease::{Applied, Batch, Command, EndReason, EventKind, Key, Outcome, Table, Token};
+use lease::{Batch, BatchResult, Command, EndReason, EventKind, Key, Outcome, Table, Token};
 use replica::log::LogId;
 
 use super::executor::{self, Incarnation, now};
@@ -131,7 +131,7 @@ pub(crate) fn client_strays(client: usize) {
 }
 
 /// Checks an entry that a member has applied.
-pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, table: &Table) {
+pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &BatchResult, table: &Table) {
     trace_event(|| {
         let (now, outcomes) = (table.now(), &applied.outcomes);
         format!("m{member} applies entry {id}: now {now}, {outcomes:?}")
@@ -156,7 +156,7 @@ pub(crate) fn applied(member: u64, id: LogId, batch: &Batch, applied: &Applied, 
     }
 }
 
-fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &Applied) {
+fn count_entry(summary: &mut RunSummary, batch: &Batch, applied: &BatchResult) {
     summary.counters.count(Counter::Applied);
     for event in &applied.events {
         match &event.what {

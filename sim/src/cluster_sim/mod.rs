@@ -60,7 +60,13 @@ impl World for SimWorld {
         Ok(disk::start_log(writer, on_fatal))
     }
 
-    fn applied(member: u64, id: LogId, batch: &lease::Batch, applied: &lease::Applied, table: &lease::Table) {
+    fn applied(
+        member: u64,
+        id: LogId,
+        batch: &lease::Batch,
+        applied: &lease::BatchResult,
+        table: &lease::Table,
+    ) {
         checker::applied(member, id, batch, applied, table);
     }
 

@@ -21,7 +21,7 @@ mod ticket_order;
 mod timely_extend;
 mod tokens_rise;
 
-use lease::{Applied, Batch, Command, Outcome, Request, Table, Token};
+use lease::{Batch, BatchResult, Command, Outcome, Request, Table, Token};
 
 pub(crate) use call_completion::CallCompletion;
 pub(crate) use durability::same_bytes;
@@ -49,7 +49,7 @@ pub(crate) struct CommittedEntry<'a> {
     /// The member that proposed it.
     pub(crate) by: usize,
     pub(crate) batch: &'a Batch,
-    pub(crate) applied: &'a Applied,
+    pub(crate) applied: &'a BatchResult,
     /// The table after the entry.
     pub(crate) table: &'a Table,
     /// Total time of disruption so far.

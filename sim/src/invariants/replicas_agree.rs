@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lease::{Applied, Batch, Table};
+use lease::{Batch, BatchResult, Table};
 use replica::log::LogId;
 
 use super::{CheckResult, same_bytes};
@@ -11,7 +11,7 @@ use super::{CheckResult, same_bytes};
 struct Entry {
     id: LogId,
     batch: Batch,
-    applied: Applied,
+    applied: BatchResult,
 }
 
 #[derive(Default)]
@@ -27,7 +27,7 @@ impl ReplicaAgreement {
         member: u64,
         id: LogId,
         batch: &Batch,
-        applied: &Applied,
+        applied: &BatchResult,
     ) -> Result<bool, String> {
         let Some(first) = self.entries.get(&id.index) else {
             let (batch, applied) = (batch.clone(), applied.clone());

@@ -57,7 +57,7 @@ impl TicketOrder {
     /// The claims in a batch that created new grants.
     pub(crate) fn claims<'a>(
         batch: &'a lease::Batch,
-        applied: &'a lease::Applied,
+        applied: &'a lease::BatchResult,
     ) -> impl Iterator<Item = (&'a lease::Claim, lease::Token)> {
         // A grant to a successor starts unconfirmed, so it is excluded even if a claim then takes
         // it over.

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use lease::{Applied, Batch};
+use lease::{Batch, BatchResult};
 use replica::engine::{Engine, Leadership, ProposeResult};
 use replica::{ResponseFuture, SendError};
 
@@ -52,7 +52,7 @@ pub(crate) struct Entry {
     pub(crate) by: usize,
     pub(crate) batch: Option<Arc<Batch>>,
     /// The entry's effects, once it is committed.
-    pub(crate) applied: Option<Applied>,
+    pub(crate) applied: Option<BatchResult>,
 }
 
 /// One member's view of the log.
