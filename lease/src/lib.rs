@@ -67,7 +67,7 @@ pub use limits::*;
 pub use outcome::*;
 pub use recover::Recovery;
 pub use settings::*;
-pub use snapshot::Frozen;
+pub use snapshot::FrozenTable;
 pub use table::Table;
 pub use text::*;
 pub use time::*;

@@ -73,7 +73,7 @@ const SECTION_BYTES: usize = 248 * 1024;
 
 /// An immutable view of a table.
 #[derive(Debug)]
-pub struct Frozen {
+pub struct FrozenTable {
     now: Time,
     revision: Revision,
     next_token: Token,
@@ -86,14 +86,14 @@ pub struct Frozen {
 
 impl Table {
     /// Takes a cheap copy-on-write view of the whole table, for encoding on another thread.
-    pub fn freeze(&self) -> Frozen {
+    pub fn freeze(&self) -> FrozenTable {
         let used = || self.spaces.iter().filter(|(_, space)| !space.names.is_empty());
         let mut ranks = Vec::new();
         for (rank, (id, _)) in used().enumerate() {
             ranks.resize(ranks.len().max(id as usize + 1), 0);
             ranks[id as usize] = rank as u32;
         }
-        Frozen {
+        FrozenTable {
             now: self.now,
             revision: self.revision,
             next_token: self.next_token,
@@ -105,7 +105,7 @@ impl Table {
     }
 }
 
-impl Frozen {
+impl FrozenTable {
     /// Encodes the table as sections of at most a few hundred KiB. The output depends only on the
     /// applied batches.
     pub fn sections(&self) -> impl Iterator<Item = Vec<u8>> + '_ {

@@ -128,7 +128,7 @@ const ROOM_RETRY: Duration = Duration::from_millis(500);
 pub(crate) struct Builder<W> {
     head: Head,
     /// None once it is written.
-    table: Option<lease::Frozen>,
+    table: Option<lease::FrozenTable>,
     snapshots: Snapshots,
     shared: Arc<Shared>,
     world: std::marker::PhantomData<fn() -> W>,

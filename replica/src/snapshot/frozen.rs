@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use lease::{Frozen, Table};
+use lease::{FrozenTable, Table};
 
 use super::write::pieces;
 use super::{Head, Owner};
@@ -14,7 +14,7 @@ use crate::response::Reading;
 /// that it changes.
 pub struct FrozenState {
     head: Head,
-    table: Frozen,
+    table: FrozenTable,
     reading: Reading,
 }
 

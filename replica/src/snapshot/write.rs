@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use lease::Frozen;
+use lease::FrozenTable;
 
 use super::{
     CHUNK, Head, MAGIC, Owner, SnapshotFile, Snapshots, TRAILER, VERSION, VERSION_WITHOUT_REMOVALS, name_of,
@@ -20,7 +20,7 @@ const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 impl Snapshots {
     /// Writes a snapshot and unlinks the older ones.
-    pub(crate) fn write(&self, head: &Head, table: &Frozen) -> io::Result<SnapshotFile> {
+    pub(crate) fn write(&self, head: &Head, table: &FrozenTable) -> io::Result<SnapshotFile> {
         let name = name_of(&head.meta);
         let temporary = format!("{name}.tmp");
         let written = self.write_atomically(&name, &temporary, head, table);
@@ -36,7 +36,7 @@ impl Snapshots {
         name: &str,
         temporary: &str,
         head: &Head,
-        table: &Frozen,
+        table: &FrozenTable,
     ) -> io::Result<SnapshotFile> {
         if self.disk.list()?.iter().any(|other| other == temporary) {
             self.disk.remove(temporary)?;
@@ -60,7 +60,7 @@ impl Snapshots {
 pub(super) fn pieces<'a>(
     owner: Owner,
     head: &Head,
-    table: &'a Frozen,
+    table: &'a FrozenTable,
 ) -> impl Iterator<Item = Vec<u8>> + use<'a> {
     let mut sections = table.sections();
     let (mut chunks, mut checksums, mut ended) = (0u32, 0u32, false);
