@@ -65,7 +65,7 @@ pub struct CooldownView {
 
 /// The key and instance of a live or ended grant. A token's key never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct GrantOf<'a> {
+pub struct GrantOwner<'a> {
     /// The namespace of its key.
     pub namespace: &'a Namespace,
     /// The name of its key.
@@ -74,7 +74,7 @@ pub struct GrantOf<'a> {
     pub instance: Instance,
 }
 
-impl GrantOf<'_> {
+impl GrantOwner<'_> {
     /// Whether the grant belongs to `key`.
     pub fn is_of(&self, key: &Key) -> bool {
         self.name == key.name.as_str() && *self.namespace == key.namespace
@@ -163,14 +163,14 @@ impl Table {
     }
 
     /// The key and instance of the grant with `token`, if it is live or its end is retained.
-    pub fn whose(&self, token: Token) -> Option<GrantOf<'_>> {
+    pub fn whose(&self, token: Token) -> Option<GrantOwner<'_>> {
         let (slot, _) = self.tokens.get(token)?;
         let lease = self.slab.get(slot)?;
         let instance = match &lease.grant {
             Some(grant) if grant.token == token => grant.instance,
             _ => self.end_of(lease, token)?.instance,
         };
-        Some(GrantOf { namespace: &self.spaces.get(lease.space).namespace, name: lease.name(), instance })
+        Some(GrantOwner { namespace: &self.spaces.get(lease.space).namespace, name: lease.name(), instance })
     }
 
     /// At most `limit` matching leases after `after`, in key order. Unheld keys are listed only if

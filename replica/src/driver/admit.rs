@@ -14,8 +14,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use lease::{
-    CREDENTIALS_SINCE, Claim, Command, GrantOf, Holder, Instance, Outcome, Refusal, TTL_DEFAULT, Time, Token,
-    Ttl,
+    CREDENTIALS_SINCE, Claim, Command, GrantOwner, Holder, Instance, Outcome, Refusal, TTL_DEFAULT, Time,
+    Token, Ttl,
 };
 
 use super::role::Role;
@@ -311,7 +311,7 @@ pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
 }
 
 /// How a grant differs from the lease and instance that the caller named, if it does.
-fn grant_mismatch(named: &GrantIdentity, grant: GrantOf<'_>) -> Option<TokenMismatch> {
+fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenMismatch> {
     match named.instance {
         _ if !grant.is_of(&named.key) => Some(TokenMismatch::AnotherLeases),
         Some(named) if named != grant.instance => Some(TokenMismatch::AnotherInstances),

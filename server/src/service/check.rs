@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use api::Check;
-use lease::{Command, GrantOf, GrantView, Key, Refusal, Table, Token};
+use lease::{Command, GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
 use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
@@ -32,7 +32,7 @@ impl Service {
     }
 }
 
-fn may_see(caller: &Caller, grant: GrantOf<'_>) -> bool {
+fn may_see(caller: &Caller, grant: GrantOwner<'_>) -> bool {
     let scope = Scope::Lease { namespace: grant.namespace.as_str(), name: grant.name, holder: None };
     authorize(&caller.principal, identity::Operation::Check, scope).is_ok()
 }
@@ -42,7 +42,7 @@ fn checked(
     table: &Table,
     key: &Key,
     token: Token,
-    may_see: impl Fn(GrantOf<'_>) -> bool,
+    may_see: impl Fn(GrantOwner<'_>) -> bool,
 ) -> Result<GrantView, TokenMismatch> {
     let is_hidden = match table.whose(token) {
         Some(grant) if !grant.is_of(key) && may_see(grant) => {
