@@ -102,7 +102,7 @@ pub enum Refusal {
     /// The limit on leases, pins or namespaces is reached.
     Full {
         /// The exhausted resource.
-        what: Full,
+        what: Resource,
         /// The limit.
         limit: u64,
     },
@@ -120,7 +120,7 @@ pub enum Refusal {
 
 /// A resource that has reached its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Full {
+pub enum Resource {
     /// Leases in the namespace.
     Leases,
     /// Pins on the lease.

@@ -22,8 +22,8 @@ use std::sync::Arc;
 
 use crate::record::{Grant, Lease, Slot};
 use crate::{
-    Change, Claim, Command, End, Entity, Full, Holder, Instance, Key, NAMESPACES_MAX, Namespace, PINS_MAX,
-    Refusal, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
+    Change, Claim, Command, End, Entity, Holder, Instance, Key, NAMESPACES_MAX, Namespace, PINS_MAX, Refusal,
+    Resource, Settings, Successor, TTL_MAX, Table, Time, Token, Ttl, planted,
 };
 
 impl Table {
@@ -153,7 +153,7 @@ impl Table {
             return Ok(());
         }
         if pins.len() >= PINS_MAX {
-            return Err(Refusal::Full { what: Full::Pins, limit: PINS_MAX as u64 });
+            return Err(Refusal::Full { what: Resource::Pins, limit: PINS_MAX as u64 });
         }
         self.validate_capacity(key, lease)
     }
@@ -165,7 +165,7 @@ impl Table {
         let in_use =
             self.spaces.iter().filter(|(_, space)| !space.names.is_empty() && unset(&space.namespace));
         match next.namespaces.len() + in_use.count() > NAMESPACES_MAX {
-            true => Err(Refusal::Full { what: Full::Namespaces, limit: NAMESPACES_MAX as u64 }),
+            true => Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 }),
             false => Ok(next),
         }
     }
@@ -186,8 +186,8 @@ impl Table {
         let limit = self.settings_of(&key.namespace).leases_max;
         let Some(space) = self.spaces.find(&key.namespace) else {
             return match self.spaces.len() >= NAMESPACES_MAX {
-                true => Err(Refusal::Full { what: Full::Namespaces, limit: NAMESPACES_MAX as u64 }),
-                false if limit == 0 => Err(Refusal::Full { what: Full::Leases, limit }),
+                true => Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 }),
+                false if limit == 0 => Err(Refusal::Full { what: Resource::Leases, limit }),
                 false => Ok(()),
             };
         };
@@ -195,7 +195,7 @@ impl Table {
         let recorded = self.slot(key).and_then(|slot| self.slab.get(slot));
         let others = space.leases - u64::from(recorded.is_some_and(Lease::counts));
         match others >= limit {
-            true => Err(Refusal::Full { what: Full::Leases, limit }),
+            true => Err(Refusal::Full { what: Resource::Leases, limit }),
             false => Ok(()),
         }
     }

@@ -32,7 +32,8 @@ fn refusals() -> Vec<Refusal> {
         EndReason::Restored,
     ];
     let lost = whys.map(|why| Refusal::Lost { end: Some(end(why)) });
-    let fulls = [Full::Leases, Full::Pins, Full::Namespaces].map(|what| Refusal::Full { what, limit: 16 });
+    let fulls = [Resource::Leases, Resource::Pins, Resource::Namespaces]
+        .map(|what| Refusal::Full { what, limit: 16 });
     let others = [
         Refusal::Held { holder: holder.clone(), token: token(1), remaining, by_you: true },
         Refusal::Cooldown { holder: Some(holder), remaining },

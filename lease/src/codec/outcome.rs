@@ -18,7 +18,7 @@
 //! ```
 
 use super::{Reader, Writer};
-use crate::{DecodeError, Full, Granted, Holder, Outcome, Refusal, Token};
+use crate::{DecodeError, Granted, Holder, Outcome, Refusal, Resource, Token};
 
 /// The text of a settings refusal is truncated to this many bytes.
 const SETTINGS_TEXT_MAX: usize = 4_096;
@@ -120,9 +120,9 @@ impl Writer<'_> {
             Refusal::Full { what, limit } => {
                 self.u8(10);
                 self.u8(match what {
-                    Full::Leases => 0,
-                    Full::Pins => 1,
-                    Full::Namespaces => 2,
+                    Resource::Leases => 0,
+                    Resource::Pins => 1,
+                    Resource::Namespaces => 2,
                 });
                 self.u64(*limit);
             }
@@ -169,9 +169,9 @@ impl Reader<'_> {
             9 => Refusal::Ttl { ttl: self.ttl()?, min: self.ttl()?, max: self.ttl()? },
             10 => {
                 let what = match self.u8()? {
-                    0 => Full::Leases,
-                    1 => Full::Pins,
-                    2 => Full::Namespaces,
+                    0 => Resource::Leases,
+                    1 => Resource::Pins,
+                    2 => Resource::Namespaces,
                     _ => return self.damaged_before(1),
                 };
                 Refusal::Full { what, limit: self.u64()? }

@@ -374,7 +374,7 @@ impl Twin {
         let pins = self.leases.get(key).map(|lease| lease.pins.clone()).unwrap_or_default();
         if !pins.contains_key(entity) {
             if pins.len() >= PINS_MAX {
-                return Err(Refusal::Full { what: Full::Pins, limit: PINS_MAX as u64 });
+                return Err(Refusal::Full { what: Resource::Pins, limit: PINS_MAX as u64 });
             }
             self.room(key)?;
             self.event(EventKind::Pinned { key: key.clone(), entity: entity.clone() });

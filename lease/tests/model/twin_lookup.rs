@@ -83,7 +83,7 @@ impl Twin {
         let present = self.leases.get(key).is_some_and(Lease::counts);
         let others = self.leases.iter().filter(|(of, lease)| of.namespace == key.namespace && lease.counts());
         match !present && others.count() as u64 >= limit {
-            true => Err(Refusal::Full { what: Full::Leases, limit }),
+            true => Err(Refusal::Full { what: Resource::Leases, limit }),
             false => Ok(()),
         }
     }

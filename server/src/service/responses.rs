@@ -1,7 +1,7 @@
 //! Converts call results to replies. Each error message names the value, the limit and the remedy.
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
-use lease::{Full, Granted, Holder, Outcome, Quoted, Refusal, Revision, Token, Ttl};
+use lease::{Granted, Holder, Outcome, Quoted, Refusal, Resource, Revision, Token, Ttl};
 use replica::{
     Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,
 };
@@ -225,9 +225,9 @@ fn refused(
         }
         Refusal::Full { what, limit } => {
             let what = match what {
-                Full::Leases => format!("leases in namespace {}", Quoted(&request.namespace)),
-                Full::Pins => format!("pins on {lease}"),
-                Full::Namespaces => "namespaces".to_owned(),
+                Resource::Leases => format!("leases in namespace {}", Quoted(&request.namespace)),
+                Resource::Pins => format!("pins on {lease}"),
+                Resource::Namespaces => "namespaces".to_owned(),
             };
             let message = format!("the limit of {limit} {what} is reached: remove some, or raise the limit");
             Problem::new(Code::Full, message)

@@ -1,6 +1,6 @@
 //! The wording of the service's errors, in one golden file. `UPDATE_GOLDENFILES=1` rewrites it.
 
-use lease::{Full, Holder, Outcome, Refusal, Revision, Time, Token};
+use lease::{Holder, Outcome, Refusal, Resource, Revision, Time, Token};
 use replica::{WaitOutcome, WatchError};
 use serde_json::{Value, json};
 
@@ -67,8 +67,8 @@ fn replica_responses() -> Vec<Problem> {
         Refusal::NeverGiven { newest: Some(Token::from_u64(3)) },
         Refusal::Ending { deadline: Time::from_nanos(2_000_000_000) },
         Refusal::Late,
-        Refusal::Full { what: Full::Leases, limit: 16 },
-        Refusal::Full { what: Full::Pins, limit: 16 },
+        Refusal::Full { what: Resource::Leases, limit: 16 },
+        Refusal::Full { what: Resource::Pins, limit: 16 },
         Refusal::Version { current: 2 },
     ];
     let failures = [
