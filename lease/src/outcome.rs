@@ -6,9 +6,9 @@ use crate::{Holder, Instance, Reason, Seq, Time, Token, Ttl};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// A claim, grant-next or transfer succeeded. A repeated claim returns the existing grant.
-    Granted(Granted),
+    Granted(GrantInfo),
     /// An extend succeeded: the deadline is at least the requested ttl from now.
-    Extended(Granted),
+    Extended(GrantInfo),
     /// A release or an immediate revoke ended the grant.
     Released {
         /// The grant's token.
@@ -34,7 +34,7 @@ pub enum Outcome {
 
 /// A grant as reported to its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Granted {
+pub struct GrantInfo {
     /// Its token.
     pub token: Token,
     /// Its ttl.

@@ -19,7 +19,7 @@
 //!   at the next sweep or touch.
 //! * A key counts as a lease while it is held, pinned or in a cooldown. Other records exist only
 //!   for the history, which bounds their number.
-//! * `Granted::ttl` of a claim or extend is the *requested* ttl. It never exceeds the remaining
+//! * `GrantInfo::ttl` of a claim or extend is the *requested* ttl. It never exceeds the remaining
 //!   time, so a holder may compute its belief from it. `GrantView::ttl` is the ttl that set the
 //!   deadline.
 //! * A claim that acts as an extend raises the grant's seq to its own.
@@ -36,7 +36,7 @@ use crate::record::{Lease, Revocation, Slot};
 use crate::slab::Slab;
 use crate::tokens::{TokenState, Tokens};
 use crate::{
-    Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantNext, Granted,
+    Batch, BatchResult, Change, Claim, Command, EndReason, Entity, Event, EventKind, GrantInfo, GrantNext,
     Holder, Key, Outcome, Reason, Refusal, Request, Revision, RevokeWhen, Settings, Successor, Time, Token,
     Ttl, planted,
 };
@@ -358,9 +358,9 @@ impl Table {
 }
 
 /// The grant as reported to its holder, with the requested `ttl`.
-fn granted(lease: &Lease, ttl: Ttl) -> Granted {
+fn granted(lease: &Lease, ttl: Ttl) -> GrantInfo {
     let Some(grant) = &lease.grant else { broken("the grant to report is missing") };
-    Granted { token: grant.token, ttl, deadline: grant.deadline, confirmed: lease.confirmed }
+    GrantInfo { token: grant.token, ttl, deadline: grant.deadline, confirmed: lease.confirmed }
 }
 
 /// Unwraps the slot of a validated command.

@@ -54,11 +54,15 @@ fn refusals() -> Vec<Refusal> {
 }
 
 fn outcomes() -> Vec<Outcome> {
-    let granted =
-        Granted { token: token(1), ttl: Ttl::from_millis(2), deadline: Time::from_nanos(3), confirmed: true };
+    let granted = GrantInfo {
+        token: token(1),
+        ttl: Ttl::from_millis(2),
+        deadline: Time::from_nanos(3),
+        confirmed: true,
+    };
     let others = [
         Outcome::Granted(granted),
-        Outcome::Extended(Granted { confirmed: false, ..granted }),
+        Outcome::Extended(GrantInfo { confirmed: false, ..granted }),
         Outcome::Released { token: token(4) },
         Outcome::Ending { token: token(5), deadline: Time::from_nanos(6) },
         Outcome::Done,

@@ -33,8 +33,8 @@ mod lease_queue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use lease::{
-    BatchResult, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantNext, GrantView, Granted, Holder, Instance,
-    Key, Refusal, Successor, Table, Token, Ttl,
+    BatchResult, CONFIRM_MAX, CONFIRM_MIN, Claim, EventKind, GrantInfo, GrantNext, GrantView, Holder,
+    Instance, Key, Refusal, Successor, Table, Token, Ttl,
 };
 
 use crate::clock::Mono;
@@ -93,7 +93,7 @@ struct Acquire {
     /// The acquire may take effect: a claim was made for it, or another member may know of it.
     is_begun: bool,
     /// The grant of the short first claim, while the claim for the full ttl is pending.
-    won: Option<Granted>,
+    won: Option<GrantInfo>,
 }
 
 impl Acquire {
@@ -350,7 +350,7 @@ impl Queue {
         let place = *queue.tickets.get(&(holder, instance))?;
         let id = queue.waiters.get(&place)?.acquire_id()?;
         let acquire = self.remove(id)?;
-        let outcome = lease::Outcome::Granted(Granted { token, ttl, deadline, confirmed: false });
+        let outcome = lease::Outcome::Granted(GrantInfo { token, ttl, deadline, confirmed: false });
         Some((acquire.reply, Answer::Decided { outcome, at }))
     }
 

@@ -18,7 +18,7 @@
 //! ```
 
 use super::{Reader, Writer};
-use crate::{DecodeError, Granted, Holder, Outcome, Refusal, Resource, Token};
+use crate::{DecodeError, GrantInfo, Holder, Outcome, Refusal, Resource, Token};
 
 /// The text of a settings refusal is truncated to this many bytes.
 const SETTINGS_TEXT_MAX: usize = 4_096;
@@ -73,7 +73,7 @@ impl Outcome {
 }
 
 impl Writer<'_> {
-    fn granted(&mut self, kind: u8, granted: &Granted) {
+    fn granted(&mut self, kind: u8, granted: &GrantInfo) {
         self.u8(kind);
         self.u64(granted.token.as_u64());
         self.ttl(granted.ttl);
@@ -139,8 +139,8 @@ impl Writer<'_> {
 }
 
 impl Reader<'_> {
-    fn granted(&mut self) -> Result<Granted, DecodeError> {
-        Ok(Granted {
+    fn granted(&mut self) -> Result<GrantInfo, DecodeError> {
+        Ok(GrantInfo {
             token: self.token()?,
             ttl: self.ttl()?,
             deadline: self.time()?,

@@ -216,7 +216,7 @@ impl Twin {
             value: grant.value.clone(),
         });
         let GrantView { token, ttl, deadline, confirmed, .. } = grant;
-        Outcome::Granted(Granted { token, ttl, deadline, confirmed })
+        Outcome::Granted(GrantInfo { token, ttl, deadline, confirmed })
     }
 
     fn command(&mut self, command: &Command) -> Result<Outcome, Refusal> {
@@ -237,7 +237,7 @@ impl Twin {
                 self.end(&key, EndReason::Transferred, Some(to.clone()));
                 let grant = self.leases[&key].grant.as_ref().unwrap();
                 let (token, deadline) = (grant.token, grant.deadline);
-                Ok(Outcome::Granted(Granted { token, ttl: to.ttl, deadline, confirmed: false }))
+                Ok(Outcome::Granted(GrantInfo { token, ttl: to.ttl, deadline, confirmed: false }))
             }
             Command::Revoke { token, why, when, heir } => self.revoke(*token, why, *when, heir),
             Command::Pin { key, entity, why } => self.pin(key, entity, why),
@@ -331,7 +331,7 @@ impl Twin {
             grant.ttl = ttl;
         }
         let was = std::mem::replace(&mut grant.confirmed, true);
-        let granted = Granted { token: grant.token, ttl, deadline: grant.deadline, confirmed: true };
+        let granted = GrantInfo { token: grant.token, ttl, deadline: grant.deadline, confirmed: true };
         if !was {
             self.event(EventKind::Confirmed { key: key.clone(), token: granted.token });
         }

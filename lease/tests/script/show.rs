@@ -49,7 +49,7 @@ pub(crate) fn outcome(outcome: &Outcome) -> String {
     }
 }
 
-fn granted(it: &Granted) -> String {
+fn granted(it: &GrantInfo) -> String {
     let confirmed = if it.confirmed { "" } else { " unconfirmed" };
     format!("token={} ttl={} deadline={}{confirmed}", token(it.token), ttl(it.ttl), time(it.deadline))
 }

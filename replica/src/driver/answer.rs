@@ -1,6 +1,6 @@
 //! Delivers a command's answer to its source: a caller, an acquire, or the queue of a lease.
 
-use lease::{Granted, Outcome, Refusal, Ttl};
+use lease::{GrantInfo, Outcome, Refusal, Ttl};
 
 use super::{Driver, claim_of_acquire};
 use crate::batch::{Origin, PendingCommand};
@@ -62,7 +62,7 @@ impl<E: Engine> Driver<E> {
     /// * If the caller has given up, it receives an unconfirmed grant, because it may still be
     ///   listening.
     /// * If the caller is gone, the grant is left to expire.
-    fn on_claim_granted(&mut self, id: u64, granted: Granted, at: Reading) -> Option<DueAnswer> {
+    fn on_claim_granted(&mut self, id: u64, granted: GrantInfo, at: Reading) -> Option<DueAnswer> {
         let mut state = self.shared.state();
         let is_whole = state.queue.claim(id)?.ttl <= granted.ttl;
         if !is_whole && !state.queue.is_given_up(id) {
@@ -71,7 +71,7 @@ impl<E: Engine> Driver<E> {
             self.claim_again(id);
             return None;
         }
-        let outcome = Outcome::Granted(Granted { confirmed: is_whole, ..granted });
+        let outcome = Outcome::Granted(GrantInfo { confirmed: is_whole, ..granted });
         state.queue.take(id).map(|reply| (reply, Answer::Decided { outcome, at }))
     }
 

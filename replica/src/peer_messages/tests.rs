@@ -1,4 +1,4 @@
-use lease::{Granted, Instance, Namespace, Refusal, Seq, Value};
+use lease::{GrantInfo, Instance, Namespace, Refusal, Seq, Value};
 
 use super::*;
 
@@ -73,7 +73,7 @@ pub(crate) fn requests() -> Vec<PeerRequest> {
 fn answers() -> Vec<Answer> {
     let token = Token::from_u64(1);
     let granted =
-        Granted { token, ttl: Ttl::from_millis(1), deadline: Time::from_nanos(2), confirmed: false };
+        GrantInfo { token, ttl: Ttl::from_millis(1), deadline: Time::from_nanos(2), confirmed: false };
     let holder = Holder::parse("mysql/1").unwrap();
     let unavailable = [
         Unavailable::Overloaded { retry_after: Ttl::from_millis(3) },

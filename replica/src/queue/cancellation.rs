@@ -10,7 +10,7 @@
 //! | no leader knows of it | `NotBegun` |
 //! | another leader may know of it | that leader's answer, or `Unknown` |
 
-use lease::{Granted, Outcome};
+use lease::{GrantInfo, Outcome};
 
 use super::lease_queue::{Presence, Waiter};
 use super::{Acquire, AcquireChange, DueAnswer, Queue, TICKET_RETENTION};
@@ -54,7 +54,7 @@ impl Queue {
     }
 
     /// Records the grant of the first claim of acquire `id`, before the second claim is made.
-    pub(crate) fn note_won(&mut self, id: u64, granted: Granted) {
+    pub(crate) fn note_won(&mut self, id: u64, granted: GrantInfo) {
         if let Some(acquire) = self.acquires.get_mut(&id) {
             acquire.won = Some(granted);
         }
@@ -67,7 +67,7 @@ impl Queue {
         let is_open = matches!(answer, Answer::Unavailable(_) | Answer::NotBegun(_) | Answer::Unknown);
         let answer = match acquire.won.filter(|_| is_open) {
             Some(granted) => {
-                let outcome = Outcome::Granted(Granted { confirmed: false, ..granted });
+                let outcome = Outcome::Granted(GrantInfo { confirmed: false, ..granted });
                 Answer::Decided { outcome, at }
             }
             None => answer,

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use lease::{Claim, Command, Granted, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
+use lease::{Claim, Command, GrantInfo, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, MemoryDisk, UnprovableTail};
 use replica::{
@@ -164,7 +164,7 @@ pub struct PendingAcquire {
 }
 
 impl PendingAcquire {
-    pub async fn granted(self) -> Granted {
+    pub async fn granted(self) -> GrantInfo {
         match self.answered.await.expect("every acquire is answered") {
             Answer::Decided { outcome: Outcome::Granted(granted), .. } => granted,
             other => panic!("{other:?}"),

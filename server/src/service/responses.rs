@@ -1,7 +1,7 @@
 //! Converts call results to replies. Each error message names the value, the limit and the remedy.
 
 use api::{Code, Counted, Ending, Free, Grant, Members, Problem, Released, Reply, Span, Stale, Watching};
-use lease::{Granted, Holder, Outcome, Quoted, Refusal, Resource, Revision, Token, Ttl};
+use lease::{GrantInfo, Holder, Outcome, Quoted, Refusal, Resource, Revision, Token, Ttl};
 use replica::{
     Answer, MemberChangeError, MemberView, Reading, TokenMismatch, Unavailable, WaitOutcome, WatchError,
 };
@@ -118,7 +118,7 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
     }
 }
 
-fn grant(request: LeaseRequest, granted: Granted, random: u32) -> Grant {
+fn grant(request: LeaseRequest, granted: GrantInfo, random: u32) -> Grant {
     // The holder must not rely on an unconfirmed grant before its first extend, which is due at
     // once.
     let (hold_ms, extend_after_ms) = match granted.confirmed {
