@@ -17,7 +17,7 @@ use std::fmt;
 use std::process::ExitCode;
 
 use api::Kind;
-use api::rules::{Quoted, Shown};
+use api::rules::{EscapedText, Quoted};
 use nix::sys::signal::{SigSet, Signal, raise};
 use serde_json::json;
 use server::ExitKind;
@@ -173,7 +173,7 @@ pub(crate) fn quoted(value: &str) -> String {
 
 /// Escapes control characters except newlines, so that the text cannot control the terminal.
 pub(crate) fn escaped(text: &str) -> String {
-    text.split('\n').map(|line| Shown(line).to_string()).collect::<Vec<_>>().join("\n")
+    text.split('\n').map(|line| EscapedText(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 
 /// Terminates the process with `signal`.

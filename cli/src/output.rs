@@ -6,7 +6,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use api::rules::Shown;
+use api::rules::EscapedText;
 use input::duration::GoDuration;
 use serde::Serialize;
 
@@ -150,7 +150,7 @@ pub(crate) fn say(text: impl std::fmt::Display) {
 /// Formats one line per row. Tabs and newlines in values are escaped, to keep the columns intact.
 fn plain(rows: &[Vec<String>]) -> String {
     rows.iter()
-        .map(|row| row.iter().map(|cell| Shown(cell).to_string()).collect::<Vec<_>>().join("\t") + "\n")
+        .map(|row| row.iter().map(|cell| EscapedText(cell).to_string()).collect::<Vec<_>>().join("\t") + "\n")
         .collect()
 }
 
@@ -158,7 +158,7 @@ fn table(titles: &[&str], rows: &[Vec<String>]) -> String {
     let titles: Vec<String> = titles.iter().map(|title| (*title).to_owned()).collect();
     let all: Vec<Vec<String>> = std::iter::once(&titles)
         .chain(rows)
-        .map(|row| row.iter().map(|cell| Shown(cell).to_string()).collect())
+        .map(|row| row.iter().map(|cell| EscapedText(cell).to_string()).collect())
         .collect();
     let widths: Vec<usize> =
         (0..titles.len()).map(|n| all.iter().map(|row| row[n].chars().count()).max().unwrap_or(0)).collect();

@@ -7,7 +7,7 @@
 use std::error::Error as _;
 use std::ffi::OsString;
 
-use api::rules::{SHOWN_CHARS_MAX, Shown};
+use api::rules::{EscapedText, SHOWN_CHARS_MAX};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Error, Parser};
 
@@ -160,7 +160,7 @@ fn clap_message(error: &Error, args: &[OsString]) -> String {
     }
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidSubcommand, ContextKind::InvalidValue] {
         let Some(value) = context(error, kind) else { continue };
-        let mut shown = Shown(&value.chars().take(SHOWN_CHARS_MAX).collect::<String>()).to_string();
+        let mut shown = EscapedText(&value.chars().take(SHOWN_CHARS_MAX).collect::<String>()).to_string();
         if value.chars().count() > SHOWN_CHARS_MAX {
             shown.push('…');
         }

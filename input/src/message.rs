@@ -1,6 +1,6 @@
 //! Makes a message that contains user input safe to show.
 
-use lease::Shown;
+use lease::EscapedText;
 
 /// Longer messages are shortened, so that a large input is not sent back in full.
 const MESSAGE_CHARS_MAX: usize = 400;
@@ -8,13 +8,13 @@ const MESSAGE_CHARS_MAX: usize = 400;
 /// Escapes a message, so that it cannot forge a log line or hide text, and shortens a long one.
 pub fn clean(message: &str) -> String {
     match message.char_indices().nth(MESSAGE_CHARS_MAX) {
-        None => Shown(message).to_string(),
+        None => EscapedText(message).to_string(),
         // Keep both ends: the start says what is wrong, and the end says where.
         Some((cut, _)) => {
             let tail = message.char_indices().rev().nth(80).map_or(0, |(at, _)| at);
             let (start, end) = (&message[..cut.min(tail)], &message[tail.max(cut.min(tail))..]);
             let start = start.char_indices().nth(240).map_or(start, |(at, _)| &start[..at]);
-            format!("{} … {}", Shown(start), Shown(end))
+            format!("{} … {}", EscapedText(start), EscapedText(end))
         }
     }
 }

@@ -16,7 +16,7 @@
 use std::fmt::{self, Write as _};
 
 use api::JujuNamespace;
-use lease::{Event, EventKind, Key, Shown};
+use lease::{EscapedText, Event, EventKind, Key};
 use time::OffsetDateTime;
 
 /// Whether the event is logged.
@@ -67,7 +67,7 @@ impl fmt::Display for Part<'_> {
         let Part(text, in_id) = *self;
         for piece in text.split_inclusive(['"', '\\', '#']) {
             let cut = piece.len() - usize::from(piece.ends_with(['"', '\\', '#']));
-            write!(f, "{}", Shown(&piece[..cut]))?;
+            write!(f, "{}", EscapedText(&piece[..cut]))?;
             match &piece[cut..] {
                 "#" if in_id => f.write_str("\\u{23}")?,
                 "#" => f.write_char('#')?,

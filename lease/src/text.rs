@@ -18,9 +18,9 @@ pub fn is_hidden(character: char) -> bool {
 
 /// Displays text with invisible characters escaped. Quotes and backslashes are unchanged.
 #[derive(Clone, Copy, Debug)]
-pub struct Shown<'a>(pub &'a str);
+pub struct EscapedText<'a>(pub &'a str);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for EscapedText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.chars().try_for_each(|character| show(character, f))
     }
@@ -69,13 +69,17 @@ mod tests {
     fn control_and_reordering_characters_are_escaped() {
         let text = "a\nb\u{202e}c\0\u{1b}[2J\u{feff}\u{61c}";
         let shown = r"a\nb\u{202e}c\0\u{1b}[2J\u{feff}\u{61c}";
-        assert_eq!(Shown(text).to_string(), shown);
+        assert_eq!(EscapedText(text).to_string(), shown);
         assert_eq!(Quoted(text).to_string(), format!("\"{shown}\""));
     }
 
     #[test]
     fn text_cannot_break_out_of_its_quotes() {
         assert_eq!(Quoted(r#"a" is held; "b\"#).to_string(), r#""a\" is held; \"b\\""#);
-        assert_eq!(Shown(r#"field "a\b""#).to_string(), r#"field "a\b""#, "a message's own quotes stay");
+        assert_eq!(
+            EscapedText(r#"field "a\b""#).to_string(),
+            r#"field "a\b""#,
+            "a message's own quotes stay"
+        );
     }
 }

@@ -134,7 +134,7 @@ fn no_facade(request: &Request) -> Error {
 }
 
 fn no_method(request: &Request) -> Error {
-    let (facade, method) = (lease::Shown(&request.facade), lease::Shown(&request.method));
+    let (facade, method) = (lease::EscapedText(&request.facade), lease::EscapedText(&request.method));
     let message =
         format!("no such request - method {facade}({}).{method} is not implemented", request.version);
     Error::new(message, NOT_IMPLEMENTED)

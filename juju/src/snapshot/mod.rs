@@ -90,7 +90,7 @@ impl fmt::Display for InvalidSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             InvalidSnapshot::Version(version) => {
-                write!(f, "snapshot version {} not valid", api::rules::Shown(version))
+                write!(f, "snapshot version {} not valid", api::rules::EscapedText(version))
             }
             InvalidSnapshot::NoEntries => f.write_str("nil entries not valid"),
             InvalidSnapshot::TooLong(bytes) => {

@@ -24,7 +24,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use lease::{Role, Shown, Token};
+use lease::{EscapedText, Role, Token};
 use serde::Serialize;
 
 use super::{AuthFailure, Caller, Operation, Scope};
@@ -155,8 +155,8 @@ impl Entry {
 /// Escapes unvalidated client text and truncates it to the length of the longest valid name.
 fn truncated(text: &str) -> String {
     match text.char_indices().nth(TEXT_CHARS_MAX) {
-        Some((end, _)) => format!("{}… ({} bytes)", Shown(&text[..end]), text.len()),
-        None => Shown(text).to_string(),
+        Some((end, _)) => format!("{}… ({} bytes)", EscapedText(&text[..end]), text.len()),
+        None => EscapedText(text).to_string(),
     }
 }
 
