@@ -16,7 +16,7 @@ use std::fmt;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::text::{NotText, is_utf16};
+use crate::text::{EncodingError, is_utf16};
 
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
@@ -52,7 +52,7 @@ impl fmt::Display for InvalidPem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             InvalidPem::Empty => "it is empty",
-            InvalidPem::Utf16 => return NotText::Utf16.fmt(f),
+            InvalidPem::Utf16 => return EncodingError::Utf16.fmt(f),
             InvalidPem::Binary => {
                 "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), but must be PEM: \
                  convert it with openssl"

@@ -10,7 +10,7 @@ const SAMPLE_BYTES: usize = 256;
 /// Why a file is not UTF-8 text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum NotText {
+pub enum EncodingError {
     /// The file is UTF-16, which Windows calls Unicode and PowerShell writes with `>`.
     Utf16,
     /// The file is binary or in another encoding.
@@ -22,33 +22,33 @@ pub enum NotText {
     },
 }
 
-impl fmt::Display for NotText {
+impl fmt::Display for EncodingError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NotText::Utf16 => f.write_str(
+            EncodingError::Utf16 => f.write_str(
                 "it is UTF-16, which Windows calls Unicode and PowerShell writes with `>`: save it as UTF-8",
             ),
-            NotText::NotUtf8 { at, line } => {
+            EncodingError::NotUtf8 { at, line } => {
                 write!(f, "it is not UTF-8 at byte {at}, in line {line}: save it as UTF-8")
             }
         }
     }
 }
 
-impl std::error::Error for NotText {}
+impl std::error::Error for EncodingError {}
 
 /// Decodes UTF-8 and strips the byte-order mark.
 ///
 /// # Errors
 /// The bytes are in another encoding.
-pub fn read(bytes: &[u8]) -> Result<&str, NotText> {
+pub fn read(bytes: &[u8]) -> Result<&str, EncodingError> {
     if is_utf16(bytes) {
-        return Err(NotText::Utf16);
+        return Err(EncodingError::Utf16);
     }
     let text = str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
         let line = bytes[..at].iter().filter(|byte| **byte == b'\n').count() + 1;
-        NotText::NotUtf8 { at, line }
+        EncodingError::NotUtf8 { at, line }
     })?;
     Ok(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text))
 }
@@ -83,17 +83,17 @@ mod tests {
     fn utf16_is_detected_with_and_without_a_mark() {
         for text in ["\u{feff}listen = \"é\"", "listen = \"127.0.0.1:7400\"\r\n"] {
             for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(read(&utf16(text, bytes)), Err(NotText::Utf16));
+                assert_eq!(read(&utf16(text, bytes)), Err(EncodingError::Utf16));
             }
         }
     }
 
     #[test]
     fn invalid_utf8_is_reported_with_its_position() {
-        assert_eq!(read(b"a = 1\nb = \"M\xfcller\""), Err(NotText::NotUtf8 { at: 12, line: 2 }));
+        assert_eq!(read(b"a = 1\nb = \"M\xfcller\""), Err(EncodingError::NotUtf8 { at: 12, line: 2 }));
         assert_eq!(
             read(b"\0\0\0\0\xff"),
-            Err(NotText::NotUtf8 { at: 4, line: 1 }),
+            Err(EncodingError::NotUtf8 { at: 4, line: 1 }),
             "zeros alone are not UTF-16"
         );
     }
