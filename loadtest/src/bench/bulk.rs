@@ -18,7 +18,7 @@ use super::comparison::Benchmark;
 use super::extend::Extend;
 use super::rounds::alternate;
 use super::tenure::Tenure;
-use super::{At, Contender, Deployment, Report, on_one_thread, raise_file_limit};
+use super::{Contender, Deployment, Report, ServerOptions, on_one_thread, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -49,7 +49,7 @@ impl fmt::Display for Bulk {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(bulk: Bulk, options: &At, program: &Path) -> Result<Report<Bulk>, RunError> {
+pub fn measure(bulk: Bulk, options: &ServerOptions, program: &Path) -> Result<Report<Bulk>, RunError> {
     raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
     let extend = Extend { leases, holders, seconds, runs, members, vs: None };

@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::closed_loop::{self, Operation, Service};
 use super::comparison::{Benchmark, compare};
 use super::rounds::Round;
-use super::{At, Contender, Report, raise_file_limit};
+use super::{Contender, Report, ServerOptions, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -47,7 +47,7 @@ impl fmt::Display for Claim {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(claim: Claim, options: &At, program: &Path) -> Result<Report<Claim>, RunError> {
+pub fn measure(claim: Claim, options: &ServerOptions, program: &Path) -> Result<Report<Claim>, RunError> {
     raise_file_limit(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);
     let (rounds, setting) = compare(claim, turns, options, program)?;

@@ -16,7 +16,7 @@ use nix::unistd::Pid;
 use serde::Deserialize;
 use tempfile::TempDir;
 
-use super::At;
+use super::ServerOptions;
 use super::connector::Connector;
 use crate::RunError;
 use crate::embedded::TIED_FLAG;
@@ -68,7 +68,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A member cannot be started, or is not ready within a minute.
-    pub(crate) fn start(program: &Path, members: u64, options: &At) -> Result<Cluster, RunError> {
+    pub(crate) fn start(program: &Path, members: u64, options: &ServerOptions) -> Result<Cluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-")?;
         let log = folder.path().join("log");
         let data = folder.path().join("cluster");

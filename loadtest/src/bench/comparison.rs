@@ -6,7 +6,7 @@ use super::closed_loop::Service;
 use super::etcd::Etcd;
 use super::rounds::{Round, Rounds, alternate};
 use super::tenure::Tenure;
-use super::{At, Contender, Deployment, Environment, compared_version, on_one_thread, services};
+use super::{Contender, Deployment, Environment, ServerOptions, compared_version, on_one_thread, services};
 use crate::RunError;
 use crate::etcd::servers::Servers;
 
@@ -23,7 +23,7 @@ pub(super) type Schedule = (u32, u64, Option<Contender>);
 pub(super) fn compare<B: Benchmark>(
     bench: B,
     (runs, members, vs): Schedule,
-    options: &At,
+    options: &ServerOptions,
     program: &Path,
 ) -> Result<(Rounds, Environment), RunError> {
     let other = compared_version(vs)?;

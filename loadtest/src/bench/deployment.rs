@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::cluster::Cluster;
 use super::connector::Connector;
-use super::{At, Environment, broken};
+use super::{Environment, ServerOptions, broken};
 use crate::RunError;
 use crate::embedded::{Door, EmbeddedServer};
 
@@ -25,7 +25,11 @@ enum Processes {
 
 impl Deployment {
     /// Uses the given endpoints. If there are none, starts a server or cluster from `program`.
-    pub(crate) fn find(options: &At, program: &Path, members: u64) -> Result<Deployment, RunError> {
+    pub(crate) fn find(
+        options: &ServerOptions,
+        program: &Path,
+        members: u64,
+    ) -> Result<Deployment, RunError> {
         if !options.endpoints.is_empty() {
             let connector =
                 Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;

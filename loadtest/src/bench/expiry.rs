@@ -33,7 +33,7 @@ use tokio::time::{sleep, timeout};
 
 use super::connector::Connector;
 use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
-use super::{At, Deployment, Figure, Report, broken};
+use super::{Deployment, Figure, Report, ServerOptions, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -73,7 +73,7 @@ impl fmt::Display for Expiry {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(expiry: Expiry, options: &At, program: &Path) -> Result<Report<Expiry>, RunError> {
+pub fn measure(expiry: Expiry, options: &ServerOptions, program: &Path) -> Result<Report<Expiry>, RunError> {
     let deployment = Deployment::find(options, program, expiry.members)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let (mut first_to_last, mut last_told, mut lateness) =

@@ -17,7 +17,7 @@ use serde::Serialize;
 use super::closed_loop::{self, Operation, Service};
 use super::comparison::{Benchmark, compare};
 use super::rounds::Round;
-use super::{At, Contender, Report, raise_file_limit};
+use super::{Contender, Report, ServerOptions, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -48,7 +48,7 @@ impl fmt::Display for Extend {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(extend: Extend, options: &At, program: &Path) -> Result<Report<Extend>, RunError> {
+pub fn measure(extend: Extend, options: &ServerOptions, program: &Path) -> Result<Report<Extend>, RunError> {
     raise_file_limit(extend.holders)?;
     if extend.leases < extend.holders {
         return Err(RunError::Wrong(format!(

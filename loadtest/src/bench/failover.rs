@@ -39,7 +39,7 @@ use super::cluster::Cluster;
 use super::connector::Connector;
 use super::requests::{expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
-use super::{At, Environment, Figure, Report, broken};
+use super::{Environment, Figure, Report, ServerOptions, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -101,7 +101,11 @@ impl fmt::Display for Failover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(failover: Failover, options: &At, program: &Path) -> Result<Report<Failover>, RunError> {
+pub fn measure(
+    failover: Failover,
+    options: &ServerOptions,
+    program: &Path,
+) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
         return Err(RunError::Wrong("a single member cannot fail over: use --members 3, 5 or 7".into()));
     }

@@ -16,7 +16,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::{At, Environment, Figure, Figures, Report, extend, memory};
+use super::{Environment, Figure, Figures, Report, ServerOptions, extend, memory};
 use crate::RunError;
 use crate::chart::{Chart, Series};
 
@@ -73,14 +73,14 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         }
         checked.extend(extends.checked.into_iter().skip(1));
         setting = extends.setting;
-        let filled = measure_memory(leases, UNMEASURED, &At::default(), program)?;
+        let filled = measure_memory(leases, UNMEASURED, &ServerOptions::default(), program)?;
         table.add("rss_bytes_per_lease", figure(&filled, "rss_bytes_per_lease")?);
     }
-    let tls = At { tls: true, ..At::default() };
+    let tls = ServerOptions { tls: true, ..ServerOptions::default() };
     for connections in sizes(growth.connections, CONNECTIONS_TIMES) {
         table.add("connections", connections as f64);
         for (name, options) in
-            [("rss_bytes_per_connection", &At::default()), ("rss_bytes_per_connection_tls", &tls)]
+            [("rss_bytes_per_connection", &ServerOptions::default()), ("rss_bytes_per_connection_tls", &tls)]
         {
             let filled = measure_memory(UNMEASURED, connections, options, program)?;
             table.add(name, figure(&filled, "rss_bytes_per_connection")?);
@@ -110,7 +110,7 @@ fn measure_extends(
         members: 3,
         vs: None,
     };
-    let report = extend::measure(extend, &At::default(), program)?;
+    let report = extend::measure(extend, &ServerOptions::default(), program)?;
     let failed = ["lost", "errors"].into_iter().find(|name| figure(&report, name).is_ok_and(|it| it > 0.0));
     match failed {
         None => Ok(report),
@@ -125,7 +125,7 @@ fn measure_extends(
 fn measure_memory(
     leases: usize,
     holders: usize,
-    options: &At,
+    options: &ServerOptions,
     program: &Path,
 ) -> Result<Report<memory::Memory>, RunError> {
     memory::measure(memory::Memory { leases, holders, members: 1 }, options, program)

@@ -33,7 +33,7 @@ use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::connector::Connector;
-use super::{At, Deployment, Figure, Report, broken};
+use super::{Deployment, Figure, Report, ServerOptions, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -75,7 +75,11 @@ impl fmt::Display for Handover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(handover: Handover, options: &At, program: &Path) -> Result<Report<Handover>, RunError> {
+pub fn measure(
+    handover: Handover,
+    options: &ServerOptions,
+    program: &Path,
+) -> Result<Report<Handover>, RunError> {
     let deployment = Deployment::find(options, program, handover.members)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (grant, confirmed) = runtime.block_on(async {

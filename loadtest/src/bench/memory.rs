@@ -31,7 +31,8 @@ use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{
-    At, CONCURRENCY, Deployment, Door, Figure, Figures, Report, broken, on_one_thread, raise_file_limit,
+    CONCURRENCY, Deployment, Door, Figure, Figures, Report, ServerOptions, broken, on_one_thread,
+    raise_file_limit,
 };
 use crate::RunError;
 
@@ -69,7 +70,7 @@ impl fmt::Display for Memory {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(memory: Memory, options: &At, program: &Path) -> Result<Report<Memory>, RunError> {
+pub fn measure(memory: Memory, options: &ServerOptions, program: &Path) -> Result<Report<Memory>, RunError> {
     raise_file_limit(memory.holders)?;
     let deployment = Deployment::find(options, program, memory.members)?;
     let figures = on_one_thread(sample(memory, &deployment))?;

@@ -35,7 +35,7 @@ use super::cluster::Cluster;
 use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{At, Environment, Figure, Figures, Report, broken};
+use super::{Environment, Figure, Figures, Report, ServerOptions, broken};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -81,7 +81,11 @@ impl fmt::Display for Million {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(million: Million, options: &At, program: &Path) -> Result<Report<Million>, RunError> {
+pub fn measure(
+    million: Million,
+    options: &ServerOptions,
+    program: &Path,
+) -> Result<Report<Million>, RunError> {
     let mut cluster = Cluster::start(program, million.members, options)?;
     let setting = Environment::of(&cluster.connector().endpoints);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;

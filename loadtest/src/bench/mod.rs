@@ -51,7 +51,7 @@ const CONCURRENCY: usize = 64;
 
 /// Selects the servers to measure.
 #[derive(Clone, Debug, Default)]
-pub struct At {
+pub struct ServerOptions {
     /// External servers. If this is empty, temporary servers are started.
     pub endpoints: Vec<Endpoint>,
     /// TLS files for external servers.

@@ -29,7 +29,8 @@ use super::etcd::Etcd;
 use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
 use super::{
-    At, Contender, Deployment, Door, Figure, Report, broken, compared_version, on_one_thread, services,
+    Contender, Deployment, Door, Figure, Report, ServerOptions, broken, compared_version, on_one_thread,
+    services,
 };
 use crate::RunError;
 use crate::checker::Checker;
@@ -84,7 +85,7 @@ impl fmt::Display for Storm {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Storm>, RunError> {
+pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<Report<Storm>, RunError> {
     if storm.seconds * 2 < storm.ttl_s {
         return Err(RunError::Wrong(format!(
             "{} s is too short to extend every lease with a ttl of {} s: use --seconds {} or more, or \
@@ -106,7 +107,7 @@ pub fn measure(storm: Storm, options: &At, program: &Path) -> Result<Report<Stor
     let mut setting = None;
     let rounds = alternate(storm.runs, &services(storm.vs), |service| match service {
         Contender::Tenure => {
-            let options = At { observers: storm.observers, ..options.clone() };
+            let options = ServerOptions { observers: storm.observers, ..options.clone() };
             let deployment = Deployment::find(&options, program, storm.members)?;
             setting.get_or_insert_with(|| deployment.environment());
             let juju = (deployment.door == Door::Juju).then(agents::login);

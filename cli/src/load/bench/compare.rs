@@ -1,7 +1,7 @@
 //! The benchmarks that can compare Tenure with another service: `extend`, `claim` and `storm`.
 
 use clap::{Args, ValueEnum};
-use loadtest::bench::{At, Contender, Door, claim, extend, storm};
+use loadtest::bench::{Contender, Door, ServerOptions, claim, extend, storm};
 
 use super::{OutputArgs, ServerArgs, Target};
 use crate::exit::{Exit, Failure};
@@ -150,7 +150,7 @@ pub(super) struct Storm {
 
 impl Storm {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = At { door: self.target.door(), ..self.servers.resolve()? };
+        let at = ServerOptions { door: self.target.door(), ..self.servers.resolve()? };
         // External servers may have the Juju protocol disabled or rate-limited.
         if at.door == Door::Juju && !at.endpoints.is_empty() {
             return Err(Failure::usage(

@@ -12,7 +12,7 @@ use loadtest::RunError;
 use loadtest::bench::expiry::{self, Expiry};
 use loadtest::bench::failover::{self, Failover, Fault};
 use loadtest::bench::handover::{self, Handover};
-use loadtest::bench::{At, Door, Report};
+use loadtest::bench::{Door, Report, ServerOptions};
 use loadtest::credential::Credential;
 use serde::Serialize;
 
@@ -66,14 +66,14 @@ struct ServerArgs {
 }
 
 impl ServerArgs {
-    fn resolve(&self) -> Result<At, Failure> {
+    fn resolve(&self) -> Result<ServerOptions, Failure> {
         let Some(Endpoints(endpoints)) = &self.endpoints else {
             // Credentials in the environment are meant for other servers.
-            return Ok(At { tls: self.tls, ..At::default() });
+            return Ok(ServerOptions { tls: self.tls, ..ServerOptions::default() });
         };
         let trust = tls_files(&self.credentials, endpoints)?;
         let token = self.credentials.secret(endpoints)?.map(Credential);
-        Ok(At { endpoints: endpoints.clone(), trust, token, ..At::default() })
+        Ok(ServerOptions { endpoints: endpoints.clone(), trust, token, ..ServerOptions::default() })
     }
 }
 
@@ -206,7 +206,7 @@ fn failover(args: &FailoverArgs) -> Result<Exit, Failure> {
         runs: args.runs,
         members: args.members,
     };
-    let at = At { tls: args.tls, ..At::default() };
+    let at = ServerOptions { tls: args.tls, ..ServerOptions::default() };
     args.output.run(|program| failover::measure(failover, &at, program))
 }
 

@@ -1,7 +1,7 @@
 //! The large-scale benchmarks: `bulk`, `memory`, `overload` and `million`.
 
 use clap::Args;
-use loadtest::bench::{At, bulk, memory, million, overload};
+use loadtest::bench::{ServerOptions, bulk, memory, million, overload};
 
 use super::{OutputArgs, ServerArgs, Target};
 use crate::exit::{Exit, Failure};
@@ -79,7 +79,7 @@ impl Memory {
             holders: self.holders as usize,
             members: self.members,
         };
-        let at = At { tls: self.tls, door: self.target.door(), ..At::default() };
+        let at = ServerOptions { tls: self.tls, door: self.target.door(), ..ServerOptions::default() };
         self.output.run(|program| memory::measure(memory, &at, program))
     }
 }
@@ -158,7 +158,7 @@ pub(super) struct Million {
 impl Million {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
         let million = million::Million { leases: self.leases as usize, members: self.members };
-        let at = At { tls: self.tls, ..At::default() };
+        let at = ServerOptions { tls: self.tls, ..ServerOptions::default() };
         self.output.run(|program| million::measure(million, &at, program))
     }
 }

@@ -33,7 +33,7 @@ use super::closed_loop::Service;
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
 use super::tenure::Tenure;
-use super::{At, Deployment, Figure, Report, broken, on_one_thread, raise_file_limit};
+use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread, raise_file_limit};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
@@ -81,7 +81,11 @@ impl fmt::Display for Overload {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(overload: Overload, options: &At, program: &Path) -> Result<Report<Overload>, RunError> {
+pub fn measure(
+    overload: Overload,
+    options: &ServerOptions,
+    program: &Path,
+) -> Result<Report<Overload>, RunError> {
     raise_file_limit(overload.holders + overload.claimers)?;
     let deployment = Deployment::find(options, program, overload.members)?;
     if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
