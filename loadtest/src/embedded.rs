@@ -21,7 +21,7 @@ const STOP_MAX: Duration = Duration::from_secs(5);
 /// The protocol over which Tenure is measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Door {
+pub enum Protocol {
     /// Tenure's session protocol.
     #[default]
     Session,
@@ -29,17 +29,17 @@ pub enum Door {
     Juju,
 }
 
-impl Door {
+impl Protocol {
     /// The flags that enable the protocol in `serve` and `dev-cluster`.
     pub(crate) fn flags(self) -> &'static [&'static str] {
         match self {
-            Door::Session => &[],
-            Door::Juju => &["--juju", "--load-test-any-holder"],
+            Protocol::Session => &[],
+            Protocol::Juju => &["--juju", "--load-test-any-holder"],
         }
     }
 
     fn settings(self) -> Option<(&'static str, &'static str)> {
-        (self == Door::Juju).then_some(("TENURE_JUJU_AGENT_RATELIMIT_MAX", "0"))
+        (self == Protocol::Juju).then_some(("TENURE_JUJU_AGENT_RATELIMIT_MAX", "0"))
     }
 }
 
@@ -58,7 +58,7 @@ impl EmbeddedServer {
     /// # Errors
     /// The server cannot be started, or exits before it listens. The error includes the end of its
     /// log.
-    pub(crate) fn start(program: &Path, door: Door) -> io::Result<EmbeddedServer> {
+    pub(crate) fn start(program: &Path, door: Protocol) -> io::Result<EmbeddedServer> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
         let mut child = Command::new(program)

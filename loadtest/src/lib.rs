@@ -52,7 +52,7 @@ pub use printer::LinesTo;
 pub use process::Usage;
 pub use workers::{CHILD_FLAG, child};
 
-use crate::embedded::{Door, EmbeddedServer};
+use crate::embedded::{EmbeddedServer, Protocol};
 use crate::report::{Counters, Report};
 use crate::workers::Workers;
 use crate::workload::{InvalidWorkload, Workload};
@@ -106,7 +106,7 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     let processes = run.processes.unwrap_or_else(|| run.workload.processes_default());
     // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
-    let door = if run.workload.juju.is_some() { Door::Juju } else { Door::Session };
+    let door = if run.workload.juju.is_some() { Protocol::Juju } else { Protocol::Session };
     let node = if run.embedded { Some(EmbeddedServer::start(&run.program, door)?) } else { None };
     if let Some(node) = &node {
         run.workload.endpoints = vec![node.endpoint.clone()];

@@ -6,13 +6,13 @@ use super::cluster::Cluster;
 use super::connector::Connector;
 use super::{Environment, ServerOptions, broken};
 use crate::RunError;
-use crate::embedded::{Door, EmbeddedServer};
+use crate::embedded::{EmbeddedServer, Protocol};
 
 /// The running servers of a benchmark.
 pub(crate) struct Deployment {
     pub(crate) connector: Connector,
     /// The protocol that clients use.
-    pub(crate) door: Door,
+    pub(crate) door: Protocol,
     processes: Processes,
 }
 

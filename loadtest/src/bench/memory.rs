@@ -31,7 +31,7 @@ use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{
-    CONCURRENCY, Deployment, Door, Figure, Figures, Report, ServerOptions, broken, on_one_thread,
+    CONCURRENCY, Deployment, Figure, Figures, Protocol, Report, ServerOptions, broken, on_one_thread,
     raise_file_limit,
 };
 use crate::RunError;
@@ -76,8 +76,8 @@ pub fn measure(memory: Memory, options: &ServerOptions, program: &Path) -> Resul
     let figures = on_one_thread(sample(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
     let stood = match options.door {
-        Door::Session => format!("each of {connections} waits was still pending at the end"),
-        Door::Juju => format!("each of {connections} agents was still logged in at the end"),
+        Protocol::Session => format!("each of {connections} waits was still pending at the end"),
+        Protocol::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
     let checked =
         vec![stood, format!("{} leases are held according to the service", memory.leases + WARM_UP + 1)];
@@ -91,8 +91,10 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.into_result().map_err(broken)?;
     let mut clients = match deployment.door {
-        Door::Session => Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() }),
-        Door::Juju => Clients::Agents(Agents::new(connector)?),
+        Protocol::Session => {
+            Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() })
+        }
+        Protocol::Juju => Clients::Agents(Agents::new(connector)?),
     };
     clients.add(connector, WARM_UP).await?;
     let mut owners = vec![claim(connector, "few", WARM_UP).await?];

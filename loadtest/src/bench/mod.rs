@@ -15,7 +15,7 @@ use client::Endpoint;
 
 use crate::RunError;
 use crate::credential::Credential;
-pub use crate::embedded::Door;
+pub use crate::embedded::Protocol;
 pub use crate::target::Contender;
 use crate::workload::Trust;
 use deployment::Deployment;
@@ -63,7 +63,7 @@ pub struct ServerOptions {
     /// Number of observers to start in addition to the voters.
     pub observers: u64,
     /// The protocol that clients use with temporary servers.
-    pub door: Door,
+    pub door: Protocol,
 }
 
 /// The services to measure.

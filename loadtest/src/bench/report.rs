@@ -6,7 +6,7 @@ use std::fmt;
 use client::Endpoint;
 use serde::Serialize;
 
-use crate::embedded::Door;
+use crate::embedded::Protocol;
 use crate::latency::{Latencies, Quantiles};
 
 /// The results of one service, by name.
@@ -21,7 +21,7 @@ pub struct Environment {
     pub(super) own_node: bool,
     tls: bool,
     #[serde(rename = "door")]
-    pub(super) door: Door,
+    pub(super) door: Protocol,
     endpoints: Vec<String>,
     /// The version of the service that Tenure was compared with.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,7 +37,7 @@ impl Environment {
             processors: std::thread::available_parallelism().map_or(0, usize::from),
             own_node: true,
             tls: endpoints.iter().any(Endpoint::is_tls),
-            door: Door::Session,
+            door: Protocol::Session,
             endpoints: endpoints.iter().map(ToString::to_string).collect(),
             beside: None,
         }
@@ -62,8 +62,8 @@ impl fmt::Display for Environment {
             (true, members) => format!("a temporary cluster of {members}"),
         };
         let door = match self.door {
-            Door::Session => "",
-            Door::Juju => ", Juju protocol",
+            Protocol::Session => "",
+            Protocol::Juju => ", Juju protocol",
         };
         let tls = if self.tls && self.own_node { ", TLS" } else { "" };
         write!(

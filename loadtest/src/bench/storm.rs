@@ -29,7 +29,7 @@ use super::etcd::Etcd;
 use super::rounds::{Round, alternate, percentile_names};
 use super::tenure::Tenure;
 use super::{
-    Contender, Deployment, Door, Figure, Report, ServerOptions, broken, compared_version, on_one_thread,
+    Contender, Deployment, Figure, Protocol, Report, ServerOptions, broken, compared_version, on_one_thread,
     services,
 };
 use crate::RunError;
@@ -95,7 +95,7 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
             storm.ttl_s.div_ceil(2)
         )));
     }
-    if options.door == Door::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
+    if options.door == Protocol::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
         return Err(RunError::Wrong(format!(
             "--ttl {}: Juju takes claims of {} s to {} s; use a value in this range",
             storm.ttl_s,
@@ -110,7 +110,7 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
             let options = ServerOptions { observers: storm.observers, ..options.clone() };
             let deployment = Deployment::find(&options, program, storm.members)?;
             setting.get_or_insert_with(|| deployment.environment());
-            let juju = (deployment.door == Door::Juju).then(agents::login);
+            let juju = (deployment.door == Protocol::Juju).then(agents::login);
             let target = RoundTarget {
                 endpoints: deployment.connector.endpoints.iter().map(ToString::to_string).collect(),
                 trust: deployment.connector.trust.clone(),
@@ -133,11 +133,11 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
     })?;
     let setting = setting.unwrap_or_else(super::Environment::unknown).beside(other);
     let check = match options.door {
-        Door::Session => {
+        Protocol::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
              was ready at the end"
         }
-        Door::Juju => {
+        Protocol::Juju => {
             "no two holders believed in one lease at once, and every member was ready at the end; the \
              Juju protocol has no tokens"
         }

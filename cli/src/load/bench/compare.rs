@@ -1,7 +1,7 @@
 //! The benchmarks that can compare Tenure with another service: `extend`, `claim` and `storm`.
 
 use clap::{Args, ValueEnum};
-use loadtest::bench::{Contender, Door, ServerOptions, claim, extend, storm};
+use loadtest::bench::{Contender, Protocol, ServerOptions, claim, extend, storm};
 
 use super::{OutputArgs, ServerArgs, Target};
 use crate::exit::{Exit, Failure};
@@ -152,7 +152,7 @@ impl Storm {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
         let at = ServerOptions { door: self.target.door(), ..self.servers.resolve()? };
         // External servers may have the Juju protocol disabled or rate-limited.
-        if at.door == Door::Juju && !at.endpoints.is_empty() {
+        if at.door == Protocol::Juju && !at.endpoints.is_empty() {
             return Err(Failure::usage(
                 "--target juju needs a temporary cluster: omit --endpoints, or use `tenure claimer \
                  --target juju`",

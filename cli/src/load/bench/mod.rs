@@ -12,7 +12,7 @@ use loadtest::RunError;
 use loadtest::bench::expiry::{self, Expiry};
 use loadtest::bench::failover::{self, Failover, Fault};
 use loadtest::bench::handover::{self, Handover};
-use loadtest::bench::{Door, Report, ServerOptions};
+use loadtest::bench::{Protocol, Report, ServerOptions};
 use loadtest::credential::Credential;
 use serde::Serialize;
 
@@ -86,10 +86,10 @@ struct Target {
 }
 
 impl Target {
-    fn door(&self) -> Door {
+    fn door(&self) -> Protocol {
         match self.target {
-            Protocol::Tenure => Door::Session,
-            Protocol::Juju => Door::Juju,
+            Protocol::Tenure => Protocol::Session,
+            Protocol::Juju => Protocol::Juju,
         }
     }
 }
