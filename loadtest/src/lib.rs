@@ -48,7 +48,7 @@ pub mod workload;
 
 pub use embedded::TIED_FLAG;
 pub use lines::Style;
-pub use printer::LinesTo;
+pub use printer::OutputStream;
 pub use process::Usage;
 pub use workers::{CHILD_FLAG, child};
 
@@ -68,7 +68,7 @@ pub struct Run {
     /// The verbosity of the output lines.
     pub style: Style,
     /// The destination of the output lines.
-    pub lines_to: LinesTo,
+    pub lines_to: OutputStream,
     /// This binary, used to start workers and the embedded server.
     pub program: PathBuf,
     /// Set this to stop the run gracefully.

@@ -15,7 +15,7 @@ const ERRORS_PER_SECOND: u32 = 20;
 
 /// Where the lines of a run go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LinesTo {
+pub enum OutputStream {
     /// To stdout, as the article's tool did.
     Stdout,
     /// To stderr, since stdout carries JSON.
@@ -23,7 +23,7 @@ pub enum LinesTo {
 }
 
 pub(crate) struct Printer {
-    to: LinesTo,
+    to: OutputStream,
     bar: ProgressBar,
     out: String,
     err: String,
@@ -35,7 +35,7 @@ pub(crate) struct Printer {
 
 impl Printer {
     /// Creates a printer. If stderr is a terminal, its bar shows how many of `leases` are held.
-    pub(crate) fn new(to: LinesTo, leases: usize) -> Printer {
+    pub(crate) fn new(to: OutputStream, leases: usize) -> Printer {
         let bar = ProgressBar::new(u64::try_from(leases).unwrap_or(u64::MAX));
         if let Ok(style) = ProgressStyle::with_template("{elapsed:>6} [{wide_bar}] {pos}/{len} held{msg}") {
             bar.set_style(style);
@@ -46,10 +46,12 @@ impl Printer {
     /// Buffers a line until the next [`Printer::flush`].
     pub(crate) fn take(&mut self, line: OutputLine) {
         match (line, self.to) {
-            (OutputLine::Out(text), LinesTo::Stdout) => push(&mut self.out, &text),
-            (OutputLine::Out(text), LinesTo::Stderr) => push(&mut self.err, &text),
-            (OutputLine::Err(text), _) | (OutputLine::Both(text), LinesTo::Stderr) => self.push_error(&text),
-            (OutputLine::Both(text), LinesTo::Stdout) => {
+            (OutputLine::Out(text), OutputStream::Stdout) => push(&mut self.out, &text),
+            (OutputLine::Out(text), OutputStream::Stderr) => push(&mut self.err, &text),
+            (OutputLine::Err(text), _) | (OutputLine::Both(text), OutputStream::Stderr) => {
+                self.push_error(&text)
+            }
+            (OutputLine::Both(text), OutputStream::Stdout) => {
                 push(&mut self.out, &text);
                 self.push_error(&text);
             }
@@ -106,12 +108,12 @@ fn push(buffer: &mut String, text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::{ERRORS_PER_SECOND, LinesTo, Printer};
+    use super::{ERRORS_PER_SECOND, OutputStream, Printer};
     use crate::lines::OutputLine;
 
     #[test]
     fn errors_over_the_limit_are_counted() {
-        let mut printer = Printer::new(LinesTo::Stdout, 1);
+        let mut printer = Printer::new(OutputStream::Stdout, 1);
         for _ in 0..ERRORS_PER_SECOND + 5 {
             printer.take(OutputLine::Err("no".into()));
         }
@@ -121,7 +123,7 @@ mod tests {
 
     #[test]
     fn json_mode_keeps_lines_off_stdout() {
-        let mut printer = Printer::new(LinesTo::Stderr, 1);
+        let mut printer = Printer::new(OutputStream::Stderr, 1);
         printer.take(OutputLine::Out("claimed".into()));
         printer.take(OutputLine::Both("timed out".into()));
         assert_eq!((printer.out.as_str(), printer.err.as_str()), ("", "claimed\ntimed out\n"));

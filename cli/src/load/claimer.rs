@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use loadtest::credential::Credential;
 use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
-use loadtest::{LinesTo, Run, RunError, Style};
+use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
 use super::{JsonOutput, Protocol, tls_files};
@@ -128,7 +128,7 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         processes: args.processes,
         embedded: args.embedded,
         style: if args.quiet { Style::Quiet } else { Style::Verbose },
-        lines_to: if json.is_stdout() { LinesTo::Stderr } else { LinesTo::Stdout },
+        lines_to: if json.is_stdout() { OutputStream::Stderr } else { OutputStream::Stdout },
         program: current_exe()?,
         stop: stop_on_signal(),
     };
