@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{FOLDER_DEFAULT, Further, Host, Init as InitParams, InitError, Made, Renew};
+use server::{FOLDER_DEFAULT, Further, Host, Init as InitParams, InitError, MemberFolder, Renew};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
@@ -117,7 +117,7 @@ fn hosts_default() -> Vec<Host> {
     hosts
 }
 
-fn cluster(made: &Made) -> Result<Exit, Failure> {
+fn cluster(made: &MemberFolder) -> Result<Exit, Failure> {
     let folder = made.folder.display();
     say(format!(
         "created {folder}: cluster {:032x}, member {}, and an operator's token and certificate. The \
@@ -143,7 +143,7 @@ fn cluster(made: &Made) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn member(made: &Made, further: Further) -> Result<Exit, Failure> {
+fn member(made: &MemberFolder, further: Further) -> Result<Exit, Failure> {
     let (folder, member) = (made.folder.display(), made.member);
     match further {
         Further::New => {

@@ -71,7 +71,7 @@ pub struct Init {
 
 /// A newly created member folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Made {
+pub struct MemberFolder {
     /// Its path.
     pub folder: PathBuf,
     /// The cluster's id.
@@ -99,7 +99,7 @@ impl Init {
     ///
     /// # Errors
     /// The options are invalid, or the file system failed. Nothing is left behind.
-    pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<Made, InitError> {
+    pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<MemberFolder, InitError> {
         let operator = operator_name(operator)?;
         check_voter(1, &voters)?;
         let cluster: u128 = rand::random();
@@ -124,7 +124,7 @@ impl Init {
     /// # Errors
     /// As [`Init::cluster`]. Also fails if `from` lacks two CAs of one cluster, is that member's
     /// own folder, or does not list it as a voter.
-    pub fn member(&self, member: u64, from: &Path, further: Further) -> Result<Made, InitError> {
+    pub fn member(&self, member: u64, from: &Path, further: Further) -> Result<MemberFolder, InitError> {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
         let former = former_clusters_in(from);
@@ -156,7 +156,7 @@ impl Init {
         (clients, peers): (&Authority, &Authority),
         (begins, first_token): (StartMode, Option<&str>),
         former: &str,
-    ) -> Result<Made, InitError> {
+    ) -> Result<MemberFolder, InitError> {
         let first = self.hosts.first().ok_or(InitError::NoHost)?;
         let owner = Name { cluster, role: Role::Member(member) };
         folder.write_pair("node/server", &clients.issue(&owner, &self.hosts, Side::Server)?)?;
@@ -180,7 +180,7 @@ impl Init {
             StartMode::Joins => BTreeMap::new(),
         };
         let endpoint = format!("https://{}:{}", first.in_url(), listen.port());
-        Ok(Made { folder: self.folder.clone(), cluster, member, endpoint, voters })
+        Ok(MemberFolder { folder: self.folder.clone(), cluster, member, endpoint, voters })
     }
 
     fn listen_default(&self) -> SocketAddr {
