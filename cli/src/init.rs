@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use server::{FOLDER_DEFAULT, Further, Host, Init as InitParams, InitError, MemberFolder, Renew};
+use server::{FOLDER_DEFAULT, Host, Init as InitParams, InitError, MemberFolder, MemberKind, Renew};
 
 use crate::connect::host;
 use crate::exit::{Exit, Failure};
@@ -70,7 +70,7 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
     match (&args.from, args.node, &args.operator) {
         (Some(from), Some(node), _) if args.renew => renewed(args, node, from),
         (Some(from), Some(node), _) => {
-            let further = if args.join { Further::Joins } else { Further::New };
+            let further = if args.join { MemberKind::Joins } else { MemberKind::New };
             member(&args.params(Some(node.to_string())).member(node, from, further)?, further)
         }
         (Some(from), None, Some(name)) => {
@@ -143,10 +143,10 @@ fn cluster(made: &MemberFolder) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn member(made: &MemberFolder, further: Further) -> Result<Exit, Failure> {
+fn member(made: &MemberFolder, further: MemberKind) -> Result<Exit, Failure> {
     let (folder, member) = (made.folder.display(), made.member);
     match further {
-        Further::New => {
+        MemberKind::New => {
             say(format!(
                 "created {folder}: member {member} of cluster {:032x}. Copy it securely to that \
                  member's machine, and run there:",
@@ -157,7 +157,7 @@ fn member(made: &MemberFolder, further: Further) -> Result<Exit, Failure> {
                     .as_bytes(),
             )?;
         }
-        Further::Joins => {
+        MemberKind::Joins => {
             say(format!(
                 "created {folder}: member {member}, ready to join cluster {:032x}. Copy it securely \
                  to that member's machine. Check that the other members can reach peer.listen in its \

@@ -75,7 +75,7 @@ pub use data::DataError;
 pub use error::{ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use init::{
-    FOLDER_DEFAULT, Further, Host, Init, InitError, InvalidHost, MemberFolder, Renew, add_authorities,
+    FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, add_authorities,
     init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
 pub use join::{InvalidToken, Join, JoinError, JoinToken, Joined, join, wall_seconds};

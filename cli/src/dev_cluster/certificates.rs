@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use server::{Further, Host, Init};
+use server::{Host, Init, MemberKind};
 use tenure_client::{ClientCertFiles, Tls, TlsFiles};
 
 use super::member::Member;
@@ -39,7 +39,7 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     };
     let made = making(first).cluster(OPERATOR, voters)?;
     for member in others {
-        let further = if member.observer { Further::Joins } else { Further::New };
+        let further = if member.observer { MemberKind::Joins } else { MemberKind::New };
         making(member).member(member.id, &member_folder(folder, first.id), further)?;
     }
     Ok(format!("{:032x}", made.cluster))

@@ -86,7 +86,7 @@ pub struct MemberFolder {
 
 /// How an additional member enters the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Further {
+pub enum MemberKind {
     /// As an initial voter.
     New,
     /// By joining the running cluster.
@@ -124,24 +124,24 @@ impl Init {
     /// # Errors
     /// As [`Init::cluster`]. Also fails if `from` lacks two CAs of one cluster, is that member's
     /// own folder, or does not list it as a voter.
-    pub fn member(&self, member: u64, from: &Path, further: Further) -> Result<MemberFolder, InitError> {
+    pub fn member(&self, member: u64, from: &Path, further: MemberKind) -> Result<MemberFolder, InitError> {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
         let former = former_clusters_in(from);
-        let voters = if further == Further::Joins { BTreeMap::new() } else { voters_in(from)? };
+        let voters = if further == MemberKind::Joins { BTreeMap::new() } else { voters_in(from)? };
         let theirs = authority::owner(&from.join("node/peer.crt"));
         if theirs.is_some_and(|name| name.role == Role::Member(member)) {
             return Err(InitError::DuplicateMember { folder: from.to_owned(), member });
         }
-        if further == Further::New && voters.is_empty() {
+        if further == MemberKind::New && voters.is_empty() {
             return Err(InitError::SingleMember { folder: from.to_owned(), member });
         }
         check_voter(member, &voters)?;
         let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
-        let first = if further == Further::Joins { StartMode::Joins } else { StartMode::With(voters) };
-        let token = if further == Further::New { first_token_in(from)? } else { None };
+        let first = if further == MemberKind::Joins { StartMode::Joins } else { StartMode::With(voters) };
+        let token = if further == MemberKind::New { first_token_in(from)? } else { None };
         let made =
             self.node(&folder, (cluster, member), (&clients, &peers), (first, token.as_deref()), &former)?;
         folder.commit()?;

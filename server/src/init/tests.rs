@@ -118,7 +118,7 @@ fn member_certificates_expire_on_different_days() {
     let first = parent.path().join("1");
     init(first.clone()).cluster("alice", three()).unwrap();
     for member in [2, 3] {
-        init(parent.path().join(member.to_string())).member(member, &first, Further::New).unwrap();
+        init(parent.path().join(member.to_string())).member(member, &first, MemberKind::New).unwrap();
     }
     let until = |member: u64, file: &str| {
         let der = CertificateDer::from_pem_file(parent.path().join(format!("{member}/node/{file}.crt")));
@@ -135,7 +135,7 @@ fn additional_member_uses_the_same_cas() {
     let parent = tempfile::tempdir().unwrap();
     let (first, second) = (parent.path().join("tenure"), parent.path().join("tenure-2"));
     let cluster = init(first.clone()).cluster("alice", three()).unwrap().cluster;
-    let made = init(second.clone()).member(2, &first, Further::New).unwrap();
+    let made = init(second.clone()).member(2, &first, MemberKind::New).unwrap();
     assert_eq!((made.cluster, made.member), (cluster, 2));
     let files = "ca ca/client.crt ca/peer.crt data data/identity.toml node node/peer.crt node/peer.key node/server.crt \
                  node/server.key tenure.toml";
@@ -164,7 +164,7 @@ fn certificates_are_reissued_only_by_renew() {
     let parent = tempfile::tempdir().unwrap();
     let (first, again) = (parent.path().join("tenure"), parent.path().join("again"));
     init(first.clone()).cluster("alice", none()).unwrap();
-    let error = init(again.clone()).member(1, &first, Further::New).unwrap_err().to_string();
+    let error = init(again.clone()).member(1, &first, MemberKind::New).unwrap_err().to_string();
     assert!(error.contains("itself the folder of member 1") && error.contains("--renew"), "{error}");
     let renew = Renew { folder: again.clone(), member: 1, hosts: Vec::new(), old: None };
     renew.make(&first).unwrap();
@@ -186,7 +186,7 @@ fn renewal_of_a_joined_member_uses_its_old_certificate() {
     let folder = |name: &str| parent.path().join(name);
     let (first, joined) = (folder("tenure"), folder("tenure-4"));
     init(first.clone()).cluster("alice", three()).unwrap();
-    init(joined.clone()).member(4, &first, Further::Joins).unwrap();
+    init(joined.clone()).member(4, &first, MemberKind::Joins).unwrap();
     let renew = Renew { folder: folder("again"), member: 4, hosts: Vec::new(), old: None };
     let error = renew.make(&first).unwrap_err().to_string();
     assert!(error.contains("/member/1") && error.contains("--old"), "it is another member's: {error}");
@@ -220,14 +220,14 @@ fn unlisted_voter_is_rejected() {
     init(alone.clone()).cluster("alice", none()).unwrap();
     init(first.clone()).cluster("alice", three()).unwrap();
     let second = init(parent.path().join("second"));
-    let error = |from: &Path, member| second.member(member, from, Further::New).unwrap_err().to_string();
+    let error = |from: &Path, member| second.member(member, from, MemberKind::New).unwrap_err().to_string();
     assert!(error(&alone, 2).contains("single-member cluster, which has no member 2"));
     assert!(error(&first, 4).contains("member 4 is not among the initial voters (1=localhost:7401,2="));
     let others = parse_voters("2=b:1,3=c:1,4=d:1").unwrap();
     let error = second.cluster("alice", others).unwrap_err().to_string();
     assert!(error.contains("member 1 is not among"), "{error}");
     fs::remove_file(first.join("tenure.toml")).unwrap();
-    let error = second.member(2, &first, Further::New).unwrap_err().to_string();
+    let error = second.member(2, &first, MemberKind::New).unwrap_err().to_string();
     assert!(error.contains("voters cannot be read from") && error.contains("tenure.toml"), "{error}");
 }
 
@@ -238,7 +238,7 @@ fn unusable_ca_folder_is_reported_with_the_reason() {
     init(first.clone()).cluster("alice", none()).unwrap();
     init(other.clone()).cluster("alice", none()).unwrap();
     let second = init(parent.path().join("second"));
-    let error = |from: &Path, member| second.member(member, from, Further::New).unwrap_err().to_string();
+    let error = |from: &Path, member| second.member(member, from, MemberKind::New).unwrap_err().to_string();
     assert!(error(&parent.path().join("none"), 2).contains("No such file"));
     assert!(error(&first, 1).contains("itself the folder of member 1"));
     fs::copy(other.join("ca/client.key"), first.join("ca/client.key")).unwrap();

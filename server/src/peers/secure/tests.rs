@@ -8,7 +8,7 @@ use super::super::TcpNetwork;
 use super::super::link::TcpLink;
 use super::super::tests::{Member, ask};
 use super::*;
-use crate::init::{Further, Init};
+use crate::init::{Init, MemberKind};
 use crate::tls::{TlsFiles, peer_port};
 
 /// The folders of a cluster's three members, and its id.
@@ -28,7 +28,7 @@ impl Cluster {
         let voters = crate::config::parse_voters("1=localhost:1,2=localhost:2,3=localhost:3").unwrap();
         let id = init(1).cluster("alice", voters).unwrap().cluster;
         for member in [2, 3] {
-            init(member).member(member, &parent.path().join("1"), Further::New).unwrap();
+            init(member).member(member, &parent.path().join("1"), MemberKind::New).unwrap();
         }
         Cluster { parent, id }
     }
