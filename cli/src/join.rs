@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use server::{Config, Flags, JoinError, Joined, ServeError};
+use server::{Config, Flags, JoinError, JoinOutcome, ServeError};
 
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
@@ -71,7 +71,7 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     };
     let config = Config::load(&flags).map_err(ServeError::from)?;
     let listen = config.peer_listen;
-    let Joined { cluster, member, data, is_served, is_passed_on } = server::join(server::Join {
+    let JoinOutcome { cluster, member, data, is_served, is_passed_on } = server::join(server::Join {
         token: args.token.clone(),
         address: args.address.clone(),
         config,

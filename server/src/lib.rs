@@ -78,7 +78,7 @@ pub use init::{
     FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, add_authorities,
     init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
-pub use join::{InvalidToken, Join, JoinError, JoinToken, Joined, join, wall_seconds};
+pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, Restored};
 pub use restore::{

@@ -60,7 +60,7 @@ pub struct Join {
 
 /// The result of a successful join.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Joined {
+pub struct JoinOutcome {
     /// The cluster.
     pub cluster: u128,
     /// The new member's id.
@@ -82,7 +82,7 @@ pub fn wall_seconds() -> u64 {
 ///
 /// # Errors
 /// [`JoinError`]. Nothing was changed, except possibly after [`JoinError::Unknown`].
-pub fn join(join: Join) -> Result<Joined, JoinError> {
+pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
     let Join { token, address, mut config, patience } = join;
     check(&token, &address, &config)?;
     let route = address::check(&address, config.peer_listen)?;
@@ -105,7 +105,7 @@ pub fn join(join: Join) -> Result<Joined, JoinError> {
         Err(_) => drop(folder),
     }
     asked?;
-    Ok(Joined {
+    Ok(JoinOutcome {
         cluster: token.cluster,
         member: token.member,
         data: config.data,
