@@ -10,7 +10,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use server::{Beginning, Flags, HasCa, NewCluster, Replacement};
+use server::{Flags, HasCa, NewCluster, Replacement, RestoreTarget};
 
 use crate::exit::Failure;
 use crate::output::say;
@@ -50,11 +50,11 @@ impl Destination {
         &self,
         member: Option<u64>,
         old: Option<(&Path, &str)>,
-    ) -> Result<Beginning, Failure> {
+    ) -> Result<RestoreTarget, Failure> {
         let (address, allow_volatile_data) = (self.address.clone(), self.allow_volatile_data);
         if let Some(config) = &self.config {
             let flags = Flags { config: Some(config.clone()), allow_volatile_data, ..Flags::default() };
-            return Ok(Beginning { address, ..Beginning::configured(&serve::load(&flags)?)? });
+            return Ok(RestoreTarget { address, ..RestoreTarget::configured(&serve::load(&flags)?)? });
         }
         let (data, whole) = match (&self.data, old) {
             (Some(data), _) => (data.clone(), None),
@@ -69,11 +69,11 @@ impl Destination {
                 ));
             }
         };
-        Ok(Beginning { data, cluster: None, member, address, whole, allow_volatile_data })
+        Ok(RestoreTarget { data, cluster: None, member, address, whole, allow_volatile_data })
     }
 
     /// The command line that starts the new cluster.
-    pub(crate) fn start_command(&self, beginning: &Beginning) -> String {
+    pub(crate) fn start_command(&self, beginning: &RestoreTarget) -> String {
         let config = beginning.whole.as_ref().map(|whole| whole.folder.join(SETTINGS));
         match self.config.as_ref().or(config.as_ref()) {
             Some(config) => format!("tenure serve --config {}", quoted_path(config)),
@@ -82,7 +82,7 @@ impl Destination {
     }
 
     /// Prints the steps that remain before other members can join.
-    pub(crate) fn print_next_steps(&self, beginning: &Beginning, made: &NewCluster) {
+    pub(crate) fn print_next_steps(&self, beginning: &RestoreTarget, made: &NewCluster) {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {

@@ -82,7 +82,7 @@ pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, Restored};
 pub use restore::{
-    Beginning, HasCa, NewCluster, Recover, Replacement, Restore, RestoreError, Survivor, read_backup,
+    HasCa, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget, Survivor, read_backup,
     recover, restore,
 };
 pub use run::{Server, serve};

@@ -45,7 +45,7 @@ const SECONDS_LEAST: u64 = 1_767_225_600;
 
 /// The location and identity of the new cluster's first member.
 #[derive(Clone, Debug)]
-pub struct Beginning {
+pub struct RestoreTarget {
     /// The data folder. It must be missing, empty, or contain only the identity that `tenure init`
     /// writes for a single member.
     pub data: PathBuf,
@@ -68,7 +68,7 @@ pub struct Restore {
     /// The backup.
     pub file: PathBuf,
     /// The member to create.
-    pub new: Beginning,
+    pub new: RestoreTarget,
     /// Frees leases at once when the restore ends their grants. Safe only if no holder can still
     /// believe in a grant.
     pub discard_grants: bool,
@@ -82,7 +82,7 @@ pub struct Recover {
     /// The survivor's data folder, which is not changed.
     pub survivor: PathBuf,
     /// The member to create.
-    pub new: Beginning,
+    pub new: RestoreTarget,
 }
 
 /// A summary of the survivor's state.
@@ -184,17 +184,17 @@ fn check_whole(path: &Path) -> Result<(), RestoreError> {
     }
 }
 
-impl Beginning {
+impl RestoreTarget {
     /// Takes the location and identity from the configuration of a single-member cluster.
     ///
     /// # Errors
     /// [`RestoreError::NotAlone`].
-    pub fn configured(config: &Config) -> Result<Beginning, RestoreError> {
+    pub fn configured(config: &Config) -> Result<RestoreTarget, RestoreError> {
         let joins = config.peer_join.then_some("peer.join");
         let several = (config.peer_voters.len() > 1).then_some("peer.voters");
         match joins.or(several) {
             Some(setting) => Err(RestoreError::NotAlone { setting }),
-            None => Ok(Beginning {
+            None => Ok(RestoreTarget {
                 data: config.data.clone(),
                 cluster: config.cluster,
                 member: config.member,
