@@ -10,7 +10,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use server::{Flags, HasCa, NewCluster, Replacement, RestoreTarget};
+use server::{CaKeyPresence, Flags, NewCluster, Replacement, RestoreTarget};
 
 use crate::exit::Failure;
 use crate::output::say;
@@ -86,13 +86,13 @@ impl Destination {
         if let Some(Replacement { folder, .. }) = &beginning.whole {
             let further = format!("tenure init --node N --join --host HOST --from {}", quoted_path(folder));
             match made.has_ca {
-                HasCa::Yes => say(format!("create folders for more members with `{further}`")),
-                HasCa::No => say(format!(
+                CaKeyPresence::Yes => say(format!("create folders for more members with `{further}`")),
+                CaKeyPresence::No => say(format!(
                     "adding members requires the key of the client CA, which this member does not \
                      have: copy ca/client.key to {}, then run `{further}`",
                     quoted_path(&folder.join("ca/client.key"))
                 )),
-                HasCa::NotNeeded => {}
+                CaKeyPresence::NotNeeded => {}
             }
         } else if self.config.is_none() {
             say("to let other members join, add --peer-listen ADDRESS:PORT to the first start; later \

@@ -82,8 +82,8 @@ pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, Restored};
 pub use restore::{
-    HasCa, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget, Survivor, read_backup,
-    recover, restore,
+    CaKeyPresence, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget, Survivor,
+    read_backup, recover, restore,
 };
 pub use run::{Server, serve};
 pub use tls::{TlsError, TlsFiles};

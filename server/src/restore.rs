@@ -32,7 +32,7 @@ use replica::{Backup, Home, Restored};
 
 pub use error::RestoreError;
 use folder::NewFolder;
-pub use folder::{HasCa, Replacement};
+pub use folder::{CaKeyPresence, Replacement};
 
 use crate::config::Config;
 use crate::data::{Command, DataFolder, Identity, NewDataFolder, peer_listen_of};
@@ -112,7 +112,7 @@ pub struct NewCluster {
     /// That member's peer address, if known.
     pub address: Option<String>,
     /// Whether the member's folder has the CA key needed to add members.
-    pub has_ca: HasCa,
+    pub has_ca: CaKeyPresence,
     /// What happened to the grants.
     pub restored: Restored,
 }
@@ -271,7 +271,7 @@ impl PreparedTarget {
             data.keep_peer_listen(listen)?;
         }
         data.finish(cluster, member)?;
-        let has_ca = folder.map_or(Ok(HasCa::NotNeeded), |folder| folder.finish(old, ids, listen))?;
+        let has_ca = folder.map_or(Ok(CaKeyPresence::NotNeeded), |folder| folder.finish(old, ids, listen))?;
         Ok(NewCluster { cluster, member, data: final_path, address, has_ca, restored })
     }
 }

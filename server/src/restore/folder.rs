@@ -82,7 +82,7 @@ impl NewFolder {
         old_cluster: u128,
         (cluster, member): (u128, u64),
         listen: Option<SocketAddr>,
-    ) -> Result<HasCa, RestoreError> {
+    ) -> Result<CaKeyPresence, RestoreError> {
         let has_ca = self.keep_client_side(old_cluster)?;
         self.keep_operator()?;
         let default = SocketAddr::new(self.config.listen.ip(), PEER_LISTEN_DEFAULT.port());
@@ -113,9 +113,9 @@ impl NewFolder {
     }
 
     /// Copies the client port's certificate, key and CA.
-    fn keep_client_side(&mut self, old_cluster: u128) -> Result<HasCa, RestoreError> {
-        let Some(tls) = self.config.tls.clone() else { return Ok(HasCa::NotNeeded) };
-        let mut has_ca = HasCa::NotNeeded;
+    fn keep_client_side(&mut self, old_cluster: u128) -> Result<CaKeyPresence, RestoreError> {
+        let Some(tls) = self.config.tls.clone() else { return Ok(CaKeyPresence::NotNeeded) };
+        let mut has_ca = CaKeyPresence::NotNeeded;
         let files = [
             ("cert", Some(tls.cert), "node/server.crt"),
             ("key", Some(tls.key), "node/server.key"),
@@ -128,7 +128,7 @@ impl NewFolder {
         }
         if let Some(ca) = tls.ca.filter(|ca| ca.starts_with(&self.old)) {
             let key = ca.with_extension("key");
-            has_ca = if key.exists() { HasCa::Yes } else { HasCa::No };
+            has_ca = if key.exists() { CaKeyPresence::Yes } else { CaKeyPresence::No };
             if key.exists() {
                 self.copy(&key, "ca/client.key")?;
             }
@@ -177,7 +177,7 @@ impl NewFolder {
 /// Whether a folder has the client CA's key, which signs the client port certificates of new
 /// members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HasCa {
+pub enum CaKeyPresence {
     /// The key is in the folder.
     Yes,
     /// The key is kept elsewhere.
