@@ -9,13 +9,13 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use replica::log::{Folder, Identity, Log, LogId, Options, Record, Recovered, Writer, open};
+use replica::log::{Folder, Identity, Log, LogContents, LogId, Options, Record, Writer, open};
 use tempfile::TempDir;
 
 const IDENTITY: Identity = Identity { cluster: 1, node: 1, group: 0 };
 const PAYLOAD_BYTES: usize = 64;
 
-fn reopen(folder: &Path) -> (Recovered, Writer) {
+fn reopen(folder: &Path) -> (LogContents, Writer) {
     open(Arc::new(Folder::open(folder).unwrap()), IDENTITY, Options::default()).unwrap()
 }
 

@@ -24,7 +24,7 @@ fn append(log: &Log, records: Vec<Record>) {
     receiver.recv().unwrap().unwrap();
 }
 
-fn start(disk: &Arc<dyn Disk>) -> (replica::log::Recovered, Log) {
+fn start(disk: &Arc<dyn Disk>) -> (replica::log::LogContents, Log) {
     let (recovered, writer) = open(disk.clone(), IDENTITY, small()).unwrap();
     (recovered, Log::start(writer, Box::new(|error| panic!("{error}"))).unwrap())
 }

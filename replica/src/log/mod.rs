@@ -68,5 +68,5 @@ pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
 pub use record::{AppendCallback, Job, LogId, Payload, Record, Vote};
-pub use replay::{Entry, Recovered};
+pub use replay::{Entry, LogContents};
 pub use writer::{WriteOutcome, Writer};

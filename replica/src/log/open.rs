@@ -9,7 +9,7 @@ use super::format::Identity;
 use super::options::Options;
 use super::reader::LogReader;
 use super::repair::repair;
-use super::replay::Recovered;
+use super::replay::LogContents;
 use super::writer::Writer;
 
 /// Opens or creates the log in a folder. Validates all segments before it changes anything. On
@@ -18,7 +18,7 @@ pub fn open(
     disk: Arc<dyn Disk>,
     identity: Identity,
     options: Options,
-) -> Result<(Recovered, Writer), OpenError> {
+) -> Result<(LogContents, Writer), OpenError> {
     let reader = LogReader::new(disk, identity, options)?.read()?;
     let cut = reader.validate()?;
     repair(reader, cut)
@@ -28,7 +28,7 @@ pub fn open(
 ///
 /// # Errors
 /// The same as for [`open`].
-pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result<Recovered, OpenError> {
+pub fn read(disk: Arc<dyn Disk>, identity: Identity, options: Options) -> Result<LogContents, OpenError> {
     let reader = LogReader::new(disk, identity, options)?.read()?;
     let cut = reader.validate()?;
     Ok(reader.replay.finish(cut))

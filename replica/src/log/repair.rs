@@ -12,11 +12,11 @@ use super::error::{Cut, OpenError};
 use super::failure::WriteError;
 use super::preallocate::{SPARE_NAME, SegmentFile, Spare, segment_name};
 use super::reader::{LogReader, Tail};
-use super::replay::Recovered;
+use super::replay::LogContents;
 use super::scan::{Chain, SegmentEnd};
 use super::writer::{ClosedSegment, Writer};
 
-pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(Recovered, Writer), OpenError> {
+pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(LogContents, Writer), OpenError> {
     let disk = reader.disk.clone();
     let failed = |what, number| {
         let disk = disk.clone();

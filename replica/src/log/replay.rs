@@ -11,7 +11,7 @@ use super::record::{LogId, Vote};
 
 /// The contents of a log when it was opened.
 #[derive(Debug)]
-pub struct Recovered {
+pub struct LogContents {
     /// The last vote.
     pub vote: Option<Vote>,
     /// The last commit mark that was written; more may be committed.
@@ -104,8 +104,8 @@ impl Replay {
         Ok(())
     }
 
-    pub(super) fn finish(self, cut: Option<Cut>) -> Recovered {
+    pub(super) fn finish(self, cut: Option<Cut>) -> LogContents {
         let Checkpoint { vote, committed, purged, .. } = self.state;
-        Recovered { vote, committed, purged, entries: self.entries.into(), cut }
+        LogContents { vote, committed, purged, entries: self.entries.into(), cut }
     }
 }

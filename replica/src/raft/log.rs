@@ -17,7 +17,7 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 
 use super::log_cache::LogCache;
 use crate::codec::{LogPayload, decode_payload};
-use crate::log::{Log, Record, Recovered};
+use crate::log::{Log, LogContents, Record};
 use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
 
 /// The most bytes decoded at once for a lagging member. This takes a few milliseconds of the
@@ -64,7 +64,7 @@ impl<R> Store<R> {
     /// An entry has a valid checksum but cannot be decoded, because a newer version wrote it.
     pub(crate) fn new(
         log: Log,
-        recovered: Recovered,
+        recovered: LogContents,
         written: Arc<AtomicU64>,
     ) -> Result<Store<R>, lease::DecodeError> {
         let mut memory = Memory {

@@ -8,7 +8,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use replica::log::{
-    Disk, Fatal, Identity, Job, LogId, MemoryDisk, OpenError, Options, Record, Recovered, UnprovableTail,
+    Disk, Fatal, Identity, Job, LogContents, LogId, MemoryDisk, OpenError, Options, Record, UnprovableTail,
     Vote, WriteOutcome, Writer, open,
 };
 
@@ -44,7 +44,7 @@ pub fn vote(term: u64, node: u64) -> Record {
     Record::Vote(Vote { term, node, committed: false })
 }
 
-pub fn open_memory(disk: &MemoryDisk, options: Options) -> Result<(Recovered, Writer), OpenError> {
+pub fn open_memory(disk: &MemoryDisk, options: Options) -> Result<(LogContents, Writer), OpenError> {
     open(Arc::new(disk.clone()) as Arc<dyn Disk>, IDENTITY, options)
 }
 
@@ -83,7 +83,7 @@ impl Model {
 }
 
 /// Converts recovered contents to a model, and verifies every payload.
-pub fn model_of(recovered: &Recovered) -> Model {
+pub fn model_of(recovered: &LogContents) -> Model {
     for entry in &recovered.entries {
         assert_eq!(entry.payload, payload(entry.id), "entry {} has the wrong payload", entry.id);
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lease::Token;
-use replica::log::{self, CutKind, Disk, Expect, Folder, Identity, OpenError, Recovered};
+use replica::log::{self, CutKind, Disk, Expect, Folder, Identity, LogContents, OpenError};
 use replica::{Backup, Home, Options, SnapshotError, StartError};
 
 use crate::common::*;
@@ -74,7 +74,7 @@ impl Data {
     }
 
     /// Reads the log.
-    pub(crate) fn log(&self) -> Result<Recovered, OpenError> {
+    pub(crate) fn log(&self) -> Result<LogContents, OpenError> {
         let identity = Identity { cluster: self.options.cluster, node: self.options.member, group: 0 };
         let options = log::Options { segment_bytes: 4096, expect: Expect::Log, ..log::Options::default() };
         log::read(self.disk("log"), identity, options)
@@ -107,7 +107,7 @@ pub(crate) fn is_written(name: &str, bytes: &[u8]) -> bool {
 /// The acknowledged state: the held names with their tokens, and the log.
 pub(crate) struct ExpectedState {
     held: Vec<(String, Token)>,
-    log: Recovered,
+    log: LogContents,
     index: u64,
     revision: u64,
 }
@@ -124,7 +124,7 @@ impl ExpectedState {
     }
 
     /// Whether a log holds all that was written to it.
-    pub(crate) fn is_log(&self, found: &Recovered) -> bool {
+    pub(crate) fn is_log(&self, found: &LogContents) -> bool {
         // Damage after the last batch can look like an unacknowledged torn write.
         let cut_of_nothing = found.cut.as_ref().is_none_or(|cut| cut.kind == CutKind::Torn);
         let marks = (found.vote, found.committed, found.purged);
@@ -135,7 +135,7 @@ impl ExpectedState {
 
     /// Whether `found` is a strict prefix of the expected log. It may also have entries that were
     /// purged later.
-    pub(crate) fn begins_with(&self, found: &Recovered) -> bool {
+    pub(crate) fn begins_with(&self, found: &LogContents) -> bool {
         let ours = &self.log.entries;
         let first = ours.first().map_or(0, |entry| entry.id.index);
         let kept = found.entries.iter().filter(|entry| entry.id.index >= first);

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 
-use replica::log::{self, Disk, Folder, Log, OpenError, Options, Record, Recovered, Vote};
+use replica::log::{self, Disk, Folder, Log, LogContents, OpenError, Options, Record, Vote};
 
 use super::tests::config;
 use super::*;
@@ -34,7 +34,7 @@ fn log_of(data: &DataFolder) -> (Arc<dyn Disk>, log::Identity, Options) {
     (disk, log::Identity { cluster, node: member, group: 0 }, options)
 }
 
-fn read_log(data: &DataFolder) -> Result<Recovered, OpenError> {
+fn read_log(data: &DataFolder) -> Result<LogContents, OpenError> {
     let (disk, identity, options) = log_of(data);
     log::read(disk, identity, options)
 }
