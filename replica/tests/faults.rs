@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use common::*;
 use lease::{Command, Outcome, Token, Ttl};
-use replica::log::{Act, Unsynced};
+use replica::log::{DiskOperation, Unsynced};
 use replica::{Answer, Clock, Mono, Options, Unavailable};
 
 const SEGMENT: u64 = 16 * 1024;
@@ -137,7 +137,7 @@ async fn nothing_is_acknowledged_after_a_failed_sync() {
     let handle = member.handle();
     token(&ask(&handle, claim("before", "h", 1, 3_600_000)).await);
     disks.log.on_act(Arc::new(|act| match act {
-        Act::Sync => Err(io::Error::other("the cable came off")),
+        DiskOperation::Sync => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
     // Both concurrent claims are answered.
@@ -226,7 +226,7 @@ async fn snapshot_resumes_after_a_read_only_disk() {
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
     disks.snapshots.on_act(Arc::new(|act| match act {
-        Act::Create => Err(io::ErrorKind::ReadOnlyFilesystem.into()),
+        DiskOperation::Create => Err(io::ErrorKind::ReadOnlyFilesystem.into()),
         _ => Ok(()),
     }));
     let (mut acknowledged, mut random, mut seq) = (ExpectedTokens::new(), Random(6), 0);
@@ -258,8 +258,8 @@ async fn startup_syncs_the_folder_before_removing_an_old_snapshot() {
     let hook = Arc::clone(&acts);
     disks.snapshots.on_act(Arc::new(move |act| {
         match act {
-            Act::SyncFolder => hook.lock().unwrap().push("sync"),
-            Act::Remove => hook.lock().unwrap().push("remove"),
+            DiskOperation::SyncFolder => hook.lock().unwrap().push("sync"),
+            DiskOperation::Remove => hook.lock().unwrap().push("remove"),
             _ => {}
         }
         Ok(())
@@ -276,7 +276,7 @@ async fn snapshot_write_error_stops_the_member_without_loss() {
     let mut member = disks.start(small()).await.unwrap();
     let handle = member.handle();
     disks.snapshots.on_act(Arc::new(|act| match act {
-        Act::Write { .. } => Err(io::Error::other("the cable came off")),
+        DiskOperation::Write { .. } => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
     let mut acknowledged = ExpectedTokens::new();

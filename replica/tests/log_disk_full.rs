@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use log_support::{Harness, entry, model_of, open_memory, small};
-use replica::log::{Act, Disk, Folder, Log, MemoryDisk, Options, WriteOutcome};
+use replica::log::{Disk, DiskOperation, Folder, Log, MemoryDisk, Options, WriteOutcome};
 
 #[test]
 fn full_disk_is_reported_before_the_segment_fills() {
@@ -37,7 +37,7 @@ fn full_disk_is_detected_by_a_failed_write() {
         let disk = MemoryDisk::new();
         let mut harness = Harness::new(&disk, small());
         disk.on_act(Arc::new(move |act| match act {
-            Act::Write { file: "spare.tmp", .. } => Err(kind.into()),
+            DiskOperation::Write { file: "spare.tmp", .. } => Err(kind.into()),
             _ => Ok(()),
         }));
         harness.write(vec![entry(1, 0)]);
@@ -88,7 +88,9 @@ fn batch_is_retried_after_no_space_within_a_segment() {
     let mut harness = Harness::new(&disk, small());
     harness.write(vec![entry(1, 0)]);
     disk.on_act(Arc::new(|act| match act {
-        Act::Write { file, .. } if file.starts_with("segment") => Err(io::ErrorKind::StorageFull.into()),
+        DiskOperation::Write { file, .. } if file.starts_with("segment") => {
+            Err(io::ErrorKind::StorageFull.into())
+        }
         _ => Ok(()),
     }));
     harness.submit((1..9).map(|index| entry(1, index)).collect());

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
 use log_support::{Harness, check_between, cutting, entry, history, model_of, open_memory, small};
-use replica::log::{Act, Fatal, Log, MemoryDisk, Step};
+use replica::log::{DiskOperation, Fatal, Log, MemoryDisk, Step};
 
 /// Fails the `nth` operation that matches `which`, and counts the operations after it.
-fn fail(disk: &MemoryDisk, nth: usize, which: fn(Act<'_>) -> bool) -> Arc<AtomicUsize> {
+fn fail(disk: &MemoryDisk, nth: usize, which: fn(DiskOperation<'_>) -> bool) -> Arc<AtomicUsize> {
     let (seen, after) = (AtomicUsize::new(0), Arc::new(AtomicUsize::new(0)));
     let written = after.clone();
     disk.on_act(Arc::new(move |act| {
@@ -29,7 +29,7 @@ fn fail(disk: &MemoryDisk, nth: usize, which: fn(Act<'_>) -> bool) -> Arc<Atomic
 }
 
 /// Writes the history until the failure. Returns false if the `nth` operation never happened.
-fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
+fn run(nth: usize, which: fn(DiskOperation<'_>) -> bool) -> bool {
     let disk = MemoryDisk::new();
     let mut harness = Harness::new(&disk, small());
     let after = fail(&disk, nth, which);
@@ -59,13 +59,15 @@ fn run(nth: usize, which: fn(Act<'_>) -> bool) -> bool {
 
 #[test]
 fn any_failed_sync_stops_the_log() {
-    let runs = (0..).take_while(|nth| run(*nth, |act| matches!(act, Act::Sync | Act::SyncFolder))).count();
+    let runs = (0..)
+        .take_while(|nth| run(*nth, |act| matches!(act, DiskOperation::Sync | DiskOperation::SyncFolder)))
+        .count();
     assert!(runs > 60, "{runs}");
 }
 
 #[test]
 fn any_failed_write_stops_the_log() {
-    let runs = (0..).take_while(|nth| run(*nth, |act| matches!(act, Act::Write { .. }))).count();
+    let runs = (0..).take_while(|nth| run(*nth, |act| matches!(act, DiskOperation::Write { .. }))).count();
     assert!(runs > 60, "{runs}");
 }
 
@@ -74,7 +76,7 @@ fn open_rewrites_a_batch_that_is_only_in_the_cache() {
     let disk = MemoryDisk::new();
     let mut harness = Harness::new(&disk, small());
     harness.write(vec![entry(1, 0)]);
-    fail(&disk, 0, |act| act == Act::Sync);
+    fail(&disk, 0, |act| act == DiskOperation::Sync);
     harness.submit(vec![entry(1, 1)]);
     assert!(harness.flush().is_err());
     // After a kill, entry 1 is in the cache and marked clean, but it is not on disk.
@@ -99,7 +101,7 @@ fn fatal_hook_runs_before_the_callbacks() {
         hook.lock().unwrap().push(format!("hook: {}", fatal.what));
     };
     let (log, mut pump) = Log::manual(writer, Box::new(on_fatal));
-    fail(&disk, 0, |act| act == Act::Sync);
+    fail(&disk, 0, |act| act == DiskOperation::Sync);
     let append = |name: &'static str, index| {
         let results = results.clone();
         let done =
@@ -127,7 +129,7 @@ fn stalled_disk_is_reported_and_does_not_block_append() {
     let (stall, stalled) = mpsc::channel();
     let (released, stall) = (Mutex::new(released), Mutex::new(Some(stall)));
     disk.on_act(Arc::new(move |act| {
-        if act == Act::Sync
+        if act == DiskOperation::Sync
             && let Some(stall) = stall.lock().unwrap().take()
         {
             stall.send(()).unwrap();

@@ -7,7 +7,7 @@ mod log_support;
 use std::sync::{Arc, Mutex};
 
 use log_support::{Harness, Progress, check_between, entry, history, model_of, open_memory, small};
-use replica::log::{Act, CutKind, MemoryDisk};
+use replica::log::{CutKind, DiskOperation, MemoryDisk};
 
 /// The disk right before a write, and the write.
 struct Moment {
@@ -22,7 +22,7 @@ fn moments(harness: &mut Harness, disk: &MemoryDisk) -> Vec<Moment> {
     let moments = Arc::new(Mutex::new(Vec::new()));
     let (seen, watched, progress) = (moments.clone(), disk.clone(), harness.progress.clone());
     disk.on_act(Arc::new(move |act| {
-        if let Act::Write { file, offset, bytes } = act {
+        if let DiskOperation::Write { file, offset, bytes } = act {
             let (disk, progress) = (watched.fork(), *progress.lock().unwrap());
             let (file, bytes) = (file.to_string(), bytes.to_vec());
             seen.lock().unwrap().push(Moment { disk, progress, file, offset, bytes });

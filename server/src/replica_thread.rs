@@ -242,7 +242,7 @@ mod tests {
     use std::time::Instant;
 
     use lease::{Claim, Holder, Instance, Key, Name, Namespace, Seq, Ttl};
-    use replica::log::{Act, MemoryDisk};
+    use replica::log::{DiskOperation, MemoryDisk};
     use replica::{Answer, Proposal};
 
     use super::*;
@@ -300,7 +300,7 @@ mod tests {
         let (log, hangs) = (MemoryDisk::new(), Arc::new(AtomicBool::new(true)));
         let hung = Arc::clone(&hangs);
         log.on_act(Arc::new(move |act| {
-            while act == Act::Sync && hung.load(Ordering::Acquire) {
+            while act == DiskOperation::Sync && hung.load(Ordering::Acquire) {
                 std::thread::yield_now();
             }
             Ok(())
@@ -331,7 +331,7 @@ mod tests {
         assert!(matches!(claim(&thread.handle, "a", 20_000), Answer::Decided { .. }));
         let hangs = AtomicBool::new(true);
         log.on_act(Arc::new(move |act| {
-            while act == Act::Sync && hangs.load(Ordering::Acquire) {
+            while act == DiskOperation::Sync && hangs.load(Ordering::Acquire) {
                 std::thread::park();
             }
             Ok(())

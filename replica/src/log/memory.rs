@@ -23,7 +23,7 @@ pub const SECTOR_BYTES: usize = 512;
 
 /// An operation on a [`MemoryDisk`], which a hook can count, delay or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act<'a> {
+pub enum DiskOperation<'a> {
     /// A file is created.
     Create,
     /// Bytes are written.
@@ -61,7 +61,7 @@ pub enum Unsynced<'a> {
 
 /// Called before each operation. It can return an error to fail the operation, or sleep to stall
 /// it.
-pub type Hook = Arc<dyn Fn(Act<'_>) -> io::Result<()> + Send + Sync>;
+pub type Hook = Arc<dyn Fn(DiskOperation<'_>) -> io::Result<()> + Send + Sync>;
 
 /// An in-memory folder. Clones share its contents.
 #[derive(Clone, Default)]
@@ -185,7 +185,7 @@ impl MemoryDisk {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn act(&self, act: Act<'_>) -> io::Result<()> {
+    fn act(&self, act: DiskOperation<'_>) -> io::Result<()> {
         // Run the hook without the lock, because it may read the disk or block.
         let hook = self.state().hook.clone();
         hook.map_or(Ok(()), |hook| hook(act))
@@ -252,7 +252,7 @@ impl Disk for MemoryDisk {
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn LogFile>> {
-        self.act(Act::Create)?;
+        self.act(DiskOperation::Create)?;
         let mut state = self.state();
         if state.names.contains_key(name) {
             return Err(io::ErrorKind::AlreadyExists.into());
@@ -269,7 +269,7 @@ impl Disk for MemoryDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.act(Act::Rename)?;
+        self.act(DiskOperation::Rename)?;
         let mut state = self.state();
         state.file(from)?;
         state.name(NameChange::Rename(from.to_string(), to.to_string()));
@@ -277,7 +277,7 @@ impl Disk for MemoryDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.act(Act::Remove)?;
+        self.act(DiskOperation::Remove)?;
         let mut state = self.state();
         state.file(name)?;
         state.name(NameChange::Remove(name.to_string()));
@@ -285,7 +285,7 @@ impl Disk for MemoryDisk {
     }
 
     fn sync_folder(&self) -> io::Result<()> {
-        self.act(Act::SyncFolder)?;
+        self.act(DiskOperation::SyncFolder)?;
         let mut state = self.state();
         state.names_pending.clear();
         state.names_synced = state.names.clone();
@@ -324,7 +324,7 @@ impl LogFile for OpenFile {
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.disk.act(Act::Write { file: &self.name(), offset, bytes })?;
+        self.disk.act(DiskOperation::Write { file: &self.name(), offset, bytes })?;
         let mut state = self.disk.state();
         let (from, to) = (offset as usize, offset as usize + bytes.len());
         let grows = to.saturating_sub(state.files[self.file].cache.len()) as u64;
@@ -341,7 +341,7 @@ impl LogFile for OpenFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let acted = self.disk.act(Act::Sync);
+        let acted = self.disk.act(DiskOperation::Sync);
         let mut state = self.disk.state();
         let file = &mut state.files[self.file];
         let dirty = std::mem::take(&mut file.dirty);

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime as _, Select2};
-use replica::log::{Act, Disk as _, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
+use replica::log::{Disk as _, DiskOperation, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
 
 use super::checker;
 use super::executor::{self, Incarnation, now, with_rng};
@@ -198,17 +198,17 @@ impl Trap {
     pub(crate) fn watch(&self, disks: &Disks, struck: impl Fn(CrashPoint) + Clone + Send + Sync + 'static) {
         let hook = |is_log: bool| {
             let (trap, disks, struck) = (self.clone(), disks.clone(), struck.clone());
-            move |act: Act<'_>| {
-                if is_log && act == Act::Remove {
+            move |act: DiskOperation<'_>| {
+                if is_log && act == DiskOperation::Remove {
                     checker::count(Counter::SegmentPurged);
                 }
-                if !is_log && act == Act::Rename && !disks.is_incoming() {
+                if !is_log && act == DiskOperation::Rename && !disks.is_incoming() {
                     checker::count(Counter::SnapshotTaken);
                 }
                 let at = match act {
-                    Act::Sync if is_log => CrashPoint::LogSync,
-                    Act::Rename if !is_log => CrashPoint::Rename,
-                    Act::SyncFolder if !is_log => CrashPoint::NameSync,
+                    DiskOperation::Sync if is_log => CrashPoint::LogSync,
+                    DiskOperation::Rename if !is_log => CrashPoint::Rename,
+                    DiskOperation::SyncFolder if !is_log => CrashPoint::NameSync,
                     _ => return Ok(()),
                 };
                 let is_struck = trap.state().0.take_if(|trapped| *trapped == at).is_some();
