@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use common::*;
 use lease::{Command, Outcome, Token, Ttl};
-use replica::log::{DiskOperation, Unsynced};
+use replica::log::{DiskOperation, UnsyncedChange};
 use replica::{Answer, Clock, Mono, Options, Unavailable};
 
 const SEGMENT: u64 = 16 * 1024;
@@ -116,7 +116,7 @@ async fn a_power_cut_loses_nothing_acknowledged() {
                 work(&handle, &mut random, &mut seq, &mut acknowledged).await;
             }
             // Copy the disks, keeping a random part of the unsynced data.
-            let mut keep = |_: Unsynced<'_>| random.below(2) == 0;
+            let mut keep = |_: UnsyncedChange<'_>| random.below(2) == 0;
             let snapshots = disks.snapshots.power_cut(&mut keep);
             let log = disks.log.power_cut(&mut keep);
             member.stop().await;

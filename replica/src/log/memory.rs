@@ -47,7 +47,7 @@ pub enum DiskOperation<'a> {
 
 /// An unsynced change, which a power cut may lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unsynced<'a> {
+pub enum UnsyncedChange<'a> {
     /// A sector of a file.
     Sector {
         /// The name with which the file was created.
@@ -129,11 +129,11 @@ impl MemoryDisk {
 
     /// An independent copy, as after a power cut. It has the synced data, and the unsynced changes
     /// that `keep` selects.
-    pub fn power_cut(&self, mut keep: impl FnMut(Unsynced<'_>) -> bool) -> MemoryDisk {
+    pub fn power_cut(&self, mut keep: impl FnMut(UnsyncedChange<'_>) -> bool) -> MemoryDisk {
         let mut state = self.state().clone();
         (state.hook, state.room_bytes) = (None, None);
         let pending = std::mem::take(&mut state.names_pending);
-        for naming in pending.into_iter().take_while(|_| keep(Unsynced::Name)) {
+        for naming in pending.into_iter().take_while(|_| keep(UnsyncedChange::Name)) {
             naming.apply(&mut state.names_synced);
         }
         state.names = state.names_synced.clone();
@@ -142,7 +142,7 @@ impl MemoryDisk {
             let name = file.original_name.clone();
             for sector in dirty {
                 let offset = (sector * SECTOR_BYTES) as u64;
-                if keep(Unsynced::Sector { file: &name, offset }) {
+                if keep(UnsyncedChange::Sector { file: &name, offset }) {
                     file.settle(sector);
                 }
             }

@@ -62,7 +62,7 @@ pub use folder::Folder;
 pub use format::Identity;
 pub use log_state::InvalidRecord;
 pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
-pub use memory::{DiskOperation, Hook, MemoryDisk, SECTOR_BYTES, Unsynced};
+pub use memory::{DiskOperation, Hook, MemoryDisk, SECTOR_BYTES, UnsyncedChange};
 pub use open::{open, read};
 pub use options::{
     Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,

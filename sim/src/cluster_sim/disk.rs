@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime as _, Select2};
-use replica::log::{Disk as _, DiskOperation, Log, MemoryDisk, OnFatal, Pump, Step, Unsynced, Writer};
+use replica::log::{Disk as _, DiskOperation, Log, MemoryDisk, OnFatal, Pump, Step, UnsyncedChange, Writer};
 
 use super::checker;
 use super::executor::{self, Incarnation, now, with_rng};
@@ -118,8 +118,8 @@ impl Disks {
         let cut = |disk: &MemoryDisk| {
             let keeps = with_rng(|it| it.below(4));
             disk.power_cut(|unsynced| match unsynced {
-                Unsynced::Sector { .. } => keeps == 3 || keeps > 0 && with_rng(|it| it.one_in(2)),
-                Unsynced::Name => keeps > 0,
+                UnsyncedChange::Sector { .. } => keeps == 3 || keeps > 0 && with_rng(|it| it.one_in(2)),
+                UnsyncedChange::Name => keeps > 0,
             })
         };
         Disks { log: cut(&self.log), snapshots: cut(&self.snapshots) }
