@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use log_support::{Harness, IDENTITY, entry, history, id, model_of, open_memory, segment, small, vote};
 use replica::log::format::SegmentHeader;
-use replica::log::{Disk, Expect, Identity, MemoryDisk, OpenError, Options, Record, open};
+use replica::log::{Disk, ExpectedContents, Identity, MemoryDisk, OpenError, Options, Record, open};
 
 fn filled() -> (MemoryDisk, Harness) {
     let disk = MemoryDisk::new();
@@ -90,7 +90,7 @@ fn missing_segment_is_detected() {
 #[test]
 fn missing_log_is_detected() {
     let disk = MemoryDisk::new();
-    let begun = Options { expect: Expect::Log, ..small() };
+    let begun = Options { expect: ExpectedContents::Log, ..small() };
     assert_says(&refusal(&disk, IDENTITY, begun), &["no log here", "vote twice"]);
     let mut harness = Harness::new(&disk, small());
     harness.write(vec![vote(1, 1)]);

@@ -65,7 +65,7 @@ pub use log_thread::{ElapsedFn, Log, OnFatal, Pump, Step};
 pub use memory::{DiskOperation, Hook, MemoryDisk, SECTOR_BYTES, UnsyncedChange};
 pub use open::{open, read};
 pub use options::{
-    Expect, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
+    ExpectedContents, Options, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, UnprovableTail,
 };
 pub use record::{AppendCallback, Job, LogId, Payload, Record, Vote};
 pub use replay::{Entry, LogContents};

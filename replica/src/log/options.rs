@@ -35,7 +35,7 @@ pub enum UnprovableTail {
 
 /// Whether a log must already exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expect {
+pub enum ExpectedContents {
     /// The folder may be empty.
     Any,
     /// A log must exist. This member has run before, and could vote twice without it.
@@ -50,7 +50,7 @@ pub struct Options {
     /// What to do with damage in the last batch.
     pub unprovable_tail: UnprovableTail,
     /// Whether a log must already exist.
-    pub expect: Expect,
+    pub expect: ExpectedContents,
     /// The retry interval on a full disk.
     pub room_retry: Duration,
 }
@@ -60,7 +60,7 @@ impl Default for Options {
         Options {
             segment_bytes: SEGMENT_BYTES_DEFAULT,
             unprovable_tail: UnprovableTail::Refuse,
-            expect: Expect::Any,
+            expect: ExpectedContents::Any,
             room_retry: Duration::from_millis(500),
         }
     }

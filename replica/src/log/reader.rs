@@ -13,7 +13,7 @@ use bytes::Bytes;
 use super::disk::{Disk, LogFile};
 use super::error::{Cut, CutKind, OpenError};
 use super::format::{FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
-use super::options::{Expect, Options, SEGMENT_BYTES_MAX, UnprovableTail};
+use super::options::{ExpectedContents, Options, SEGMENT_BYTES_MAX, UnprovableTail};
 use super::preallocate::{SegmentFile, segment_name, segment_number};
 use super::replay::Replay;
 use super::scan::{Chain, Scan, Segment, SegmentEnd};
@@ -202,8 +202,8 @@ impl LogReader {
 
     fn expect_none(&self) -> Result<(), OpenError> {
         match self.options.expect {
-            Expect::Any => Ok(()),
-            Expect::Log => Err(OpenError::NoLog { folder: self.disk.path("") }),
+            ExpectedContents::Any => Ok(()),
+            ExpectedContents::Log => Err(OpenError::NoLog { folder: self.disk.path("") }),
         }
     }
 

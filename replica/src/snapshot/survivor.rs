@@ -30,7 +30,7 @@ impl Backup {
             None => None,
         };
         let identity = Identity { cluster: home.cluster, node: home.member, group: 0 };
-        let options = log::Options { expect: log::Expect::Log, ..log::Options::default() };
+        let options = log::Options { expect: log::ExpectedContents::Log, ..log::Options::default() };
         let found = log::read(Arc::clone(&home.log_disk), identity, options)?;
         check_gap(&snapshots, newest.as_ref().map(|(head, _)| head), found.purged.map(|id| id.index))?;
         let (Head { meta, .. }, mut table) =

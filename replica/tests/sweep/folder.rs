@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lease::Token;
-use replica::log::{self, CutKind, Disk, Expect, Folder, Identity, LogContents, OpenError};
+use replica::log::{self, CutKind, Disk, ExpectedContents, Folder, Identity, LogContents, OpenError};
 use replica::{Backup, Home, Options, SnapshotError, StartError};
 
 use crate::common::*;
@@ -76,7 +76,8 @@ impl Data {
     /// Reads the log.
     pub(crate) fn log(&self) -> Result<LogContents, OpenError> {
         let identity = Identity { cluster: self.options.cluster, node: self.options.member, group: 0 };
-        let options = log::Options { segment_bytes: 4096, expect: Expect::Log, ..log::Options::default() };
+        let options =
+            log::Options { segment_bytes: 4096, expect: ExpectedContents::Log, ..log::Options::default() };
         log::read(self.disk("log"), identity, options)
     }
 

@@ -28,7 +28,7 @@ fn voted(root: &Path) -> Identity {
 /// The arguments with which a starting member opens its log.
 fn log_of(data: &DataFolder) -> (Arc<dyn Disk>, log::Identity, Options) {
     let Identity { cluster, member, begun, .. } = data.identity();
-    let expect = if begun { log::Expect::Log } else { log::Expect::Any };
+    let expect = if begun { log::ExpectedContents::Log } else { log::ExpectedContents::Any };
     let options = Options { segment_bytes: 4096, expect, ..Options::default() };
     let disk = Arc::new(Folder::open(&data.log()).unwrap());
     (disk, log::Identity { cluster, node: member, group: 0 }, options)
