@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use lease::{Batch, Outcome};
 
-use crate::log::NoRoom;
+use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
 use crate::response::Reading;
@@ -42,7 +42,7 @@ pub trait Engine: Send + Sync + 'static {
     fn oldest_unsynced(&self) -> Option<Duration>;
 
     /// Why the log accepts no more records, if its disk is full.
-    fn no_room(&self) -> Option<NoRoom>;
+    fn no_room(&self) -> Option<DiskFull>;
 
     /// The index of the last log entry, if the engine reports it.
     fn last_index(&self) -> Option<u64> {

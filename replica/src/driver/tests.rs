@@ -16,7 +16,7 @@ use crate::clock::Clock;
 use crate::contact::Contact;
 use crate::events::Window;
 use crate::handle::Handle;
-use crate::log::NoRoom;
+use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
 use crate::peer_messages::{PeerRequest, decode_request};
@@ -49,7 +49,7 @@ impl Engine for SilentEngine {
         None
     }
 
-    fn no_room(&self) -> Option<NoRoom> {
+    fn no_room(&self) -> Option<DiskFull> {
         None
     }
 

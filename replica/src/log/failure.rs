@@ -32,7 +32,7 @@ impl std::error::Error for Fatal {}
 
 /// The disk has no space for the next segment. Queued records wait, and none is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NoRoom {
+pub struct DiskFull {
     /// The path of the segment that cannot be created.
     pub file: String,
     /// The segment's size in bytes.
@@ -46,7 +46,7 @@ pub struct NoRoom {
     pub waiting: bool,
 }
 
-impl NoRoom {
+impl DiskFull {
     /// Converts to an I/O error, for appends that still wait when the log is stopped.
     pub fn to_io(&self) -> io::Error {
         io::Error::new(io::ErrorKind::StorageFull, self.to_string())
@@ -64,7 +64,7 @@ impl fmt::Display for Fatal {
     }
 }
 
-impl fmt::Display for NoRoom {
+impl fmt::Display for DiskFull {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "disk full: cannot create {} of {} B", self.file, self.bytes)?;
         if let Some(free) = self.free {

@@ -15,7 +15,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::error::OpenError;
-use super::failure::{Fatal, NoRoom};
+use super::failure::{DiskFull, Fatal};
 use super::record::{AppendCallback, Job, Record};
 use super::writer::{WriteOutcome, Writer};
 
@@ -61,7 +61,7 @@ struct Queue {
     /// Wakes the task that steps a manual pump.
     waker: Option<Waker>,
     stopping: bool,
-    no_room: Option<NoRoom>,
+    no_room: Option<DiskFull>,
     fatal: Option<Fatal>,
 }
 
@@ -142,7 +142,7 @@ impl Log {
     }
 
     /// Reports a full disk. A member with a full disk is not ready and must not lead.
-    pub fn no_room(&self) -> Option<NoRoom> {
+    pub fn no_room(&self) -> Option<DiskFull> {
         self.queue().no_room.clone()
     }
 
@@ -233,7 +233,7 @@ impl Pump {
         match self.writer.write(&mut self.jobs)? {
             WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
             WriteOutcome::NoRoom if self.give_up() => {
-                let error = self.writer.no_room().map(NoRoom::to_io);
+                let error = self.writer.no_room().map(DiskFull::to_io);
                 self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), clone_error));
                 Ok(Step::Stopped)
             }
@@ -289,7 +289,7 @@ impl Pump {
 
     fn publish(&mut self) {
         let waiting = !self.jobs.is_empty();
-        let no_room = self.writer.no_room().map(|no_room| NoRoom { waiting, ..no_room.clone() });
+        let no_room = self.writer.no_room().map(|no_room| DiskFull { waiting, ..no_room.clone() });
         let mut queue = lock(&self.shared.queue);
         if !waiting {
             queue.writing_since = None;

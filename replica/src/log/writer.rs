@@ -26,7 +26,7 @@ use std::sync::Arc;
 use super::batch::{ActiveSegment, clear, space_for};
 use super::disk::Disk;
 use super::entry::encode;
-use super::failure::{Fatal, NoRoom, WriteError};
+use super::failure::{DiskFull, Fatal, WriteError};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
 use super::options::Options;
@@ -50,7 +50,7 @@ pub struct Writer {
     /// The batch being written. Reused to avoid allocations.
     pub(super) buffer: Vec<u8>,
     /// Set while the disk is known to be full. Pauses preallocation.
-    pub(super) no_room: Option<NoRoom>,
+    pub(super) no_room: Option<DiskFull>,
     /// Once set, it is never cleared and nothing more is written.
     pub(super) fatal: Option<Fatal>,
 }
@@ -126,7 +126,7 @@ impl Writer {
     }
 
     /// Reports a full disk.
-    pub fn no_room(&self) -> Option<&NoRoom> {
+    pub fn no_room(&self) -> Option<&DiskFull> {
         self.no_room.as_ref()
     }
 
@@ -257,8 +257,8 @@ impl Writer {
         }
     }
 
-    fn no_room_for(&self, number: u64, bytes: u64, error: &io::Error) -> NoRoom {
-        NoRoom {
+    fn no_room_for(&self, number: u64, bytes: u64, error: &io::Error) -> DiskFull {
+        DiskFull {
             file: self.disk.path(&segment_name(number)),
             bytes,
             free: self.disk.free_bytes(),

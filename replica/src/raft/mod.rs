@@ -51,7 +51,7 @@ use openraft_rt::watch::WatchReceiver;
 
 use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, ProposeResult};
-use crate::log::{Log, NoRoom};
+use crate::log::{DiskFull, Log};
 use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
 use crate::network::{ResponseFuture, SendError};
 use crate::peer_messages::says_removed;
@@ -226,7 +226,7 @@ impl<W: World> Engine for Raft<W> {
         self.log.oldest_unsynced()
     }
 
-    fn no_room(&self) -> Option<NoRoom> {
+    fn no_room(&self) -> Option<DiskFull> {
         self.log.no_room()
     }
 

@@ -162,7 +162,7 @@ impl Engine for IdealEngine {
         None
     }
 
-    fn no_room(&self) -> Option<replica::log::NoRoom> {
+    fn no_room(&self) -> Option<replica::log::DiskFull> {
         None
     }
 
