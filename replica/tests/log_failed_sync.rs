@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 
 use log_support::{Harness, check_between, cutting, entry, history, model_of, open_memory, small};
-use replica::log::{DiskOperation, Fatal, Log, MemoryDisk, Step};
+use replica::log::{DiskOperation, FatalError, Log, MemoryDisk, Step};
 
 /// Fails the `nth` operation that matches `which`, and counts the operations after it.
 fn fail(disk: &MemoryDisk, nth: usize, which: fn(DiskOperation<'_>) -> bool) -> Arc<AtomicUsize> {
@@ -97,7 +97,7 @@ fn fatal_hook_runs_before_the_callbacks() {
     let hook = results.clone();
     let on_fatal = move |error: &io::Error| {
         let fatal =
-            error.get_ref().and_then(|inner| inner.downcast_ref::<Fatal>()).expect("a Fatal is inside");
+            error.get_ref().and_then(|inner| inner.downcast_ref::<FatalError>()).expect("a Fatal is inside");
         hook.lock().unwrap().push(format!("hook: {}", fatal.what));
     };
     let (log, mut pump) = Log::manual(writer, Box::new(on_fatal));

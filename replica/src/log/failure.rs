@@ -6,7 +6,7 @@ use std::io;
 /// A write or sync failed, so the state on disk is unknown and the log stops. The process must end.
 /// A restart reads the actual state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fatal {
+pub struct FatalError {
     /// The failed operation.
     pub what: &'static str,
     /// The file's path.
@@ -17,9 +17,9 @@ pub struct Fatal {
     pub cause: String,
 }
 
-impl Fatal {
-    pub(super) fn new(what: &'static str, file: String, error: &io::Error) -> Fatal {
-        Fatal { what, file, kind: error.kind(), cause: error.to_string() }
+impl FatalError {
+    pub(super) fn new(what: &'static str, file: String, error: &io::Error) -> FatalError {
+        FatalError { what, file, kind: error.kind(), cause: error.to_string() }
     }
 
     /// Converts to an I/O error, for append callbacks.
@@ -28,7 +28,7 @@ impl Fatal {
     }
 }
 
-impl std::error::Error for Fatal {}
+impl std::error::Error for FatalError {}
 
 /// The disk has no space for the next segment. Queued records wait, and none is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl DiskFull {
     }
 }
 
-impl fmt::Display for Fatal {
+impl fmt::Display for FatalError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -15,12 +15,12 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::error::OpenError;
-use super::failure::{DiskFull, Fatal};
+use super::failure::{DiskFull, FatalError};
 use super::record::{AppendCallback, Job, Record};
 use super::writer::{WriteOutcome, Writer};
 
 /// Called once when the disk fails, before the callbacks of pending appends. The error wraps a
-/// [`Fatal`]. In production, it logs the error and ends the process.
+/// [`FatalError`]. In production, it logs the error and ends the process.
 pub type OnFatal = Box<dyn Fn(&io::Error) + Send>;
 
 /// A handle to a log. Clones share one queue. When the last clone is dropped, the thread writes the
@@ -62,7 +62,7 @@ struct Queue {
     waker: Option<Waker>,
     stopping: bool,
     no_room: Option<DiskFull>,
-    fatal: Option<Fatal>,
+    fatal: Option<FatalError>,
 }
 
 /// Takes jobs from the queue and passes them to the writer.
@@ -147,7 +147,7 @@ impl Log {
     }
 
     /// The error that stopped the log, if any.
-    pub fn fatal(&self) -> Option<Fatal> {
+    pub fn fatal(&self) -> Option<FatalError> {
         self.queue().fatal.clone()
     }
 
@@ -229,7 +229,7 @@ impl Pump {
         queue.writing_since = queue.since.take();
     }
 
-    fn write(&mut self) -> Result<Step, Fatal> {
+    fn write(&mut self) -> Result<Step, FatalError> {
         match self.writer.write(&mut self.jobs)? {
             WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
             WriteOutcome::NoRoom if self.give_up() => {
@@ -241,7 +241,7 @@ impl Pump {
         }
     }
 
-    fn idle(&mut self) -> Result<Step, Fatal> {
+    fn idle(&mut self) -> Result<Step, FatalError> {
         if let Some(fatal) = self.writer.fatal() {
             return Err(fatal.clone());
         }
@@ -267,7 +267,7 @@ impl Pump {
         queue.stopping
     }
 
-    fn die(&mut self, fatal: Fatal) -> Step {
+    fn die(&mut self, fatal: FatalError) -> Step {
         // Reject new appends before any callback runs, so that no job is left in the queue.
         let mut queue = lock(&self.shared.queue);
         queue.fatal = Some(fatal.clone());
@@ -346,7 +346,7 @@ impl Drop for Pump {
         // If a callback panicked, fail the remaining jobs so that their callers do not hang.
         if thread::panicking() {
             let error = io::Error::other("a callback panicked");
-            self.die(Fatal::new("completing an append", String::from("the log's thread"), &error));
+            self.die(FatalError::new("completing an append", String::from("the log's thread"), &error));
         }
     }
 }

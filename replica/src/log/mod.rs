@@ -57,7 +57,7 @@ pub use entry::StoredRecord;
 pub(crate) use error::START_ANEW;
 pub use error::{Cut, CutKind, OpenError};
 pub(crate) use failure::is_room;
-pub use failure::{DiskFull, Fatal};
+pub use failure::{DiskFull, FatalError};
 pub use folder::Folder;
 pub use format::Identity;
 pub use log_state::InvalidRecord;

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use super::batch::{ActiveSegment, clear, space_for};
 use super::disk::Disk;
 use super::entry::encode;
-use super::failure::{DiskFull, Fatal, WriteError};
+use super::failure::{DiskFull, FatalError, WriteError};
 use super::format::{CHECKPOINT_BATCH_BYTES, Checkpoint, FIRST_BATCH, Identity, padded};
 use super::log_state::InvalidRecord;
 use super::options::Options;
@@ -52,7 +52,7 @@ pub struct Writer {
     /// Set while the disk is known to be full. Pauses preallocation.
     pub(super) no_room: Option<DiskFull>,
     /// Once set, it is never cleared and nothing more is written.
-    pub(super) fatal: Option<Fatal>,
+    pub(super) fatal: Option<FatalError>,
 }
 
 /// A segment that is closed.
@@ -84,13 +84,13 @@ struct PendingBatch {
 /// Why writing cannot continue.
 pub(super) enum Halt {
     NoSpace,
-    Fatal(Fatal),
+    Fatal(FatalError),
 }
 
 impl Writer {
     /// Writes jobs from the front of the queue as one batch, and completes them. On error, the
     /// uncompleted jobs stay queued for the caller to fail. All later calls return the same error.
-    pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<WriteOutcome, Fatal> {
+    pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<WriteOutcome, FatalError> {
         self.alive()?;
         let batch = self.encode(jobs);
         if batch.records > 0 {
@@ -108,7 +108,7 @@ impl Writer {
 
     /// Does one step of preallocation, and returns whether more remain. Call it when nothing is
     /// queued.
-    pub fn prepare(&mut self) -> Result<bool, Fatal> {
+    pub fn prepare(&mut self) -> Result<bool, FatalError> {
         self.alive()?;
         if self.spare.is_ready() || self.no_room.is_some() {
             return Ok(false);
@@ -131,13 +131,13 @@ impl Writer {
     }
 
     /// The error that stopped the writer, if any.
-    pub fn fatal(&self) -> Option<&Fatal> {
+    pub fn fatal(&self) -> Option<&FatalError> {
         self.fatal.as_ref()
     }
 
     /// Writes a seal before an orderly stop, so that later damage cannot be mistaken for a torn
     /// write.
-    pub fn seal(&mut self) -> Result<(), Fatal> {
+    pub fn seal(&mut self) -> Result<(), FatalError> {
         self.alive()?;
         // Every batch reserves space for one seal. If that space is used, the last batch is a seal
         // already, and another one would take the space of the `closed` record.
@@ -151,7 +151,7 @@ impl Writer {
         }
     }
 
-    fn alive(&self) -> Result<(), Fatal> {
+    fn alive(&self) -> Result<(), FatalError> {
         self.fatal.clone().map_or(Ok(()), Err)
     }
 
@@ -229,7 +229,7 @@ impl Writer {
     }
 
     /// Has the spare filled when the active segment is half full, so that rotation does not wait.
-    fn preallocate_ahead(&mut self) -> Result<(), Fatal> {
+    fn preallocate_ahead(&mut self) -> Result<(), FatalError> {
         let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.segment.number));
         let goal = (2 * growth * self.active.offset).min(self.spare_size());
         while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
@@ -282,8 +282,8 @@ impl Writer {
         }
     }
 
-    fn die(&mut self, what: &'static str, name: &str, error: &io::Error) -> Fatal {
-        let fatal = Fatal::new(what, self.disk.path(name), error);
+    fn die(&mut self, what: &'static str, name: &str, error: &io::Error) -> FatalError {
+        let fatal = FatalError::new(what, self.disk.path(name), error);
         self.fatal = Some(fatal.clone());
         fatal
     }

@@ -8,8 +8,8 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use replica::log::{
-    Disk, Fatal, Identity, Job, LogContents, LogId, MemoryDisk, OpenError, Options, Record, UnprovableTail,
-    Vote, WriteOutcome, Writer, open,
+    Disk, FatalError, Identity, Job, LogContents, LogId, MemoryDisk, OpenError, Options, Record,
+    UnprovableTail, Vote, WriteOutcome, Writer, open,
 };
 
 pub const IDENTITY: Identity = Identity { cluster: 7, node: 1, group: 0 };
@@ -138,7 +138,7 @@ impl Harness {
     }
 
     /// Writes all submitted jobs.
-    pub fn flush(&mut self) -> Result<WriteOutcome, Fatal> {
+    pub fn flush(&mut self) -> Result<WriteOutcome, FatalError> {
         while !self.queue.is_empty() {
             if self.writer.write(&mut self.queue)? == WriteOutcome::NoRoom {
                 return Ok(WriteOutcome::NoRoom);
