@@ -108,7 +108,7 @@ pub struct Cut {
 
 /// The remedy for a single member with damaged data. Both options lose data, so it ends with a
 /// warning.
-pub(crate) const START_ANEW: &str = "copy the data folder aside; then replace it with your own earlier copy, or start with an empty one. \
+pub(crate) const DATA_LOSS_REMEDY: &str = "copy the data folder aside; then replace it with your own earlier copy, or start with an empty one. \
      Either way, leases are lost and tokens may be issued again";
 
 impl OpenError {
@@ -126,7 +126,7 @@ impl fmt::Display for OpenError {
                 write!(
                     f,
                     "{folder}: no log here, although this member has run before, so it could vote \
-                     twice; nothing was changed: {START_ANEW}"
+                     twice; nothing was changed: {DATA_LOSS_REMEDY}"
                 )
             }
             OpenError::NotOurs { file, found, wanted } => write!(
@@ -140,19 +140,22 @@ impl fmt::Display for OpenError {
                  upgrade this program to the one that wrote it"
             ),
             OpenError::MissingSegment { file, index } => {
-                write!(f, "{file}: missing, with entries from {index} on; nothing was changed: {START_ANEW}")
+                write!(
+                    f,
+                    "{file}: missing, with entries from {index} on; nothing was changed: {DATA_LOSS_REMEDY}"
+                )
             }
             OpenError::WrongLength { file, found, wanted, index } => {
                 write!(
                     f,
                     "{file}: {found} B long instead of {wanted} B; entries from {index} on may be \
-                     lost; nothing was changed: {START_ANEW}"
+                     lost; nothing was changed: {DATA_LOSS_REMEDY}"
                 )
             }
             OpenError::Damaged { file, offset, index, what } => {
                 write!(
                     f,
-                    "{file}: damaged at byte {offset}: {what}; entries from {index} on may be lost; nothing was changed: {START_ANEW}"
+                    "{file}: damaged at byte {offset}: {what}; entries from {index} on may be lost; nothing was changed: {DATA_LOSS_REMEDY}"
                 )
             }
             OpenError::UnprovableTail(cut) => write!(

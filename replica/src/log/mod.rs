@@ -54,7 +54,7 @@ mod writer;
 
 pub use disk::{Disk, LogFile};
 pub use entry::StoredRecord;
-pub(crate) use error::START_ANEW;
+pub(crate) use error::DATA_LOSS_REMEDY;
 pub use error::{Cut, CutKind, OpenError};
 pub(crate) use failure::is_room;
 pub use failure::{DiskFull, FatalError};

@@ -6,7 +6,7 @@ use std::io;
 use lease::DecodeError;
 
 use super::VERSION;
-use crate::log::START_ANEW;
+use crate::log::DATA_LOSS_REMEDY;
 
 /// Why a snapshot cannot be read.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl fmt::Display for SnapshotError {
             SnapshotError::Damaged { path, offset, what } => write!(
                 f,
                 "{path} is damaged at byte {offset}: {what}; the log no longer has the entries that \
-                 it covers; nothing was changed: {START_ANEW}"
+                 it covers; nothing was changed: {DATA_LOSS_REMEDY}"
             ),
             SnapshotError::Version { path, found } => write!(
                 f,
@@ -74,7 +74,7 @@ impl fmt::Display for SnapshotError {
             SnapshotError::NoSnapshot { path } => write!(
                 f,
                 "{path} is damaged at byte 0: it has no snapshot header; nothing was changed: \
-                 {START_ANEW}"
+                 {DATA_LOSS_REMEDY}"
             ),
             SnapshotError::Foreign { path, found, wanted } => write!(
                 f,
