@@ -9,7 +9,7 @@ use std::sync::Arc;
 use common::*;
 use lease::{Command, EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
-use replica::{Answer, Backup, BackupError, Handle, Home, Options, Restored};
+use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, Restored};
 
 const NEW_CLUSTER: u128 = 77;
 const EPOCH: u32 = 200_000_000;
@@ -33,7 +33,7 @@ fn read_back(bytes: &[u8]) -> Result<Backup, BackupError> {
 }
 
 fn restored_on(disks: &Disks, backup: Backup, how: Recovery) -> Restored {
-    let home = Home {
+    let home = MemberStorage {
         cluster: NEW_CLUSTER,
         member: 4,
         log_disk: Arc::new(disks.log.clone()),

@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use lease::Recovery;
-use replica::{Backup, Home, Restored};
+use replica::{Backup, MemberStorage, Restored};
 
 pub use error::RestoreError;
 use folder::NewFolder;
@@ -276,9 +276,9 @@ impl PreparedTarget {
     }
 }
 
-fn home(cluster: u128, member: u64, log: PathBuf, snapshots: PathBuf) -> Result<Home, RestoreError> {
+fn home(cluster: u128, member: u64, log: PathBuf, snapshots: PathBuf) -> Result<MemberStorage, RestoreError> {
     let disk = |path: PathBuf| files::disk(&path).map_err(|error| RestoreError::Open { path, error });
-    Ok(Home { cluster, member, log_disk: disk(log)?, snapshot_disk: disk(snapshots)? })
+    Ok(MemberStorage { cluster, member, log_disk: disk(log)?, snapshot_disk: disk(snapshots)? })
 }
 
 /// The seconds since 2020, which fit into a `u32` until 2156.

@@ -46,7 +46,7 @@ pub(super) struct RestoreOptions {
 }
 
 /// A member's identity and storage folders.
-pub struct Home {
+pub struct MemberStorage {
     /// The cluster id. For a restore, a new random id.
     pub cluster: u128,
     /// The member id. For a restore, the id of the only voter.
@@ -168,7 +168,12 @@ impl Backup {
     ///
     /// # Errors
     /// After [`BackupError::Write`], no member can be started from the folders.
-    pub fn restore(mut self, home: &Home, epoch: u32, how: Recovery) -> Result<Restored, BackupError> {
+    pub fn restore(
+        mut self,
+        home: &MemberStorage,
+        epoch: u32,
+        how: Recovery,
+    ) -> Result<Restored, BackupError> {
         let Some(last) = self.meta.last_log_id else {
             return Err(BackupError::Empty { path: String::new() });
         };
@@ -203,7 +208,7 @@ impl Backup {
 }
 
 /// Creates a log that starts after `last`.
-fn begin_log(home: &Home, last: LogId) -> Result<(), BackupError> {
+fn begin_log(home: &MemberStorage, last: LogId) -> Result<(), BackupError> {
     let identity = Identity { cluster: home.cluster, node: home.member, group: 0 };
     let failed = |error: &dyn fmt::Display| BackupError::Write(error.to_string());
     let opened = log::open(Arc::clone(&home.log_disk), identity, log::Options::default());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 
-use super::backup::{Backup, Home, RestoreOptions};
+use super::backup::{Backup, MemberStorage, RestoreOptions};
 use super::{Head, Owner, Snapshots};
 use crate::codec::decode_payload;
 use crate::log::{self, Identity};
@@ -22,7 +22,7 @@ impl Backup {
     ///
     /// # Errors
     /// The [`StartError`] that starting the member would give.
-    pub fn of_survivor(home: &Home) -> Result<Backup, StartError> {
+    pub fn of_survivor(home: &MemberStorage) -> Result<Backup, StartError> {
         let owner = Owner { cluster: home.cluster, member: home.member };
         let snapshots = Snapshots { disk: Arc::clone(&home.snapshot_disk), owner };
         let newest = match snapshots.newest_file()? {

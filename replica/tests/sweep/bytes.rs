@@ -11,7 +11,7 @@ use std::thread;
 
 use lease::Recovery;
 use replica::log::{self, Disk, Folder, Identity, Log, LogId, MemoryDisk, Record, Vote};
-use replica::{Backup, Home, Options};
+use replica::{Backup, MemberStorage, Options};
 
 use crate::common::*;
 use crate::folder::{Data, ExpectedState, File, incarnation, is_written, place, place_in_log};
@@ -59,7 +59,7 @@ async fn restored() -> (File, LogId) {
     member.stop().await;
     let backup = Backup::read("b".to_owned(), file).unwrap();
     let last = LogId { term: backup.term(), index: backup.index() };
-    let home = Home {
+    let home = MemberStorage {
         cluster: options().cluster,
         member: options().member,
         log_disk: Arc::new(MemoryDisk::new()),

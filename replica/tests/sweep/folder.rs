@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use lease::Token;
 use replica::log::{self, CutKind, Disk, ExpectedContents, Folder, Identity, LogContents, OpenError};
-use replica::{Backup, Home, Options, SnapshotError, StartError};
+use replica::{Backup, MemberStorage, Options, SnapshotError, StartError};
 
 use crate::common::*;
 
@@ -86,8 +86,8 @@ impl Data {
         Backup::of_survivor(&self.home())
     }
 
-    pub(crate) fn home(&self) -> Home {
-        Home {
+    pub(crate) fn home(&self) -> MemberStorage {
+        MemberStorage {
             cluster: self.options.cluster,
             member: self.options.member,
             log_disk: self.disk("log"),
