@@ -9,7 +9,7 @@ use std::sync::Arc;
 use common::*;
 use lease::{Command, EndReason, Outcome, Recovery, Refusal, Token, Ttl};
 use replica::log::{Disk, MemoryDisk};
-use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, Restored};
+use replica::{Answer, Backup, BackupError, Handle, MemberStorage, Options, RestoreSummary};
 
 const NEW_CLUSTER: u128 = 77;
 const EPOCH: u32 = 200_000_000;
@@ -32,7 +32,7 @@ fn read_back(bytes: &[u8]) -> Result<Backup, BackupError> {
     Backup::read("b".to_owned(), file)
 }
 
-fn restored_on(disks: &Disks, backup: Backup, how: Recovery) -> Restored {
+fn restored_on(disks: &Disks, backup: Backup, how: Recovery) -> RestoreSummary {
     let home = MemberStorage {
         cluster: NEW_CLUSTER,
         member: 4,

@@ -80,7 +80,7 @@ pub use init::{
 };
 pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
 pub use protocols::openapi_json;
-pub use replica::{Backup, BackupError, Restored};
+pub use replica::{Backup, BackupError, RestoreSummary};
 pub use restore::{
     CaKeyPresence, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget, Survivor,
     read_backup, recover, restore,

@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use lease::Recovery;
-use replica::{Backup, MemberStorage, Restored};
+use replica::{Backup, MemberStorage, RestoreSummary};
 
 pub use error::RestoreError;
 use folder::NewFolder;
@@ -114,7 +114,7 @@ pub struct NewCluster {
     /// Whether the member's folder has the CA key needed to add members.
     pub has_ca: CaKeyPresence,
     /// What happened to the grants.
-    pub restored: Restored,
+    pub restored: RestoreSummary,
 }
 
 /// Reads a backup and checks all of it.

@@ -59,7 +59,7 @@ pub struct MemberStorage {
 
 /// The summary of a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoreSummary {
     /// The number of ended grants.
     pub ended: u64,
     /// The number of keys that are blocked for their grant's ttl, including those of an earlier
@@ -173,7 +173,7 @@ impl Backup {
         home: &MemberStorage,
         epoch: u32,
         how: Recovery,
-    ) -> Result<Restored, BackupError> {
+    ) -> Result<RestoreSummary, BackupError> {
         let Some(last) = self.meta.last_log_id else {
             return Err(BackupError::Empty { path: String::new() });
         };
@@ -182,7 +182,7 @@ impl Backup {
         let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
         self.table.readdress(home.cluster, credentials);
         self.table.follow(self.owner.cluster, how);
-        let restored = Restored {
+        let restored = RestoreSummary {
             ended: held - self.held(),
             unclaimable: self.table.unclaimable(),
             next_token: self.table.next_token(),

@@ -42,7 +42,7 @@ use std::sync::Arc;
 
 use lease::Table;
 
-pub use backup::{Backup, BackupError, MemberStorage, Restored};
+pub use backup::{Backup, BackupError, MemberStorage, RestoreSummary};
 pub use error::SnapshotError;
 pub use frozen::FrozenState;
 
