@@ -86,7 +86,7 @@ pub(super) enum WriteError {
 
 impl WriteError {
     pub(super) fn classify(what: &'static str, error: io::Error) -> WriteError {
-        if is_room(&error) { WriteError::NoSpace(error) } else { WriteError::Disk { what, error } }
+        if is_disk_full(&error) { WriteError::NoSpace(error) } else { WriteError::Disk { what, error } }
     }
 
     pub(super) fn into_io(self) -> io::Error {
@@ -96,7 +96,7 @@ impl WriteError {
 }
 
 /// Whether `error` means that the disk works but is full, over quota or read-only.
-pub(crate) fn is_room(error: &io::Error) -> bool {
+pub(crate) fn is_disk_full(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)
 }

@@ -56,7 +56,7 @@ pub use disk::{Disk, LogFile};
 pub use entry::StoredRecord;
 pub(crate) use error::DATA_LOSS_REMEDY;
 pub use error::{Cut, CutKind, OpenError};
-pub(crate) use failure::is_room;
+pub(crate) use failure::is_disk_full;
 pub use failure::{DiskFull, FatalError};
 pub use folder::Folder;
 pub use format::Identity;

@@ -15,7 +15,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 
 use crate::World;
 use crate::engine::EntryResult;
-use crate::log::is_room;
+use crate::log::is_disk_full;
 use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
 use crate::shared::{Shared, State};
 use crate::snapshot::{Head, Snapshot, SnapshotFile, Snapshots};
@@ -141,7 +141,7 @@ impl<W: World> RaftSnapshotBuilder<Types<W::Runtime>> for Builder<W> {
         loop {
             match self.write().await {
                 // An error would stop the member, but a full disk is temporary.
-                Err(error) if is_room(&error) && !self.shared.is_stopping() => {
+                Err(error) if is_disk_full(&error) && !self.shared.is_stopping() => {
                     self.wait_for_room(&error).await
                 }
                 written => {
