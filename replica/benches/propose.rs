@@ -14,7 +14,9 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use lease::{Claim, Command, Holder, Instance, Key, Name, Namespace, Outcome, Seq, Token, Ttl};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, UnprovableTail};
-use replica::{Alone, Answer, Clock, Handle, Mono, Options, Parts, Proposal, TransferPolicy, Window, World};
+use replica::{
+    Answer, Clock, Handle, Mono, NoNetwork, Options, Parts, Proposal, TransferPolicy, Window, World,
+};
 use tokio::runtime;
 use tokio::sync::oneshot;
 
@@ -22,7 +24,7 @@ struct Bench;
 
 impl World for Bench {
     type Runtime = TokioRuntime;
-    type Network = Alone;
+    type Network = NoNetwork;
 }
 
 struct ProcessClock(Instant);
@@ -51,7 +53,7 @@ impl Node {
             clock: Arc::new(ProcessClock(Instant::now())),
             log_disk: disk("log"),
             snapshot_disk: disk("snapshots"),
-            network: Alone,
+            network: NoNetwork,
             on_begun: Arc::new(|| Ok(())),
             on_fatal: Box::new(|fatal| panic!("{fatal}")),
         };

@@ -54,17 +54,17 @@ impl std::error::Error for SendError {}
 
 /// The network of a single-member cluster, on which every request fails.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Alone;
+pub struct NoNetwork;
 
-impl Network for Alone {
-    type Link = Alone;
+impl Network for NoNetwork {
+    type Link = NoNetwork;
 
-    fn link(&self, _: u64, _: &str) -> Alone {
-        Alone
+    fn link(&self, _: u64, _: &str) -> NoNetwork {
+        NoNetwork
     }
 }
 
-impl Link for Alone {
+impl Link for NoNetwork {
     fn ask(&self, _: Vec<u8>) -> ResponseFuture {
         let why = SendError::never_left("this member was started without a network");
         Box::pin(std::future::ready(Err(why)))

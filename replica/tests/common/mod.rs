@@ -12,7 +12,7 @@ use lease::{Claim, Command, GrantInfo, Holder, Instance, Key, Name, Namespace, O
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{Folder, MemoryDisk, UnprovableTail};
 use replica::{
-    Alone, Answer, Clock, GrantIdentity, Handle, Member, Mono, Options, Parts, Proposal, Read, Reading,
+    Answer, Clock, GrantIdentity, Handle, Member, Mono, NoNetwork, Options, Parts, Proposal, Read, Reading,
     StartError, WaitId, World,
 };
 use tokio::sync::oneshot;
@@ -21,7 +21,7 @@ pub struct Test;
 
 impl World for Test {
     type Runtime = TokioRuntime;
-    type Network = Alone;
+    type Network = NoNetwork;
 }
 
 /// This process's monotonic clock.
@@ -57,7 +57,7 @@ pub fn parts(folder: &Path, clock: Arc<dyn Clock>) -> Parts<Test> {
         clock,
         log_disk: disk("log"),
         snapshot_disk: disk("snapshots"),
-        network: Alone,
+        network: NoNetwork,
         on_begun: Arc::new(|| Ok(())),
         on_fatal: Box::new(|fatal| panic!("{fatal}")),
     }
@@ -146,7 +146,7 @@ impl Disks {
             clock: Arc::new(ProcessClock(Instant::now())),
             log_disk: Arc::new(self.log.clone()),
             snapshot_disk: Arc::new(self.snapshots.clone()),
-            network: Alone,
+            network: NoNetwork,
             on_begun: Arc::new(|| Ok(())),
             on_fatal,
         }

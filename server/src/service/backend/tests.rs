@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use api::{Call, Claim, Code, Get, Problem, Reply};
 use openraft_rt_tokio::TokioRuntime;
 use replica::log::{MemoryDisk, UnprovableTail};
-use replica::{Alone, BootstrapMode, Options, Parts, Unavailable, Window};
+use replica::{BootstrapMode, NoNetwork, Options, Parts, Unavailable, Window};
 use tokio::sync::oneshot;
 
 use crate::clock::MachineClock;
@@ -17,7 +17,7 @@ struct World;
 
 impl replica::World for World {
     type Runtime = TokioRuntime;
-    type Network = Alone;
+    type Network = NoNetwork;
 }
 
 async fn execute(service: &Service, call: Call) -> Reply {
@@ -44,7 +44,7 @@ async fn blocked_reads_report_the_full_disk() {
         clock: Arc::new(MachineClock::start().unwrap()),
         log_disk: Arc::new(log.clone()),
         snapshot_disk: Arc::new(MemoryDisk::new()),
-        network: Alone,
+        network: NoNetwork,
         on_begun: Arc::new(|| Ok(())),
         on_fatal: Box::new(|fatal| panic!("{fatal}")),
     };
