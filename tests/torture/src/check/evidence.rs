@@ -85,7 +85,7 @@ impl<'a> Evidence<'a> {
     ///
     /// # Errors
     /// The history is malformed.
-    pub fn new(records: &'a [Record], limits: Limits) -> Result<Evidence<'a>, Malformed> {
+    pub fn new(records: &'a [Record], limits: Limits) -> Result<Evidence<'a>, HistoryError> {
         let mut evidence = Evidence {
             records,
             limits,
@@ -103,7 +103,7 @@ impl<'a> Evidence<'a> {
             recovered: Vec::new(),
         };
         if let Some(index) = records.windows(2).position(|pair| pair[0].at > pair[1].at) {
-            return Err(Malformed { index: index + 1, why: "it is older than the record before it" });
+            return Err(HistoryError { index: index + 1, why: "it is older than the record before it" });
         }
         evidence.read_calls()?;
         evidence.read_beliefs();
@@ -142,13 +142,13 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    fn read_calls(&mut self) -> Result<(), Malformed> {
+    fn read_calls(&mut self) -> Result<(), HistoryError> {
         let mut by_number = BTreeMap::new();
         for (index, record) in self.records.iter().enumerate() {
             match &record.what {
                 Fact::Invoke(invoke) => {
                     if by_number.insert(invoke.op, self.ops.len()).is_some() {
-                        return Err(Malformed { index, why: "its call number is a duplicate" });
+                        return Err(HistoryError { index, why: "its call number is a duplicate" });
                     }
                     if let Call::Release { token } | Call::Transfer { token } | Call::Revoke { token, .. } =
                         invoke.call
@@ -159,7 +159,7 @@ impl<'a> Evidence<'a> {
                 }
                 Fact::Return(answer) => {
                     let Some(op) = by_number.get(&answer.op) else {
-                        return Err(Malformed { index, why: "it answers a call that was not made" });
+                        return Err(HistoryError { index, why: "it answers a call that was not made" });
                     };
                     match &mut self.ops[*op].answer {
                         Some((_, first)) => self.answered_twice.push((*first, index)),
@@ -323,17 +323,17 @@ impl Op<'_> {
 
 /// Why a list of records is not a valid history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Malformed {
+pub struct HistoryError {
     /// The index of the invalid record.
     pub index: usize,
     /// What is wrong with it.
     pub why: &'static str,
 }
 
-impl fmt::Display for Malformed {
+impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "record {} of the history is invalid: {}", self.index, self.why)
     }
 }
 
-impl std::error::Error for Malformed {}
+impl std::error::Error for HistoryError {}

@@ -34,7 +34,7 @@ mod waiters;
 
 use std::fmt;
 
-pub use evidence::{Evidence, Malformed};
+pub use evidence::{Evidence, HistoryError};
 pub use report::Report;
 
 use crate::history::{Nanos, Record};
@@ -168,7 +168,7 @@ pub fn order(records: &mut [Record]) {
 ///
 /// # Errors
 /// The history is malformed, for example by a response without a call.
-pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, Malformed> {
+pub fn check(records: &[Record], limits: Limits) -> Result<Verdict, HistoryError> {
     let evidence = Evidence::new(records, limits)?;
     let rules: [(Rule, RuleCheck); 8] = [
         (Rule::H1Exclusive, exclusive::exclusive),
