@@ -242,7 +242,7 @@ impl<W: World> Peers<W> {
 }
 
 type Rpc<R> = AppendEntriesRequest<Types<R>>;
-type ResultTo<R> = <<R as AsyncRuntime>::Oneshot as Oneshot>::Sender<StreamAppendResult<Types<R>>>;
+type ResultSender<R> = <<R as AsyncRuntime>::Oneshot as Oneshot>::Sender<StreamAppendResult<Types<R>>>;
 type ResultOf<R> = <<R as AsyncRuntime>::Oneshot as Oneshot>::Receiver<StreamAppendResult<Types<R>>>;
 
 /// The appends of one lane, in order.
@@ -253,7 +253,7 @@ struct Appends<R: AsyncRuntime> {
 struct Queue<R: AsyncRuntime>(Mutex<QueueState<R>>);
 
 struct QueueState<R: AsyncRuntime> {
-    appends: VecDeque<(Rpc<R>, ResultTo<R>)>,
+    appends: VecDeque<(Rpc<R>, ResultSender<R>)>,
     /// The number of the stream that currently consumes the queue.
     stream: u64,
     waker: Option<Waker>,
@@ -277,7 +277,7 @@ impl<R: AsyncRuntime> Queue<R> {
         }
     }
 
-    fn poll_next(&self, stream: u64, cx: &Context<'_>) -> Poll<Option<(Rpc<R>, ResultTo<R>)>> {
+    fn poll_next(&self, stream: u64, cx: &Context<'_>) -> Poll<Option<(Rpc<R>, ResultSender<R>)>> {
         let mut state = self.state();
         if state.closed || state.stream != stream {
             return Poll::Ready(None);
@@ -333,7 +333,7 @@ async fn serve<W: World>(group: Group<W>, queue: Arc<Queue<W::Runtime>>) {
             match poll_fn(|cx| results.as_mut().poll_next(cx)).await {
                 Some(Ok(result)) => {
                     let to = given.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-                    let _: Option<Result<(), _>> = to.map(|to: ResultTo<W::Runtime>| to.send(result));
+                    let _: Option<Result<(), _>> = to.map(|to: ResultSender<W::Runtime>| to.send(result));
                 }
                 Some(Err(_)) => return queue.change(|queued| queued.close()),
                 None if queue.state().closed => return,
@@ -355,7 +355,7 @@ impl<R: AsyncRuntime> QueueState<R> {
 struct Input<R: AsyncRuntime> {
     queue: Arc<Queue<R>>,
     stream: u64,
-    given: Arc<Mutex<VecDeque<ResultTo<R>>>>,
+    given: Arc<Mutex<VecDeque<ResultSender<R>>>>,
 }
 
 impl<R: AsyncRuntime> Stream for Input<R> {
