@@ -30,11 +30,11 @@ pub(crate) type Incarnation = u64;
 
 /// The ready tasks of one run.
 #[derive(Default)]
-struct Ready(Mutex<BTreeSet<u64>>);
+struct RunQueue(Mutex<BTreeSet<u64>>);
 
 struct TaskWaker {
     task: u64,
-    ready: Arc<Ready>,
+    ready: Arc<RunQueue>,
 }
 
 impl Wake for TaskWaker {
@@ -55,7 +55,7 @@ struct Executor {
     last: u64,
     incarnation: Incarnation,
     rng: Rng,
-    ready: Arc<Ready>,
+    ready: Arc<RunQueue>,
     tasks: BTreeMap<u64, Task>,
     timers: BTreeMap<(u64, u64), Waker>,
     paused: BTreeMap<Incarnation, BTreeSet<u64>>,
