@@ -40,9 +40,9 @@ macro_rules! bugs {
 
         impl Bug {
             /// The bugs that the leader simulation (`fast`) finds.
-            pub const FAST: &[Bug] = &[$(Bug::$bug,)*];
+            pub const LEADER_SIM: &[Bug] = &[$(Bug::$bug,)*];
             /// The bugs that need the cluster simulation (`whole`) and its disks.
-            pub const WHOLE: &[Bug] = &[$(Bug::$whole,)*];
+            pub const CLUSTER_SIM: &[Bug] = &[$(Bug::$whole,)*];
 
             /// A short description.
             pub const fn as_str(self) -> &'static str {

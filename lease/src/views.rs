@@ -163,7 +163,7 @@ impl Table {
     }
 
     /// The key and instance of the grant with `token`, if it is live or its end is retained.
-    pub fn whose(&self, token: Token) -> Option<GrantOwner<'_>> {
+    pub fn grant_owner(&self, token: Token) -> Option<GrantOwner<'_>> {
         let (slot, _) = self.tokens.get(token)?;
         let lease = self.slab.get(slot)?;
         let instance = match &lease.grant {

@@ -23,13 +23,13 @@ use crate::response::Reading;
 /// The consensus engine of one group.
 pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
-    type Proposing: Future<Output = ProposeResult> + Send + Unpin;
+    type ProposeFuture: Future<Output = ProposeResult> + Send + Unpin;
 
     /// Who leads, as far as this member knows.
     fn leadership(&self) -> Leadership;
 
     /// Proposes `batch`, for its own term only. Returns `None` if the engine has ended.
-    fn propose(&self, batch: Arc<Batch>) -> impl Future<Output = Option<Self::Proposing>> + Send;
+    fn propose(&self, batch: Arc<Batch>) -> impl Future<Output = Option<Self::ProposeFuture>> + Send;
 
     /// Resolves to true once every command answered before this call is applied here, or to false
     /// if leadership cannot be confirmed.
@@ -58,7 +58,7 @@ pub trait Engine: Send + Sync + 'static {
 
     /// The time since a follower heard the leader, or since a quorum acknowledged the leader.
     /// `None` if that has not happened in the current role.
-    fn news_age(&self) -> Option<Duration>;
+    fn quorum_contact_age(&self) -> Option<Duration>;
 
     /// Executes a membership change on the leader, and returns the resulting members.
     fn change(

@@ -144,12 +144,12 @@ impl Handle {
     }
 
     /// Whether claims may soon be rejected, so that reads and new connections should be throttled.
-    pub fn is_pressed(&self) -> bool {
-        self.shared.is_pressed()
+    pub fn is_under_pressure(&self) -> bool {
+        self.shared.is_under_pressure()
     }
 
     /// The retry hint if the claim queue is full; otherwise `None`.
-    pub fn turns_claims_away(&self) -> Option<Ttl> {
+    pub fn claims_retry_after(&self) -> Option<Ttl> {
         self.shared.is_full().then(|| self.shared.retry_after())
     }
 

@@ -401,9 +401,9 @@ fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
             put_reading(1, at, to);
             outcome.encode(to);
         }
-        Answer::NotYours { whose, held, at } => {
+        Answer::NotYours { mismatch, held, at } => {
             put_reading(2, at, to);
-            to.push(u8::from(*whose == TokenMismatch::AnotherInstances));
+            to.push(u8::from(*mismatch == TokenMismatch::OtherInstance));
             put_option(held.as_ref(), to, |(holder, token), to| {
                 put_text(holder.as_str(), to);
                 put_u64(token.as_u64(), to);
@@ -439,11 +439,11 @@ fn answer(mut from: Reader<'_>) -> Result<Answer, DecodeError> {
         1 => Answer::Decided { at: reading(&mut from)?, outcome: Outcome::decode(from.rest())? },
         2 => {
             let at = reading(&mut from)?;
-            let whose =
-                if from.flag()? { TokenMismatch::AnotherInstances } else { TokenMismatch::AnotherLeases };
+            let mismatch =
+                if from.flag()? { TokenMismatch::OtherInstance } else { TokenMismatch::OtherLease };
             let held =
                 option(&mut from, |from| Ok((text(from, Holder::parse)?, Token::from_u64(from.u64()?))))?;
-            Answer::NotYours { whose, held, at }
+            Answer::NotYours { mismatch, held, at }
         }
         3 => Answer::Queued { at: reading(&mut from)? },
         4 => Answer::NotWaiting { at: reading(&mut from)? },

@@ -20,7 +20,7 @@ pub enum Answer {
     /// The token belongs to another lease or instance than the caller named.
     NotYours {
         /// Which of the two differs.
-        whose: TokenMismatch,
+        mismatch: TokenMismatch,
         /// The current holder and token of the lease that the caller named.
         held: Option<(Holder, Token)>,
         /// The state that the answer is based on.
@@ -59,9 +59,9 @@ pub enum Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenMismatch {
     /// The token belongs to another lease.
-    AnotherLeases,
+    OtherLease,
     /// The token belongs to another instance on the same lease.
-    AnotherInstances,
+    OtherInstance,
 }
 
 /// Identifies the state that an answer is based on.

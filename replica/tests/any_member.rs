@@ -80,7 +80,7 @@ async fn any_member_executes_and_refuses_commands() {
     let named = GrantIdentity { key: key("a"), instance: Some(Instance(12_345)), holder: None };
     let not_mine = ask_named(&one, Command::Release { token: granted }, Some(named), 5_000).await;
     assert!(
-        matches!(not_mine, Answer::NotYours { whose: TokenMismatch::AnotherInstances, .. }),
+        matches!(not_mine, Answer::NotYours { mismatch: TokenMismatch::OtherInstance, .. }),
         "{not_mine:?}"
     );
     release(&one, granted).await;

@@ -136,7 +136,7 @@ async fn nothing_is_acknowledged_after_a_failed_sync() {
     let member = replica::start(small(), disks.parts(on_fatal)).await.unwrap();
     let handle = member.handle();
     token(&ask(&handle, claim("before", "h", 1, 3_600_000)).await);
-    disks.log.on_act(Arc::new(|act| match act {
+    disks.log.set_hook(Arc::new(|act| match act {
         DiskOperation::Sync => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
@@ -225,7 +225,7 @@ async fn snapshot_resumes_after_a_read_only_disk() {
     let disks = Disks::default();
     let member = disks.start(small()).await.unwrap();
     let handle = member.handle();
-    disks.snapshots.on_act(Arc::new(|act| match act {
+    disks.snapshots.set_hook(Arc::new(|act| match act {
         DiskOperation::Create => Err(io::ErrorKind::ReadOnlyFilesystem.into()),
         _ => Ok(()),
     }));
@@ -234,7 +234,7 @@ async fn snapshot_resumes_after_a_read_only_disk() {
         work(&handle, &mut random, &mut seq, &mut acknowledged).await;
         assert!(seq < 100_000, "no snapshot was due");
     }
-    disks.snapshots.calm();
+    disks.snapshots.clear_hook();
     while handle.status().trouble.is_some() {
         tokio::task::yield_now().await;
     }
@@ -256,7 +256,7 @@ async fn startup_syncs_the_folder_before_removing_an_old_snapshot() {
     disks.snapshots.put(&older, Vec::new());
     let acts = Arc::new(Mutex::new(Vec::new()));
     let hook = Arc::clone(&acts);
-    disks.snapshots.on_act(Arc::new(move |act| {
+    disks.snapshots.set_hook(Arc::new(move |act| {
         match act {
             DiskOperation::SyncFolder => hook.lock().unwrap().push("sync"),
             DiskOperation::Remove => hook.lock().unwrap().push("remove"),
@@ -275,7 +275,7 @@ async fn snapshot_write_error_stops_the_member_without_loss() {
     let disks = Disks::default();
     let mut member = disks.start(small()).await.unwrap();
     let handle = member.handle();
-    disks.snapshots.on_act(Arc::new(|act| match act {
+    disks.snapshots.set_hook(Arc::new(|act| match act {
         DiskOperation::Write { .. } => Err(io::Error::other("the cable came off")),
         _ => Ok(()),
     }));
@@ -296,7 +296,7 @@ async fn snapshot_write_error_stops_the_member_without_loss() {
     let answer = ask(&handle, claim("after", "h", 1, 3_600_000)).await;
     assert_eq!(answer, Answer::Unavailable(Unavailable::Stopping));
     member.stop().await;
-    disks.snapshots.calm();
+    disks.snapshots.clear_hook();
     let member = disks.start(begun()).await.unwrap();
     assert_all_there(&member.handle(), &acknowledged, 0).await;
     member.stop().await;
@@ -314,7 +314,7 @@ async fn stalled_disk_expires_no_lease_early() {
     let bystander = token(&ask(&handle, claim("b", "h", 2, 60_000)).await);
     let stalled = Arc::new(AtomicBool::new(true));
     let hook = Arc::clone(&stalled);
-    disks.log.on_act(Arc::new(move |_| {
+    disks.log.set_hook(Arc::new(move |_| {
         while hook.load(Ordering::Acquire) {
             std::thread::yield_now();
         }

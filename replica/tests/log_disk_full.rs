@@ -36,14 +36,14 @@ fn full_disk_is_detected_by_a_failed_write() {
     for kind in kinds {
         let disk = MemoryDisk::new();
         let mut harness = Harness::new(&disk, small());
-        disk.on_act(Arc::new(move |act| match act {
+        disk.set_hook(Arc::new(move |act| match act {
             DiskOperation::Write { file: "spare.tmp", .. } => Err(kind.into()),
             _ => Ok(()),
         }));
         harness.write(vec![entry(1, 0)]);
         assert!(harness.writer.no_room().is_some(), "{kind}");
         assert_eq!(disk.read("spare.tmp"), None, "the partial spare is removed");
-        disk.calm();
+        disk.clear_hook();
         harness.writer.retry_room();
         while harness.writer.prepare().unwrap() {}
         assert_eq!(harness.writer.no_room(), None, "{kind}");
@@ -66,14 +66,14 @@ fn full_disk_delays_records_and_loses_none() {
     let waiting = loop {
         harness.submit(vec![entry(1, index)]);
         index += 1;
-        if harness.flush() == Ok(WriteOutcome::NoRoom) {
+        if harness.flush() == Ok(WriteOutcome::DiskFull) {
             break harness.progress();
         }
     };
     assert_eq!(waiting.acknowledged, waiting.submitted - 1, "only the last job waits");
     let (recovered, _) = open_memory(&disk.fork(), small()).unwrap();
     assert_eq!(model_of(&recovered), harness.states[waiting.acknowledged], "acknowledged records survive");
-    assert_eq!(harness.flush(), Ok(WriteOutcome::NoRoom), "a retry changes nothing");
+    assert_eq!(harness.flush(), Ok(WriteOutcome::DiskFull), "a retry changes nothing");
     disk.set_room(None);
     assert_eq!(harness.flush(), Ok(WriteOutcome::Done(0)));
     let (recovered, _) = open_memory(&disk, small()).unwrap();
@@ -87,17 +87,17 @@ fn batch_is_retried_after_no_space_within_a_segment() {
     let disk = MemoryDisk::new();
     let mut harness = Harness::new(&disk, small());
     harness.write(vec![entry(1, 0)]);
-    disk.on_act(Arc::new(|act| match act {
+    disk.set_hook(Arc::new(|act| match act {
         DiskOperation::Write { file, .. } if file.starts_with("segment") => {
             Err(io::ErrorKind::StorageFull.into())
         }
         _ => Ok(()),
     }));
     harness.submit((1..9).map(|index| entry(1, index)).collect());
-    assert_eq!(harness.flush(), Ok(WriteOutcome::NoRoom));
+    assert_eq!(harness.flush(), Ok(WriteOutcome::DiskFull));
     // The failed write may have left some bytes.
     disk.damage("segment-0000000000000001.log", |bytes| bytes[1100..1200].fill(0xEE));
-    disk.calm();
+    disk.clear_hook();
     harness.queue.clear();
     harness.states.pop();
     harness.progress.lock().unwrap().submitted -= 1;

@@ -16,7 +16,7 @@ use replica::log::{DiskOperation, FatalError, Log, MemoryDisk, Step};
 fn fail(disk: &MemoryDisk, nth: usize, which: fn(DiskOperation<'_>) -> bool) -> Arc<AtomicUsize> {
     let (seen, after) = (AtomicUsize::new(0), Arc::new(AtomicUsize::new(0)));
     let written = after.clone();
-    disk.on_act(Arc::new(move |act| {
+    disk.set_hook(Arc::new(move |act| {
         if seen.load(Ordering::SeqCst) > nth {
             written.fetch_add(1, Ordering::SeqCst);
         }
@@ -128,7 +128,7 @@ fn stalled_disk_is_reported_and_does_not_block_append() {
     let (release, released) = mpsc::channel::<()>();
     let (stall, stalled) = mpsc::channel();
     let (released, stall) = (Mutex::new(released), Mutex::new(Some(stall)));
-    disk.on_act(Arc::new(move |act| {
+    disk.set_hook(Arc::new(move |act| {
         if act == DiskOperation::Sync
             && let Some(stall) = stall.lock().unwrap().take()
         {

@@ -90,7 +90,7 @@ fn cut_power(disk: &MemoryDisk, harness: &Harness, moment: usize, seed: u64) -> 
     let survivor = Arc::new(Mutex::new(None));
     let (kept, watched, progress) = (survivor.clone(), disk.clone(), harness.progress.clone());
     let acts = AtomicUsize::new(0);
-    disk.on_act(Arc::new(move |_| {
+    disk.set_hook(Arc::new(move |_| {
         if acts.fetch_add(1, Ordering::SeqCst) == moment {
             let mut bits = bits(seed);
             let disk = watched.power_cut(|_| bits());
@@ -120,7 +120,7 @@ fn run_incarnation(disk: &MemoryDisk, actions: &[Action], moment: usize, seed: u
     let mut harness = Harness::new(disk, cutting());
     let survivor = cut_power(disk, &harness, moment, seed);
     run(&mut harness, actions);
-    disk.calm();
+    disk.clear_hook();
     assert!(harness.refused.lock().unwrap().is_empty(), "all generated records are valid");
     let survivor = survivor.lock().unwrap().take();
     let Survivor { disk, progress } =

@@ -21,7 +21,7 @@ struct Moment {
 fn moments(harness: &mut Harness, disk: &MemoryDisk) -> Vec<Moment> {
     let moments = Arc::new(Mutex::new(Vec::new()));
     let (seen, watched, progress) = (moments.clone(), disk.clone(), harness.progress.clone());
-    disk.on_act(Arc::new(move |act| {
+    disk.set_hook(Arc::new(move |act| {
         if let DiskOperation::Write { file, offset, bytes } = act {
             let (disk, progress) = (watched.fork(), *progress.lock().unwrap());
             let (file, bytes) = (file.to_string(), bytes.to_vec());
@@ -32,7 +32,7 @@ fn moments(harness: &mut Harness, disk: &MemoryDisk) -> Vec<Moment> {
     for records in history() {
         harness.write(records);
     }
-    disk.calm();
+    disk.clear_hook();
     Arc::into_inner(moments).map_or_else(Vec::new, |moments| moments.into_inner().unwrap())
 }
 

@@ -100,14 +100,14 @@ async fn another_instance_cannot_act_on_a_grant() {
     let granted = token(&ask(&handle, claim("a", "h1", 1, 10_000)).await);
     let held = Some((Holder::parse("h1").unwrap(), granted));
     let cases = [
-        ("a", Some(Instance(1)), TokenMismatch::AnotherInstances, held),
-        ("b", None, TokenMismatch::AnotherLeases, None),
+        ("a", Some(Instance(1)), TokenMismatch::OtherInstance, held),
+        ("b", None, TokenMismatch::OtherLease, None),
     ];
     for (name, instance, said, by) in cases {
         let named = GrantIdentity { key: key(name), instance, holder: None };
         let answer = ask_named(&handle, Command::Release { token: granted }, Some(named), 5_000).await;
-        let Answer::NotYours { whose, held, .. } = answer else { panic!("{answer:?}") };
-        assert_eq!((whose, held), (said, by));
+        let Answer::NotYours { mismatch, held, .. } = answer else { panic!("{answer:?}") };
+        assert_eq!((mismatch, held), (said, by));
     }
     let operator = GrantIdentity { key: key("a"), instance: None, holder: None };
     let answer = ask_named(&handle, Command::Release { token: granted }, Some(operator), 5_000).await;

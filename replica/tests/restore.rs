@@ -17,7 +17,7 @@ const EPOCH: u32 = 200_000_000;
 /// Takes a backup of the member.
 fn given(handle: &Handle) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let all = handle.freeze().give(options().cluster, 1, |piece| {
+    let all = handle.freeze().encode(options().cluster, 1, |piece| {
         bytes.extend_from_slice(&piece);
         Ok::<(), ()>(())
     });

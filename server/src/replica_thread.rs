@@ -299,7 +299,7 @@ mod tests {
     fn start_on_a_hung_disk_times_out_and_cleans_up() {
         let (log, hangs) = (MemoryDisk::new(), Arc::new(AtomicBool::new(true)));
         let hung = Arc::clone(&hangs);
-        log.on_act(Arc::new(move |act| {
+        log.set_hook(Arc::new(move |act| {
             while act == DiskOperation::Sync && hung.load(Ordering::Acquire) {
                 std::thread::yield_now();
             }
@@ -330,7 +330,7 @@ mod tests {
         thread.stop_within = Duration::from_millis(2_500);
         assert!(matches!(claim(&thread.handle, "a", 20_000), Answer::Decided { .. }));
         let hangs = AtomicBool::new(true);
-        log.on_act(Arc::new(move |act| {
+        log.set_hook(Arc::new(move |act| {
             while act == DiskOperation::Sync && hangs.load(Ordering::Acquire) {
                 std::thread::park();
             }

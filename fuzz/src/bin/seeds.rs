@@ -50,7 +50,7 @@ fn main() -> Result<(), Failure> {
         &sections.iter().flat_map(|section| sized(&section[6..], &section[..2])).collect::<Vec<u8>>(),
     )?;
     let mut pieces = Vec::new();
-    FrozenState::of(&table).give(7, 1, |piece| Ok::<(), Failure>(pieces.push(piece)))?;
+    FrozenState::of(&table).encode(7, 1, |piece| Ok::<(), Failure>(pieces.push(piece)))?;
     put("snapshot", &pieces.concat())?;
     let header = &pieces[0][..pieces[0].len() - 4];
     let plan = sections.iter().flat_map(|section| sized(section, &[]));

@@ -80,8 +80,8 @@ impl<E: Engine> Driver<E> {
                     let full = self.batcher.push(pending, now);
                     answers.extend(full.map(|pending| self.overloaded(pending)));
                 }
-                Check::NotYours { whose, held } => {
-                    answers.push((pending.origin, Answer::NotYours { whose, held, at }));
+                Check::NotYours { mismatch, held } => {
+                    answers.push((pending.origin, Answer::NotYours { mismatch, held, at }));
                 }
                 Check::Joins(id) => joining.push(id),
                 Check::Refused(_) | Check::Queued | Check::NotWaiting => {
@@ -213,7 +213,7 @@ impl<E: Engine> Driver<E> {
                 return self.enqueue(pending, self.shared.clock.now());
             }
             Check::Joins(id) => return self.join(id),
-            Check::NotYours { whose, held } => Answer::NotYours { whose, held, at },
+            Check::NotYours { mismatch, held } => Answer::NotYours { mismatch, held, at },
             Check::NotWaiting => Answer::NotWaiting { at },
             Check::Queued => Answer::Queued { at },
             Check::Refused(refusal) => Answer::Decided { outcome: Outcome::Refused(refusal), at },
@@ -228,7 +228,7 @@ enum Check {
     Passes,
     /// The token belongs to a different grant than the caller named. This needs no barrier, because
     /// a token never changes its key.
-    NotYours { whose: TokenMismatch, held: Option<(Holder, Token)> },
+    NotYours { mismatch: TokenMismatch, held: Option<(Holder, Token)> },
     /// The table would refuse the command.
     Refused(Refusal),
     /// The claim would overtake waiters.
@@ -243,11 +243,11 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
     let command = &mut pending.request.command;
     // This covers ended grants too: a caller must not mistake the end of another grant for its own.
     if let (Some(named), Some(token)) = (&pending.named, token_of(command))
-        && let Some(grant) = state.table.whose(token)
-        && let Some(whose) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
+        && let Some(grant) = state.table.grant_owner(token)
+        && let Some(mismatch) = grant_mismatch(named, grant).or_else(|| holder_mismatch(state, named, token))
     {
         let grant = state.table.get(&named.key).and_then(|lease| lease.grant);
-        return Check::NotYours { whose, held: grant.map(|grant| (grant.holder, grant.token)) };
+        return Check::NotYours { mismatch, held: grant.map(|grant| (grant.holder, grant.token)) };
     }
     if let Command::Extend { token, ttl } = command
         && *ttl == Ttl::ZERO
@@ -313,8 +313,8 @@ pub(super) fn first_claim_ttl(state: &State, claim: &Claim) -> Ttl {
 /// How a grant differs from the lease and instance that the caller named, if it does.
 fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenMismatch> {
     match named.instance {
-        _ if !grant.is_of(&named.key) => Some(TokenMismatch::AnotherLeases),
-        Some(named) if named != grant.instance => Some(TokenMismatch::AnotherInstances),
+        _ if !grant.is_of(&named.key) => Some(TokenMismatch::OtherLease),
+        Some(named) if named != grant.instance => Some(TokenMismatch::OtherInstance),
         _ => None,
     }
 }
@@ -330,10 +330,10 @@ impl<E: Engine> Driver<E> {
         }
         let token = token_of(&pending.request.command);
         let named = pending.named.as_mut()?;
-        let whose = token.and_then(|token| holder_mismatch(&state, named, token));
+        let mismatch = token.and_then(|token| holder_mismatch(&state, named, token));
         named.holder = None;
         let grant = || state.table.get(&named.key)?.grant.map(|grant| (grant.holder, grant.token));
-        whose.map(|whose| Answer::NotYours { whose, held: grant(), at: state.reading() })
+        mismatch.map(|mismatch| Answer::NotYours { mismatch, held: grant(), at: state.reading() })
     }
 }
 
@@ -342,7 +342,7 @@ impl<E: Engine> Driver<E> {
 fn holder_mismatch(state: &State, named: &GrantIdentity, token: Token) -> Option<TokenMismatch> {
     let only = named.holder.as_ref()?;
     let (_, grant) = state.table.grant(token)?;
-    (grant.holder != *only).then_some(TokenMismatch::AnotherInstances)
+    (grant.holder != *only).then_some(TokenMismatch::OtherInstance)
 }
 
 /// Fills in a command's successor from the queue. Returns false if that holder is not waiting; the

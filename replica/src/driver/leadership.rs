@@ -120,7 +120,7 @@ impl<E: Engine> Driver<E> {
     }
 
     fn check_quorum_contact(&mut self, now: Mono) {
-        if let Some(age) = self.engine.news_age() {
+        if let Some(age) = self.engine.quorum_contact_age() {
             let at = Mono(now.0.saturating_sub(age.as_nanos() as u64));
             self.quorum_contact_at = self.quorum_contact_at.max(at);
             self.shared.note_quorum_contact(at);

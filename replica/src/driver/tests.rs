@@ -29,7 +29,7 @@ struct SilentEngine {
 }
 
 impl Engine for SilentEngine {
-    type Proposing = Never<ProposeResult>;
+    type ProposeFuture = Never<ProposeResult>;
 
     fn leadership(&self) -> Leadership {
         self.leadership
@@ -62,7 +62,7 @@ impl Engine for SilentEngine {
         false
     }
 
-    fn news_age(&self) -> Option<Duration> {
+    fn quorum_contact_age(&self) -> Option<Duration> {
         None
     }
 
@@ -206,10 +206,10 @@ fn overload_rejects_reads_then_claims_but_not_extends() {
     assert_eq!(std::mem::take(&mut *asked.lock().unwrap()).len(), 4);
     flood.ask(ROOM / 2 - 1, a_claim);
     step(&mut driver);
-    assert!(!flood.handle.is_pressed());
+    assert!(!flood.handle.is_under_pressure());
     flood.ask(1, a_claim);
     step(&mut driver);
-    assert!(flood.handle.is_pressed(), "the claim queue is half full");
+    assert!(flood.handle.is_under_pressure(), "the claim queue is half full");
 
     (0..READS_PRESSED_MAX).for_each(|_| flood.read());
     assert_eq!(flood.count(), 0);

@@ -79,7 +79,7 @@ pub enum Step {
     /// This many jobs were completed, or 0 for preallocation. More work may remain.
     Worked(usize),
     /// Jobs wait for disk space. Step again after `Options::room_retry`.
-    NoRoom,
+    DiskFull,
     /// There is nothing to do.
     Idle,
     /// The log was stopped, and no job remains.
@@ -101,11 +101,11 @@ impl Log {
 
     /// Creates a log without a thread. The caller must step the pump.
     pub fn manual(writer: Writer, on_fatal: OnFatal) -> (Log, Pump) {
-        Log::manual_by(writer, on_fatal, since_start)
+        Log::manual_with_clock(writer, on_fatal, since_start)
     }
 
     /// Like [`Log::manual`], with a custom clock.
-    pub fn manual_by(writer: Writer, on_fatal: OnFatal, elapsed: ElapsedFn) -> (Log, Pump) {
+    pub fn manual_with_clock(writer: Writer, on_fatal: OnFatal, elapsed: ElapsedFn) -> (Log, Pump) {
         let shared = Arc::new(Shared { queue: Mutex::default(), wake: Condvar::new(), elapsed });
         let pump = Pump { shared: shared.clone(), writer, jobs: VecDeque::new(), on_fatal: Some(on_fatal) };
         (Log { handle: Arc::new(Handle { shared, thread: Mutex::new(None) }) }, pump)
@@ -232,12 +232,12 @@ impl Pump {
     fn write(&mut self) -> Result<Step, FatalError> {
         match self.writer.write(&mut self.jobs)? {
             WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
-            WriteOutcome::NoRoom if self.give_up() => {
+            WriteOutcome::DiskFull if self.give_up() => {
                 let error = self.writer.no_room().map(DiskFull::to_io);
                 self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), clone_error));
                 Ok(Step::Stopped)
             }
-            WriteOutcome::NoRoom => Ok(Step::NoRoom),
+            WriteOutcome::DiskFull => Ok(Step::DiskFull),
         }
     }
 
@@ -308,7 +308,7 @@ impl Pump {
             match self.step() {
                 Step::Worked(_) => {}
                 Step::Stopped | Step::Dead => return,
-                Step::NoRoom => self.sleep(Some(room_retry), WakeCondition::Stop),
+                Step::DiskFull => self.sleep(Some(room_retry), WakeCondition::Stop),
                 Step::Idle => {
                     let wait = self.writer.no_room().map(|_| room_retry);
                     self.sleep(wait, WakeCondition::Work);

@@ -106,12 +106,12 @@ impl MemoryDisk {
     }
 
     /// Installs `hook`, replacing any previous one.
-    pub fn on_act(&self, hook: Hook) {
+    pub fn set_hook(&self, hook: Hook) {
         self.state().hook = Some(hook);
     }
 
     /// Removes the hook.
-    pub fn calm(&self) {
+    pub fn clear_hook(&self) {
         self.state().hook = None;
     }
 

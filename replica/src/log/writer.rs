@@ -68,7 +68,7 @@ pub enum WriteOutcome {
     /// This many jobs were removed from the queue, and their callbacks were called.
     Done(usize),
     /// The disk is full, and all jobs are still queued. See [`Writer::no_room`].
-    NoRoom,
+    DiskFull,
 }
 
 /// Describes the jobs that are encoded in the buffer.
@@ -96,7 +96,7 @@ impl Writer {
         if batch.records > 0 {
             match self.store(&batch) {
                 Ok(()) => {}
-                Err(Halt::NoSpace) => return Ok(WriteOutcome::NoRoom),
+                Err(Halt::NoSpace) => return Ok(WriteOutcome::DiskFull),
                 Err(Halt::Fatal(fatal)) => return Err(fatal),
             }
         }

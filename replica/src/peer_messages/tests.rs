@@ -86,8 +86,8 @@ fn answers() -> Vec<Answer> {
     let others = [
         Answer::Decided { outcome: Outcome::Granted(granted), at: AT },
         Answer::Decided { outcome: Outcome::Refused(Refusal::Lost { end: None }), at: AT },
-        Answer::NotYours { whose: TokenMismatch::AnotherLeases, held: None, at: AT },
-        Answer::NotYours { whose: TokenMismatch::AnotherInstances, held: Some((holder, token)), at: AT },
+        Answer::NotYours { mismatch: TokenMismatch::OtherLease, held: None, at: AT },
+        Answer::NotYours { mismatch: TokenMismatch::OtherInstance, held: Some((holder, token)), at: AT },
         Answer::Queued { at: AT },
         Answer::NotWaiting { at: AT },
         Answer::Replaced { at: AT },

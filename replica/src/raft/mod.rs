@@ -91,13 +91,13 @@ impl<W: World> Clone for Raft<W> {
 }
 
 /// A proposal in flight.
-pub(crate) struct Proposing<W: World>(WriteReceiver<W>);
+pub(crate) struct ProposeFuture<W: World>(WriteReceiver<W>);
 
 type WriteReceiver<W> = <<<W as World>::Runtime as AsyncRuntime>::Oneshot as Oneshot>::Receiver<
     ClientWriteResult<Types<<W as World>::Runtime>>,
 >;
 
-impl<W: World> Future for Proposing<W> {
+impl<W: World> Future for ProposeFuture<W> {
     type Output = ProposeResult;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<ProposeResult> {
@@ -191,7 +191,7 @@ impl<W: World> Raft<W> {
 }
 
 impl<W: World> Engine for Raft<W> {
-    type Proposing = Proposing<W>;
+    type ProposeFuture = ProposeFuture<W>;
 
     fn leadership(&self) -> Leadership {
         let metrics = self.raft.metrics();
@@ -203,11 +203,11 @@ impl<W: World> Engine for Raft<W> {
         }
     }
 
-    async fn propose(&self, batch: Arc<Batch>) -> Option<Proposing<W>> {
+    async fn propose(&self, batch: Arc<Batch>) -> Option<ProposeFuture<W>> {
         let (responder, outcome) = openraft::impls::OneshotResponder::new_pair();
         let term = CommittedLeaderId::new(batch.term);
         let write = self.raft.write(Data(batch)).with_leader(term).responder(responder);
-        write.await.ok().map(|()| Proposing(outcome))
+        write.await.ok().map(|()| ProposeFuture(outcome))
     }
 
     fn read_barrier(&self) -> Pin<Box<dyn Future<Output = bool> + Send>> {
@@ -245,7 +245,7 @@ impl<W: World> Engine for Raft<W> {
         Box::pin(self.clone().change_members(change))
     }
 
-    fn news_age(&self) -> Option<Duration> {
+    fn quorum_contact_age(&self) -> Option<Duration> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         if metrics.state != ServerState::Leader {

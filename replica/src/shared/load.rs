@@ -28,7 +28,7 @@ impl Shared {
     }
 
     /// Whether reads and new connections should be throttled.
-    pub(crate) fn is_pressed(&self) -> bool {
+    pub(crate) fn is_under_pressure(&self) -> bool {
         self.load.load.load(Ordering::Relaxed) >= Load::UnderPressure as u8
     }
 
@@ -39,6 +39,6 @@ impl Shared {
 
     /// How many reads may wait.
     pub(super) fn room_for_reads(&self) -> usize {
-        if self.is_pressed() { READS_PRESSED_MAX } else { READS_MAX }
+        if self.is_under_pressure() { READS_PRESSED_MAX } else { READS_MAX }
     }
 }

@@ -48,7 +48,7 @@ impl FrozenState {
     ///
     /// # Errors
     /// Stops at the first error from `take`, and returns it.
-    pub fn give<E>(
+    pub fn encode<E>(
         &self,
         cluster: u128,
         member: u64,

@@ -140,8 +140,8 @@ impl Harness {
     /// Writes all submitted jobs.
     pub fn flush(&mut self) -> Result<WriteOutcome, FatalError> {
         while !self.queue.is_empty() {
-            if self.writer.write(&mut self.queue)? == WriteOutcome::NoRoom {
-                return Ok(WriteOutcome::NoRoom);
+            if self.writer.write(&mut self.queue)? == WriteOutcome::DiskFull {
+                return Ok(WriteOutcome::DiskFull);
             }
         }
         Ok(WriteOutcome::Done(0))

@@ -51,7 +51,7 @@ async fn restored() -> (File, LogId) {
     let (backup, disk) = (MemoryDisk::new(), MemoryDisk::new());
     let file = backup.create("b").unwrap();
     let mut end = 0;
-    let given = member.handle().freeze().give(7, 1, |piece| {
+    let given = member.handle().freeze().encode(7, 1, |piece| {
         end += piece.len() as u64;
         file.write_at(end - piece.len() as u64, &piece)
     });

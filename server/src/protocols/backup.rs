@@ -92,8 +92,8 @@ async fn begin(protocols: &RouterState) -> Result<Arc<Permit>, Problem> {
 /// The client can no longer receive the backup.
 struct Disconnection;
 
-fn give(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Chunk) -> Result<(), Disconnection>) {
-    let given = frozen.give(of.0, of.1, |piece| send(Chunk::Piece(piece)));
+fn encode(frozen: &FrozenState, of: (u128, u64), mut send: impl FnMut(Chunk) -> Result<(), Disconnection>) {
+    let given = frozen.encode(of.0, of.1, |piece| send(Chunk::Piece(piece)));
     if given.and_then(|()| send(Chunk::End)).is_err() {
         tracing::warn!(revision = frozen.reading().revision.0, "a backup was aborted before it was complete");
     }

@@ -70,7 +70,7 @@ impl ConnectionAdmission {
 
     /// Delays the next accept while the member is under load.
     pub(super) async fn pace(&self) {
-        if self.service.is_pressed() {
+        if self.service.is_under_pressure() {
             tokio::time::sleep(SECOND / CONNECTIONS_PRESSED_A_SECOND).await;
         }
     }

@@ -50,10 +50,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn freeze(&self) -> FrozenState;
     /// As [`Handle::status`].
     fn status(&self) -> Status;
-    /// As [`Handle::is_pressed`].
-    fn is_pressed(&self) -> bool;
-    /// As [`Handle::turns_claims_away`].
-    fn turns_claims_away(&self) -> Option<Ttl>;
+    /// As [`Handle::is_under_pressure`].
+    fn is_under_pressure(&self) -> bool;
+    /// As [`Handle::claims_retry_after`].
+    fn claims_retry_after(&self) -> Option<Ttl>;
 }
 
 /// The result of a membership change.
@@ -187,12 +187,12 @@ impl Backend for Handle {
         Handle::status(self)
     }
 
-    fn is_pressed(&self) -> bool {
-        Handle::is_pressed(self)
+    fn is_under_pressure(&self) -> bool {
+        Handle::is_under_pressure(self)
     }
 
-    fn turns_claims_away(&self) -> Option<Ttl> {
-        Handle::turns_claims_away(self)
+    fn claims_retry_after(&self) -> Option<Ttl> {
+        Handle::claims_retry_after(self)
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     }
     // Under overload, reject a frame of only claims as a whole. Formatting an error for each claim
     // would add to the load.
-    if let Some(after) = service.backend.turns_claims_away()
+    if let Some(after) = service.backend.claims_retry_after()
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {
         // One audit entry covers all steps.

@@ -94,7 +94,7 @@ impl CallResult {
 /// Why a token does not match the current grant of a lease.
 pub(crate) enum TokenMismatch {
     /// The token belongs or belonged to another lease.
-    AnotherLeases(Token),
+    OtherLease(Token),
     /// The token's grant has ended or never existed.
     Refused(Refusal),
 }

@@ -44,9 +44,9 @@ fn checked(
     token: Token,
     may_see: impl Fn(GrantOwner<'_>) -> bool,
 ) -> Result<GrantView, TokenMismatch> {
-    let is_hidden = match table.whose(token) {
+    let is_hidden = match table.grant_owner(token) {
         Some(grant) if !grant.is_of(key) && may_see(grant) => {
-            return Err(TokenMismatch::AnotherLeases(token));
+            return Err(TokenMismatch::OtherLease(token));
         }
         Some(grant) => !grant.is_of(key),
         None => false,

@@ -93,11 +93,11 @@ impl Fake {
         let mut command = proposal.command.clone();
         // The real leader makes the same check.
         if let (Some(named), Some(grant)) =
-            (&proposal.named, token_of(&command).and_then(|it| state.table.whose(it)))
+            (&proposal.named, token_of(&command).and_then(|it| state.table.grant_owner(it)))
             && !grant.is_of(&named.key)
         {
             return Answer::NotYours {
-                whose: TokenMismatch::AnotherLeases,
+                mismatch: TokenMismatch::OtherLease,
                 held: None,
                 at: reading(&state.table),
             };
@@ -279,11 +279,11 @@ impl Backend for Fake {
         Status { member: 1, leader: Some(1), serving: !state.mute, ..Status::default() }
     }
 
-    fn is_pressed(&self) -> bool {
+    fn is_under_pressure(&self) -> bool {
         false
     }
 
-    fn turns_claims_away(&self) -> Option<Ttl> {
+    fn claims_retry_after(&self) -> Option<Ttl> {
         None
     }
 }

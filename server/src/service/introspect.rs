@@ -28,8 +28,8 @@ impl Service {
     }
 
     /// Whether the load is so high that new connections must be paced.
-    pub(crate) fn is_pressed(&self) -> bool {
-        self.backend.is_pressed()
+    pub(crate) fn is_under_pressure(&self) -> bool {
+        self.backend.is_under_pressure()
     }
 
     /// The data for Juju's engine report.

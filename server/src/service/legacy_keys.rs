@@ -206,7 +206,7 @@ pub(super) fn history(
 
 /// The stored key of the grant of `token`, if it is another spelling of `key`.
 pub(super) fn key_of(table: &Table, key: &Key, token: Token) -> Option<Key> {
-    let grant = table.whose(token).filter(|grant| !grant.is_of(key))?;
+    let grant = table.grant_owner(token).filter(|grant| !grant.is_of(key))?;
     let is_ours =
         is_same(grant.name, key.name.as_str()) && is_same(grant.namespace.as_str(), key.namespace.as_str());
     let name = Name::parse(grant.name).ok().filter(|_| is_ours)?;

@@ -34,7 +34,7 @@ impl CallResult {
             }
             CallResult::Checked { request, found: Err(unfit), at } => {
                 let mut problem = match unfit {
-                    TokenMismatch::AnotherLeases(token) => foreign_token(&request, token),
+                    TokenMismatch::OtherLease(token) => foreign_token(&request, token),
                     TokenMismatch::Refused(refusal) => refused(&request, refusal, at, random),
                 };
                 problem.revision = Some(at.revision.0);
@@ -104,10 +104,10 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
             debug_assert!(false, "unexpected outcome of a step: {outcome:?}");
             Reply::Error(unknown())
         }
-        Answer::NotYours { whose: TokenMismatch::AnotherLeases, at, .. } if request.is_restricted => {
+        Answer::NotYours { mismatch: TokenMismatch::OtherLease, at, .. } if request.is_restricted => {
             at_revision(hidden_token(&request), at)
         }
-        Answer::NotYours { whose, held, at } => at_revision(not_yours(&request, whose, held), at),
+        Answer::NotYours { mismatch, held, at } => at_revision(not_yours(&request, mismatch, held), at),
         Answer::Queued { at } => at_revision(queued(&request, random()), at),
         Answer::NotWaiting { at } => at_revision(not_waiting(&request), at),
         // `timeouts` normally handles this. It arrives here only if the service was dropped.
@@ -291,10 +291,10 @@ fn never_given(request: &LeaseRequest, newest: Option<Token>) -> Problem {
     Problem::new(Code::Lost, format!("{token} was never issued; {newest}: {remedy}"))
 }
 
-fn not_yours(request: &LeaseRequest, whose: TokenMismatch, held: Option<(Holder, Token)>) -> Problem {
+fn not_yours(request: &LeaseRequest, mismatch: TokenMismatch, held: Option<(Holder, Token)>) -> Problem {
     let lease = lease_label(request);
-    let message = match (whose, request.action.token()) {
-        (TokenMismatch::AnotherLeases, Some(wrong)) => {
+    let message = match (mismatch, request.action.token()) {
+        (TokenMismatch::OtherLease, Some(wrong)) => {
             let by = held.as_ref().map_or(String::new(), |(holder, token)| {
                 format!(", which {} holds under token {token}", Quoted(holder.as_str()))
             });

@@ -170,8 +170,8 @@ fn release_of_a_foreign_grant_is_refused() {
     let bench = Bench::new();
     let grant = bench.granted(Call::Claim(claim("a", "h1", 1)));
     let held = Some((lease::Holder::parse("h1").unwrap(), lease::Token::from_u64(grant.token)));
-    let not_yours = |whose| Answer::NotYours { whose, held: held.clone(), at: Reading::default() };
-    bench.fake.answer_next(not_yours(TokenMismatch::AnotherInstances));
+    let not_yours = |mismatch| Answer::NotYours { mismatch, held: held.clone(), at: Reading::default() };
+    bench.fake.answer_next(not_yours(TokenMismatch::OtherInstance));
     let problem = bench.problem(Call::Release(release(&grant, 2)));
     assert_eq!(problem.code, Code::NotYours);
     assert!(problem.message.contains(&format!("token {}", grant.token)), "{}", problem.message);
@@ -179,7 +179,7 @@ fn release_of_a_foreign_grant_is_refused() {
     let revoke = api::Revoke { namespace, name, token: 7, ..api::Revoke::default() };
     let release = Release { token: 7, ..release(&grant, 2) };
     for call in [Call::Release(release), Call::Revoke(revoke)] {
-        bench.fake.answer_next(not_yours(TokenMismatch::AnotherLeases));
+        bench.fake.answer_next(not_yours(TokenMismatch::OtherLease));
         let problem = bench.problem(call);
         assert!(problem.code == Code::NotYours && problem.message.contains("another lease"), "{problem}");
         assert_eq!((problem.holder.as_deref(), problem.token), (Some("h1"), Some(grant.token)));

@@ -7,6 +7,6 @@ fn main() -> ExitCode {
         name: "cluster_sim",
         run: sim::cluster_sim::run,
         chunk: 1,
-        bugs: lease::mutants::Bug::WHOLE,
+        bugs: lease::mutants::Bug::CLUSTER_SIM,
     })
 }

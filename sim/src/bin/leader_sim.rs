@@ -7,6 +7,6 @@ fn main() -> ExitCode {
         name: "leader_sim",
         run: sim::leader_sim::run,
         chunk: 64,
-        bugs: lease::mutants::Bug::FAST,
+        bugs: lease::mutants::Bug::LEADER_SIM,
     })
 }

@@ -52,7 +52,7 @@ pub(crate) fn clear() {
 
 /// Starts the log writer of the current incarnation.
 pub(crate) fn start_log(writer: Writer, on_fatal: OnFatal) -> Log {
-    let (log, pump) = Log::manual_by(writer, on_fatal, || Duration::from_nanos(now()));
+    let (log, pump) = Log::manual_with_clock(writer, on_fatal, || Duration::from_nanos(now()));
     let incarnation = executor::incarnation();
     executor::spawn(write(incarnation, log.clone(), pump));
     log
@@ -83,7 +83,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
             match pump.step() {
                 Step::Worked(0) => {}
                 Step::Worked(_) | Step::Idle => break,
-                Step::NoRoom => {
+                Step::DiskFull => {
                     executor::sleep(ROOM_RETRY).await;
                     pump.retry_room();
                 }
@@ -104,8 +104,8 @@ pub(crate) struct Disks {
 impl Disks {
     /// Removes the hooks, which form reference cycles with the disks.
     pub(crate) fn clear_hooks(&self) {
-        self.log.calm();
-        self.snapshots.calm();
+        self.log.clear_hook();
+        self.snapshots.clear_hook();
     }
 
     /// The disks after a kill, which loses nothing.
@@ -221,7 +221,7 @@ impl Trap {
                 Err(io::Error::other("simulated: the power failed"))
             }
         };
-        disks.log.on_act(Arc::new(hook(true)));
-        disks.snapshots.on_act(Arc::new(hook(false)));
+        disks.log.set_hook(Arc::new(hook(true)));
+        disks.snapshots.set_hook(Arc::new(hook(false)));
     }
 }

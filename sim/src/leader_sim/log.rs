@@ -140,7 +140,7 @@ pub(crate) struct IdealEngine {
 }
 
 impl Engine for IdealEngine {
-    type Proposing = Promise<ProposeResult>;
+    type ProposeFuture = Promise<ProposeResult>;
 
     fn leadership(&self) -> Leadership {
         self.log.get().views[self.me].leadership
@@ -174,7 +174,7 @@ impl Engine for IdealEngine {
     }
 
     // This simulation does not model lagging members.
-    fn news_age(&self) -> Option<Duration> {
+    fn quorum_contact_age(&self) -> Option<Duration> {
         Some(Duration::ZERO)
     }
 

@@ -21,13 +21,13 @@ struct ManualEngine {
 }
 
 impl Engine for ManualEngine {
-    type Proposing = Pin<Box<dyn Future<Output = ProposeResult> + Send>>;
+    type ProposeFuture = Pin<Box<dyn Future<Output = ProposeResult> + Send>>;
 
     fn leadership(&self) -> Leadership {
         Leadership { term: TERM, leader: self.leads.then_some(1), leads: self.leads }
     }
 
-    async fn propose(&self, batch: Arc<Batch>) -> Option<Self::Proposing> {
+    async fn propose(&self, batch: Arc<Batch>) -> Option<Self::ProposeFuture> {
         let (sender, proposed) = oneshot::channel();
         self.proposals.lock().unwrap().push((batch, sender));
         Some(Box::pin(async move { proposed.await.unwrap_or(ProposeResult::Ended) }))
@@ -55,7 +55,7 @@ impl Engine for ManualEngine {
         false
     }
 
-    fn news_age(&self) -> Option<Duration> {
+    fn quorum_contact_age(&self) -> Option<Duration> {
         Some(Duration::ZERO)
     }
 

@@ -81,8 +81,8 @@ fn replica_responses() -> Vec<Problem> {
         Unavailable::DiskStalled,
     ];
     let others = [
-        Answer::NotYours { whose: TokenMismatch::AnotherLeases, held: Some((holder, token)), at },
-        Answer::NotYours { whose: TokenMismatch::AnotherInstances, held: None, at },
+        Answer::NotYours { mismatch: TokenMismatch::OtherLease, held: Some((holder, token)), at },
+        Answer::NotYours { mismatch: TokenMismatch::OtherInstance, held: None, at },
         Answer::Queued { at },
         Answer::NotWaiting { at },
         Answer::Replaced { at },
