@@ -70,7 +70,7 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
     match (&args.from, args.node, &args.operator) {
         (Some(from), Some(node), _) if args.renew => renewed(args, node, from),
         (Some(from), Some(node), _) => {
-            let further = if args.join { MemberKind::Joins } else { MemberKind::New };
+            let further = if args.join { MemberKind::Joiner } else { MemberKind::New };
             member(&args.params(Some(node.to_string())).member(node, from, further)?, further)
         }
         (Some(from), None, Some(name)) => {
@@ -157,7 +157,7 @@ fn member(made: &MemberFolder, further: MemberKind) -> Result<Exit, Failure> {
                     .as_bytes(),
             )?;
         }
-        MemberKind::Joins => {
+        MemberKind::Joiner => {
             say(format!(
                 "created {folder}: member {member}, ready to join cluster {:032x}. Copy it securely \
                  to that member's machine. Check that the other members can reach peer.listen in its \

@@ -71,7 +71,7 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     };
     let config = Config::load(&flags).map_err(ServeError::from)?;
     let listen = config.peer_listen;
-    let JoinOutcome { cluster, member, data, is_served, is_passed_on } = server::join(server::Join {
+    let JoinOutcome { cluster, member, data, is_running, needs_forwarding } = server::join(server::Join {
         token: args.token.clone(),
         address: args.address.clone(),
         config,
@@ -84,14 +84,14 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     };
     let row = vec![output.member.clone(), output.cluster.clone(), output.data.clone()];
     print(args.json.format(), TITLES, &[row], &output)?;
-    match is_served {
+    match is_running {
         true => say("joined as an observer; the server is already running and needs no restart"),
         false => say(format!(
             "joined as an observer; start the member with `{}` and any other flags that it needs",
             args.serve(listen.is_some())
         )),
     }
-    if let Some(listen) = listen.filter(|_| is_passed_on) {
+    if let Some(listen) = listen.filter(|_| needs_forwarding) {
         say(format!(
             "other members will connect to {}, but this member listens on {listen}: forward the \
              connections, or correct one of the addresses",

@@ -37,13 +37,13 @@ pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<Fir
 async fn refresh(protocols: RouterState) {
     let (mut seen, access) = (None, Arc::clone(&protocols.service.access_control));
     while !protocols.service.is_stopping() {
-        protocols.service.look_at_credentials();
-        let generation = Some(access.directory.generation());
+        protocols.service.refresh_credentials();
+        let generation = Some(access.cache.generation());
         if seen != generation {
             seen = generation;
-            protocols.sessions.end_where(&GoAway::NoMore, |caller| !access.knows(caller));
+            protocols.sessions.end_where(&GoAway::Unauthenticated, |caller| !access.is_authenticated(caller));
         }
-        access.tell_left_out();
+        access.audit_omitted();
         tokio::time::sleep(REFRESH_EVERY).await;
     }
 }
@@ -66,7 +66,7 @@ async fn install_first_token(service: Arc<Service>, first: FirstToken) {
     loop {
         match propose(&service, wanted.clone()).await {
             Some(CallResult::Tokens(_)) => {
-                service.look_at_credentials();
+                service.refresh_credentials();
                 service.set_first_token_waits(false);
                 return;
             }

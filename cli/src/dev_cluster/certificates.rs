@@ -39,7 +39,7 @@ pub(super) fn make(folder: &Path, members: &[Member]) -> Result<String, Failure>
     };
     let made = making(first).cluster(OPERATOR, voters)?;
     for member in others {
-        let further = if member.observer { MemberKind::Joins } else { MemberKind::New };
+        let further = if member.observer { MemberKind::Joiner } else { MemberKind::New };
         making(member).member(member.id, &member_folder(folder, first.id), further)?;
     }
     Ok(format!("{:032x}", made.cluster))

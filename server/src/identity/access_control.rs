@@ -21,7 +21,7 @@ pub(crate) struct AccessControl {
     /// Authentication is disabled.
     open: bool,
     /// The credentials that tokens are checked against.
-    pub(crate) directory: CredentialCache,
+    pub(crate) cache: CredentialCache,
     audit: Option<Audit>,
     quotas: Quotas,
     inflight_quotas: InflightQuotas,
@@ -49,7 +49,7 @@ impl AccessControl {
     pub(crate) fn open(cluster: u128) -> AccessControl {
         AccessControl {
             open: true,
-            directory: CredentialCache::new(cluster),
+            cache: CredentialCache::new(cluster),
             audit: None,
             quotas: Quotas::default(),
             inflight_quotas: InflightQuotas::new(lease::QUEUE_MAX),
@@ -69,7 +69,7 @@ impl AccessControl {
 
     /// Derives the in-flight quotas from the number of commands of one kind that this member queues
     /// (`limits.commands`).
-    pub(crate) fn with_room_for(mut self, commands: usize) -> AccessControl {
+    pub(crate) fn with_queue_capacity(mut self, commands: usize) -> AccessControl {
         self.inflight_quotas = InflightQuotas::new(commands);
         self
     }
@@ -115,7 +115,7 @@ impl AccessControl {
     }
 
     /// Writes the summary entries for omitted failures and refusals, if any are due.
-    pub(crate) fn tell_left_out(&self) {
+    pub(crate) fn audit_omitted(&self) {
         self.write_summaries(&self.sampler.take_when_due(Instant::now()));
     }
 
@@ -136,8 +136,8 @@ impl AccessControl {
     pub(crate) async fn credential_ended(&self, caller: &Caller) {
         loop {
             // Subscribe before checking, so that no change is missed.
-            let changed = self.directory.changed();
-            if !self.knows(caller) {
+            let changed = self.cache.changed();
+            if !self.is_authenticated(caller) {
                 return;
             }
             changed.await;
@@ -145,12 +145,12 @@ impl AccessControl {
     }
 
     /// Whether the caller's credential is still valid.
-    pub(crate) fn knows(&self, caller: &Caller) -> bool {
-        let generation = self.directory.generation();
+    pub(crate) fn is_authenticated(&self, caller: &Caller) -> bool {
+        let generation = self.cache.generation();
         if caller.was_seen_in(generation) {
             return true;
         }
-        match self.directory.current(&caller.principal) {
+        match self.cache.current(&caller.principal) {
             Ok(()) => {
                 caller.see_in(generation);
                 true
@@ -172,7 +172,7 @@ impl AccessControl {
         operation: Operation,
         scope: Scope<'_>,
     ) -> Result<(), AccessDenied> {
-        if !self.knows(caller) {
+        if !self.is_authenticated(caller) {
             return Err(AccessDenied::Unknown);
         }
         if let Err(denied) = authorize(&caller.principal, operation, scope) {

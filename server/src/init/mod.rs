@@ -90,7 +90,7 @@ pub enum MemberKind {
     /// As an initial voter.
     New,
     /// By joining the running cluster.
-    Joins,
+    Joiner,
 }
 
 impl Init {
@@ -128,7 +128,7 @@ impl Init {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
         let former = former_clusters_in(from);
-        let voters = if further == MemberKind::Joins { BTreeMap::new() } else { voters_in(from)? };
+        let voters = if further == MemberKind::Joiner { BTreeMap::new() } else { voters_in(from)? };
         let theirs = authority::owner(&from.join("node/peer.crt"));
         if theirs.is_some_and(|name| name.role == Role::Member(member)) {
             return Err(InitError::DuplicateMember { folder: from.to_owned(), member });
@@ -140,7 +140,7 @@ impl Init {
         let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
-        let first = if further == MemberKind::Joins { StartMode::Joins } else { StartMode::With(voters) };
+        let first = if further == MemberKind::Joiner { StartMode::Joiner } else { StartMode::With(voters) };
         let token = if further == MemberKind::New { first_token_in(from)? } else { None };
         let made =
             self.node(&folder, (cluster, member), (&clients, &peers), (first, token.as_deref()), &former)?;
@@ -177,7 +177,7 @@ impl Init {
                 folder.write(FOUNDER, &text)?;
                 voters
             }
-            StartMode::Joins => BTreeMap::new(),
+            StartMode::Joiner => BTreeMap::new(),
         };
         let endpoint = format!("https://{}:{}", first.in_url(), listen.port());
         Ok(MemberFolder { folder: self.folder.clone(), cluster, member, endpoint, voters })

@@ -26,7 +26,7 @@ pub(super) enum StartMode {
     /// By bootstrapping it with these voters, or alone if there are none.
     With(BTreeMap<u64, String>),
     /// By joining a cluster.
-    Joins,
+    Joiner,
 }
 
 impl ConfigTemplate<'_> {
@@ -39,7 +39,7 @@ impl ConfigTemplate<'_> {
             false => format!("former_clusters = \"{former}\"\n"),
         };
         let peer = match begins {
-            StartMode::Joins => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
+            StartMode::Joiner => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
             StartMode::With(voters) => match voters.get(member) {
                 Some(own) => {
                     format!("\n[peer]\nlisten = \"{}\"\nvoters = \"{}\"\n", peer_listen(own), listed(voters))

@@ -186,7 +186,7 @@ fn renewal_of_a_joined_member_uses_its_old_certificate() {
     let folder = |name: &str| parent.path().join(name);
     let (first, joined) = (folder("tenure"), folder("tenure-4"));
     init(first.clone()).cluster("alice", three()).unwrap();
-    init(joined.clone()).member(4, &first, MemberKind::Joins).unwrap();
+    init(joined.clone()).member(4, &first, MemberKind::Joiner).unwrap();
     let renew = Renew { folder: folder("again"), member: 4, hosts: Vec::new(), old: None };
     let error = renew.make(&first).unwrap_err().to_string();
     assert!(error.contains("/member/1") && error.contains("--old"), "it is another member's: {error}");

@@ -60,7 +60,7 @@ impl JoinFolder {
     }
 
     /// Whether the member's server is running.
-    pub(super) fn is_served(&self) -> bool {
+    pub(super) fn is_running(&self) -> bool {
         matches!(self, JoinFolder::Served)
     }
 

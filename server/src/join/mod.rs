@@ -68,9 +68,9 @@ pub struct JoinOutcome {
     /// Its data folder.
     pub data: PathBuf,
     /// Whether its server is already running and was waiting for the join.
-    pub is_served: bool,
+    pub is_running: bool,
     /// Whether its address works only if something forwards connections to `peer.listen`.
-    pub is_passed_on: bool,
+    pub needs_forwarding: bool,
 }
 
 /// The Unix time in seconds. Use it only for the expiry of tokens.
@@ -98,7 +98,7 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
     step("ask", &[&config.data]);
     let asked = runtime.block_on(ask(&network, &token, &address, folder.asks(), patience));
     step("asked", &[&config.data]);
-    let is_served = folder.is_served();
+    let is_running = folder.is_running();
     match &asked {
         Ok(()) => folder.settle()?,
         Err(JoinError::Unknown { .. }) => folder.leave(),
@@ -109,8 +109,8 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
         cluster: token.cluster,
         member: token.member,
         data: config.data,
-        is_served,
-        is_passed_on: route == Route::Forwarded,
+        is_running,
+        needs_forwarding: route == Route::Forwarded,
     })
 }
 

@@ -90,7 +90,7 @@ pub(super) async fn authenticate(
         Ok(principal) => {
             let caller = protocols.service.access_control.admit(principal, peer);
             // This second check registers the credential's expiry with the cache.
-            if !protocols.service.access_control.knows(&caller) {
+            if !protocols.service.access_control.is_authenticated(&caller) {
                 return refused();
             }
             request.extensions_mut().insert(Arc::new(caller));
@@ -163,7 +163,7 @@ pub(super) async fn by_token(
     token: &str,
     peer: Option<SocketAddr>,
 ) -> Result<Arc<Principal>, AuthError> {
-    match service.access_control.directory.authenticate(token) {
+    match service.access_control.cache.authenticate(token) {
         Err(AuthFailure::NoSuch(_)) => {}
         result => return result.map_err(AuthError::Unknown),
     }

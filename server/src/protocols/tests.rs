@@ -24,16 +24,16 @@ struct SilentServer {
 
 impl SilentServer {
     fn start() -> SilentServer {
-        SilentServer::behind(AccessControl::open(7))
+        SilentServer::with_access_control(AccessControl::open(7))
     }
 
-    fn behind(access_control: AccessControl) -> SilentServer {
+    fn with_access_control(access_control: AccessControl) -> SilentServer {
         let fake = Arc::new(Fake::new());
         fake.fall_silent();
         let (stop, stopping) = tokio::sync::watch::channel(false);
         let second = Duration::from_secs(1);
         let protocols = RouterState {
-            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(access_control)),
+            service: Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control)),
             sessions: Arc::new(Registry::default()),
             times: SessionTimeouts {
                 ping_every: 20 * second,
@@ -83,7 +83,7 @@ impl SilentServer {
 fn unauthenticated_readiness_probe_omits_the_reason() {
     let get = "GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     for (is_open, expected) in [(false, "{\"ready\":false}"), (true, "\"no_leader\"")] {
-        let answer = SilentServer::behind(AccessControl::new(7, is_open, None)).http(get);
+        let answer = SilentServer::with_access_control(AccessControl::new(7, is_open, None)).http(get);
         assert!(answer.starts_with("HTTP/1.1 503") && answer.contains(expected), "{answer}");
         assert!(answer.contains("retry-after: "), "{answer}");
     }

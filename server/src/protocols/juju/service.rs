@@ -51,8 +51,8 @@ impl JujuService {
         let registration = self.sessions.join(Arc::clone(&self.close_signal) as _, &caller);
         *self.registration.lock().unwrap_or_else(PoisonError::into_inner) = registration;
         // The token may have been revoked between authentication and registration.
-        if !self.service.access_control.knows(&caller) {
-            self.close_signal.go(&GoAway::NoMore);
+        if !self.service.access_control.is_authenticated(&caller) {
+            self.close_signal.go(&GoAway::Unauthenticated);
         }
         (caller, role)
     }
@@ -99,8 +99,8 @@ impl apiserver::Service for JujuService {
 
     fn has_tokens(&self, namespace: &str) -> bool {
         // A token may have been created since the cache was last refreshed.
-        self.service.look_at_credentials();
-        self.service.access_control.directory.has_any_of(namespace)
+        self.service.refresh_credentials();
+        self.service.access_control.cache.has_any_of(namespace)
     }
 
     fn may_claim(&self, caller: &Arc<Caller>, namespace: &str, names: [&str; 2], holder: &str) -> bool {
@@ -196,7 +196,7 @@ impl CloseSignal {
 impl Disconnect for CloseSignal {
     fn go(&self, going: &GoAway) {
         // Juju's API has no advisory go-away notice, so that kind is ignored.
-        if matches!(going, GoAway::Must(_) | GoAway::Now(_) | GoAway::NoMore) {
+        if matches!(going, GoAway::Graceful(_) | GoAway::Now(_) | GoAway::Unauthenticated) {
             self.set.store(true, Ordering::Release);
             self.calls.notify_waiters();
             self.task.wake();

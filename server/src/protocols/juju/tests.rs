@@ -222,7 +222,7 @@ fn stopping_member_answers_calls_before_closing() {
             None => std::thread::yield_now(),
         }
     };
-    let going = GoAway::Must("the test ends".into());
+    let going = GoAway::Graceful("the test ends".into());
     member.sessions.go(&going, going.clone());
     assert_eq!(idle.close_code(), 1001, "an idle connection closes immediately");
     (asked.reply)(Answer::Unknown);

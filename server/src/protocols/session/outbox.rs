@@ -31,13 +31,13 @@ const KEPT_CAPACITY: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum GoAway {
     /// Close the session after its in-flight calls complete.
-    Must(Arc<str>),
+    Graceful(Arc<str>),
     /// Close the session because its credential has expired or was revoked.
-    NoMore,
+    Unauthenticated,
     /// Close the session soon. In-flight calls may never complete, so they are not awaited.
     Now(Arc<str>),
     /// Keep the session open, in case the client knows no other member.
-    Should(Arc<str>),
+    Advisory(Arc<str>),
 }
 
 /// The calls and results of one session.
@@ -355,7 +355,7 @@ impl Outbox {
     pub(crate) fn go(&self, going: &GoAway) {
         let mut inner = self.inner();
         // An advisory notice never replaces a pending notice.
-        if inner.going.is_none() || !matches!(going, GoAway::Should(_)) {
+        if inner.going.is_none() || !matches!(going, GoAway::Advisory(_)) {
             inner.going = Some(going.clone());
         }
         wake(inner);

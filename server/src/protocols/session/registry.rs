@@ -68,7 +68,7 @@ impl Registry {
             session.go(going);
         }
         // The notice of a stopping member is never replaced.
-        if !matches!(sessions.going, Some(GoAway::Must(_))) {
+        if !matches!(sessions.going, Some(GoAway::Graceful(_))) {
             sessions.going = Some(newcomers);
         }
     }

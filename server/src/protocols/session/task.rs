@@ -90,8 +90,8 @@ impl Session {
         let guard = protocols.sessions.join(Arc::clone(&outbox) as Arc<dyn Disconnect>, &caller);
         // Check again after registering. A revocation since the upgrade request would otherwise be
         // missed.
-        if !protocols.service.access_control.knows(&caller) {
-            outbox.go(&GoAway::NoMore);
+        if !protocols.service.access_control.is_authenticated(&caller) {
+            outbox.go(&GoAway::Unauthenticated);
         }
         Session {
             socket,
@@ -223,7 +223,7 @@ impl Protocol for Session {
 
     fn update(&mut self, _: &mut Context<'_>, now: Instant) {
         match self.outbox.take_going() {
-            Some(GoAway::Must(why)) => {
+            Some(GoAway::Graceful(why)) => {
                 self.go(&why, &Resumption::OtherMember, RECONNECT_DELAY, now);
             }
             Some(GoAway::Now(why)) => {
@@ -232,8 +232,8 @@ impl Protocol for Session {
                     *until = (*until).min(now + PARTITION_DRAIN);
                 }
             }
-            Some(GoAway::NoMore) => self.end(now),
-            Some(GoAway::Should(why)) if self.socket.phase == Phase::Open => {
+            Some(GoAway::Unauthenticated) => self.end(now),
+            Some(GoAway::Advisory(why)) if self.socket.phase == Phase::Open => {
                 self.send_go_away(&why, RECONNECT_DELAY)
             }
             _ => {}

@@ -14,7 +14,7 @@ fn changes_over_the_session_quota_are_audited_except_extends() {
     let access_control = AccessControl::new(7, false, Some(Audit::open(&path, u64::MAX).unwrap()));
     let fake = Arc::new(Fake::new());
     fake.fall_silent();
-    let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).behind(access_control));
+    let service = Arc::new(Service::new(Arc::clone(&fake) as _, 7, 1).with_access_control(access_control));
     let unit = Principal::unit("mysql/0", "mine", Source::Certificate { until: 100 });
     let caller = Arc::new(service.access_control.admit(Arc::new(unit), None));
     let outbox = Outbox::new();

@@ -182,11 +182,11 @@ fn closing_session_awaits_its_cancelled_acquires() {
 #[test]
 fn advisory_go_away_does_not_replace_a_mandatory_one() {
     let outbox = Outbox::new();
-    outbox.go(&GoAway::NoMore);
-    outbox.go(&GoAway::Should("this member drains".into()));
-    assert_eq!(outbox.take_going(), Some(GoAway::NoMore));
-    outbox.go(&GoAway::Should("this member drains".into()));
-    outbox.go(&GoAway::Must("this member is stopping".into()));
-    assert!(matches!(outbox.take_going(), Some(GoAway::Must(_))));
+    outbox.go(&GoAway::Unauthenticated);
+    outbox.go(&GoAway::Advisory("this member drains".into()));
+    assert_eq!(outbox.take_going(), Some(GoAway::Unauthenticated));
+    outbox.go(&GoAway::Advisory("this member drains".into()));
+    outbox.go(&GoAway::Graceful("this member is stopping".into()));
+    assert!(matches!(outbox.take_going(), Some(GoAway::Graceful(_))));
     assert_eq!(outbox.take_going(), None);
 }
