@@ -58,14 +58,14 @@ impl EmbeddedServer {
     /// # Errors
     /// The server cannot be started, or exits before it listens. The error includes the end of its
     /// log.
-    pub(crate) fn start(program: &Path, door: Protocol) -> io::Result<EmbeddedServer> {
+    pub(crate) fn start(program: &Path, protocol: Protocol) -> io::Result<EmbeddedServer> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
         let mut child = Command::new(program)
             .args(["serve", "--dev", "--listen", "127.0.0.1:0", TIED_FLAG, "--data"])
             .arg(folder.path().join("data"))
-            .args(door.flags())
-            .envs(door.settings())
+            .args(protocol.flags())
+            .envs(protocol.settings())
             // Measure the default configuration, whatever file the environment names.
             .env_remove("TENURE_CONFIG")
             .stdin(Stdio::piped())

@@ -105,7 +105,7 @@ pub enum EventKind {
         why: String,
     },
     /// A call is invalid, which ends the run.
-    Wrong {
+    Invalid {
         /// The error message.
         why: String,
     },

@@ -79,7 +79,7 @@ impl<T: Target> Holder<T> {
             let mut session = self.connect().await;
             match self.run_session(&mut session).await {
                 SessionEnd::Disconnected => self.emit(EventKind::Disconnected),
-                SessionEnd::Wrong(why) => return self.emit(EventKind::Wrong { why }),
+                SessionEnd::Invalid(why) => return self.emit(EventKind::Invalid { why }),
             }
         }
     }
@@ -193,7 +193,7 @@ impl<T: Target> Holder<T> {
                 self.repeat();
                 Err(SessionEnd::Disconnected)
             }
-            CallError::Wrong { why } => Err(SessionEnd::Wrong(why)),
+            CallError::Invalid { why } => Err(SessionEnd::Invalid(why)),
         }
     }
 
@@ -220,7 +220,7 @@ enum SessionEnd {
     /// The connection broke.
     Disconnected,
     /// A call is invalid.
-    Wrong(String),
+    Invalid(String),
 }
 
 #[cfg(test)]

@@ -79,16 +79,16 @@ pub struct Run {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunError {
     /// The options are invalid.
-    Wrong(String),
+    Invalid(String),
     /// The machine, a process or a check failed.
     Broken(String),
     /// The reader closed the output. This is not a failure, but the partial run is not checked.
-    Unread,
+    OutputClosed,
 }
 
 impl From<InvalidWorkload> for RunError {
     fn from(invalid: InvalidWorkload) -> RunError {
-        RunError::Wrong(invalid.0)
+        RunError::Invalid(invalid.0)
     }
 }
 
@@ -106,8 +106,8 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     let processes = run.processes.unwrap_or_else(|| run.workload.processes_default());
     // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
-    let door = if run.workload.juju.is_some() { Protocol::Juju } else { Protocol::Session };
-    let node = if run.embedded { Some(EmbeddedServer::start(&run.program, door)?) } else { None };
+    let protocol = if run.workload.juju.is_some() { Protocol::Juju } else { Protocol::Session };
+    let node = if run.embedded { Some(EmbeddedServer::start(&run.program, protocol)?) } else { None };
     if let Some(node) = &node {
         run.workload.endpoints = vec![node.endpoint.clone()];
     }

@@ -129,7 +129,7 @@ fn error_line(holder: &str, kind: &EventKind, number: u32, stamp: &str) -> Optio
         EventKind::ConnectFailed { to, why } => {
             Some(OutputLine::Err(format!("{number} failed to connect to {to} (retrying): {why}")))
         }
-        EventKind::Wrong { why } => Some(OutputLine::Err(format!("{stamp} {subject}: {why}"))),
+        EventKind::Invalid { why } => Some(OutputLine::Err(format!("{stamp} {subject}: {why}"))),
         EventKind::Disconnected => {
             Some(OutputLine::Err(format!("{stamp} connection of {holder} lost, connecting again")))
         }

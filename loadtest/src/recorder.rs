@@ -49,7 +49,7 @@ impl Recorder {
                 continue;
             }
             if self.printer.closed {
-                return Err(RunError::Unread);
+                return Err(RunError::OutputClosed);
             }
             if stop.load(Ordering::Relaxed) || until.is_some_and(|until| now >= until) {
                 self.printer.flush();

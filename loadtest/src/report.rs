@@ -50,7 +50,7 @@ impl Counters {
             EventKind::Waited { took } => self.wait.record(*took),
             EventKind::ConnectFailed { .. } | EventKind::Failed { .. } => self.errors += 1,
             EventKind::TimedOut { .. } => self.timeouts += 1,
-            EventKind::Wrong { .. } => {}
+            EventKind::Invalid { .. } => {}
         }
     }
 }

@@ -106,7 +106,7 @@ impl Message {
     /// Returns the event, or an error if this message must abort the run.
     pub(crate) fn into_event(self) -> Result<Event, RunError> {
         match self {
-            Message::Event(Event { kind: EventKind::Wrong { why }, .. }) => Err(RunError::Wrong(why)),
+            Message::Event(Event { kind: EventKind::Invalid { why }, .. }) => Err(RunError::Invalid(why)),
             Message::Event(event) => Ok(event),
             Message::Ended(Err(why)) => Err(RunError::Broken(why)),
             Message::Ended(Ok(())) => {

@@ -132,7 +132,7 @@ pub enum CallError {
         why: String,
     },
     /// The call is invalid, so the run cannot continue.
-    Wrong {
+    Invalid {
         /// The error message.
         why: String,
     },

@@ -134,8 +134,8 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
     };
     let report = match loadtest::run(run) {
         Ok(report) => report,
-        Err(RunError::Unread) => return Ok(Exit::Done),
-        Err(RunError::Wrong(why)) => return Err(Failure::usage(why)),
+        Err(RunError::OutputClosed) => return Ok(Exit::Done),
+        Err(RunError::Invalid(why)) => return Err(Failure::usage(why)),
         Err(RunError::Broken(why)) => return Err(Failure::unavailable(why)),
     };
     say(&report);

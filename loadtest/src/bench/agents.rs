@@ -34,7 +34,7 @@ impl Agents {
     /// The CA file is unusable.
     pub(super) fn new(connector: &Connector) -> Result<Agents, RunError> {
         let ca = connector.trust.as_ref().map(|trust| trust.ca.as_path());
-        let tls = juju::agent::connector(ca).map_err(RunError::Wrong)?;
+        let tls = juju::agent::connector(ca).map_err(RunError::Invalid)?;
         Ok(Agents { tls, connections: Vec::new() })
     }
 

@@ -77,7 +77,7 @@ impl Cluster {
             .args(["--observers", &options.observers.to_string(), "--data"])
             .arg(&data)
             .args(options.tls.then_some("--tls"))
-            .args(options.door.flags())
+            .args(options.protocol.flags())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::create(&log)?)

@@ -35,9 +35,9 @@ impl Connector {
         trust: Option<Trust>,
         token: Option<Credential>,
     ) -> Result<Connector, RunError> {
-        let tls = trust.clone().map(load_tls).transpose().map_err(RunError::Wrong)?;
+        let tls = trust.clone().map(load_tls).transpose().map_err(RunError::Invalid)?;
         let bearer = token.as_ref().map(Credential::bearer).transpose();
-        let bearer = bearer.map_err(|error| RunError::Wrong(error.to_string()))?;
+        let bearer = bearer.map_err(|error| RunError::Invalid(error.to_string()))?;
         Ok(Connector { endpoints, trust, token, tls, bearer, clock: Arc::new(HolderClock::start()?) })
     }
 

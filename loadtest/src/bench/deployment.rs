@@ -12,7 +12,7 @@ use crate::embedded::{EmbeddedServer, Protocol};
 pub(crate) struct Deployment {
     pub(crate) connector: Connector,
     /// The protocol that clients use.
-    pub(crate) door: Protocol,
+    pub(crate) protocol: Protocol,
     processes: Processes,
 }
 
@@ -33,17 +33,17 @@ impl Deployment {
         if !options.endpoints.is_empty() {
             let connector =
                 Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;
-            return Ok(Deployment { connector, door: options.door, processes: Processes::Nothing });
+            return Ok(Deployment { connector, protocol: options.protocol, processes: Processes::Nothing });
         }
         let (connector, processes) = if members > 1 || options.tls || options.observers > 0 {
             let cluster = Cluster::start(program, members, options)?;
             (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
         } else {
-            let node = EmbeddedServer::start(program, options.door)?;
+            let node = EmbeddedServer::start(program, options.protocol)?;
             let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
             (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
         };
-        Ok(Deployment { connector, door: options.door, processes })
+        Ok(Deployment { connector, protocol: options.protocol, processes })
     }
 
     /// Waits until every member of a temporary cluster is ready.
@@ -70,7 +70,7 @@ impl Deployment {
 
     pub(crate) fn environment(&self) -> Environment {
         let mut setting = Environment::of(&self.connector.endpoints);
-        setting.door = self.door;
+        setting.protocol = self.protocol;
         setting.own_node = !self.is_external();
         setting
     }

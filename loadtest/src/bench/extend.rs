@@ -51,7 +51,7 @@ impl fmt::Display for Extend {
 pub fn measure(extend: Extend, options: &ServerOptions, program: &Path) -> Result<Report<Extend>, RunError> {
     raise_file_limit(extend.holders)?;
     if extend.leases < extend.holders {
-        return Err(RunError::Wrong(format!(
+        return Err(RunError::Invalid(format!(
             "{} leases are too few for {} holders: use --leases {} or more, or fewer --holders",
             extend.leases, extend.holders, extend.holders
         )));

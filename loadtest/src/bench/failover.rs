@@ -107,10 +107,10 @@ pub fn measure(
     program: &Path,
 ) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
-        return Err(RunError::Wrong("a single member cannot fail over: use --members 3, 5 or 7".into()));
+        return Err(RunError::Invalid("a single member cannot fail over: use --members 3, 5 or 7".into()));
     }
     if failover.fault == Fault::Reconnect && failover.holders == 1 {
-        return Err(RunError::Wrong(
+        return Err(RunError::Invalid(
             "there are no waiters to reconnect: use --holders 3 for two waiters per lease".into(),
         ));
     }
@@ -240,7 +240,7 @@ impl Fleet {
     /// Claims a lease that is never extended. The returned task measures how late it expires.
     async fn start_expiry(&self, run: u32) -> Result<JoinHandle<Result<Duration, RunError>>, RunError> {
         let [holder, .., waiter] = self.extenders.as_slice() else {
-            return Err(RunError::Wrong("at least two sessions are needed: use more --leases".into()));
+            return Err(RunError::Invalid("at least two sessions are needed: use more --leases".into()));
         };
         let claim = Claim { ttl: SHORT, ..Claim::new(format!("bench/short/{run}"), "holder") };
         let deadline = Instant::now() + SHORT;

@@ -75,7 +75,7 @@ pub fn measure(memory: Memory, options: &ServerOptions, program: &Path) -> Resul
     let deployment = Deployment::find(options, program, memory.members)?;
     let figures = on_one_thread(sample(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
-    let stood = match options.door {
+    let stood = match options.protocol {
         Protocol::Session => format!("each of {connections} waits was still pending at the end"),
         Protocol::Juju => format!("each of {connections} agents was still logged in at the end"),
     };
@@ -90,7 +90,7 @@ async fn sample(memory: Memory, deployment: &Deployment) -> Result<Figures, RunE
     let owner = connector.session(0, WITHIN).await?;
     let wanted = Claim { ttl: TTL, ..Claim::new(format!("{prefix}wanted"), "owner") };
     owner.claim(wanted.clone()).await.into_result().map_err(broken)?;
-    let mut clients = match deployment.door {
+    let mut clients = match deployment.protocol {
         Protocol::Session => {
             Clients::Waiters(Waiters { wanted, sessions: Vec::new(), waits: JoinSet::new() })
         }
@@ -198,6 +198,7 @@ async fn claim(connector: &Connector, group: &str, count: usize) -> Result<Sessi
 
 async fn rss(deployment: &Deployment) -> Result<Cost, RunError> {
     sleep(SETTLE).await;
-    Cost::of(&deployment.pids())
-        .ok_or_else(|| RunError::Wrong("cannot read the memory of external servers: omit --endpoints".into()))
+    Cost::of(&deployment.pids()).ok_or_else(|| {
+        RunError::Invalid("cannot read the memory of external servers: omit --endpoints".into())
+    })
 }

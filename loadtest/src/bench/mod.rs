@@ -63,7 +63,7 @@ pub struct ServerOptions {
     /// Number of observers to start in addition to the voters.
     pub observers: u64,
     /// The protocol that clients use with temporary servers.
-    pub door: Protocol,
+    pub protocol: Protocol,
 }
 
 /// The services to measure.
@@ -92,7 +92,7 @@ fn prefix(bench: &str) -> String {
 /// # Errors
 /// The hard limit is too low.
 fn raise_file_limit(holders: usize) -> Result<(), RunError> {
-    crate::runner::raise_descriptors(holders).map_err(|error| RunError::Wrong(error.to_string()))
+    crate::runner::raise_descriptors(holders).map_err(|error| RunError::Invalid(error.to_string()))
 }
 
 /// Runs a future and the tasks that it spawns on the current thread.

@@ -21,7 +21,7 @@ pub struct Environment {
     pub(super) own_node: bool,
     tls: bool,
     #[serde(rename = "door")]
-    pub(super) door: Protocol,
+    pub(super) protocol: Protocol,
     endpoints: Vec<String>,
     /// The version of the service that Tenure was compared with.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -37,7 +37,7 @@ impl Environment {
             processors: std::thread::available_parallelism().map_or(0, usize::from),
             own_node: true,
             tls: endpoints.iter().any(Endpoint::is_tls),
-            door: Protocol::Session,
+            protocol: Protocol::Session,
             endpoints: endpoints.iter().map(ToString::to_string).collect(),
             beside: None,
         }
@@ -61,14 +61,14 @@ impl fmt::Display for Environment {
             (true, 1) => "a temporary server".to_owned(),
             (true, members) => format!("a temporary cluster of {members}"),
         };
-        let door = match self.door {
+        let protocol = match self.protocol {
             Protocol::Session => "",
             Protocol::Juju => ", Juju protocol",
         };
         let tls = if self.tls && self.own_node { ", TLS" } else { "" };
         write!(
             f,
-            "{node}{door}{tls}; tenure {}, {} build, {} processors",
+            "{node}{protocol}{tls}; tenure {}, {} build, {} processors",
             self.version, self.build, self.processors
         )?;
         self.beside.as_ref().map_or(Ok(()), |other| write!(f, "; compared with {other}"))

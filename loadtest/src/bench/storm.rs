@@ -87,7 +87,7 @@ impl fmt::Display for Storm {
 /// A check failed, or the benchmark could not run.
 pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<Report<Storm>, RunError> {
     if storm.seconds * 2 < storm.ttl_s {
-        return Err(RunError::Wrong(format!(
+        return Err(RunError::Invalid(format!(
             "{} s is too short to extend every lease with a ttl of {} s: use --seconds {} or more, or \
              a shorter --ttl",
             storm.seconds,
@@ -95,8 +95,8 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
             storm.ttl_s.div_ceil(2)
         )));
     }
-    if options.door == Protocol::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
-        return Err(RunError::Wrong(format!(
+    if options.protocol == Protocol::Juju && !CLAIM_SECONDS.contains(&storm.ttl_s) {
+        return Err(RunError::Invalid(format!(
             "--ttl {}: Juju takes claims of {} s to {} s; use a value in this range",
             storm.ttl_s,
             CLAIM_SECONDS.start(),
@@ -110,7 +110,7 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
             let options = ServerOptions { observers: storm.observers, ..options.clone() };
             let deployment = Deployment::find(&options, program, storm.members)?;
             setting.get_or_insert_with(|| deployment.environment());
-            let juju = (deployment.door == Protocol::Juju).then(agents::login);
+            let juju = (deployment.protocol == Protocol::Juju).then(agents::login);
             let target = RoundTarget {
                 endpoints: deployment.connector.endpoints.iter().map(ToString::to_string).collect(),
                 trust: deployment.connector.trust.clone(),
@@ -132,7 +132,7 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
         }
     })?;
     let setting = setting.unwrap_or_else(super::Environment::unknown).beside(other);
-    let check = match options.door {
+    let check = match options.protocol {
         Protocol::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
              was ready at the end"
@@ -330,7 +330,7 @@ impl Observations {
             EventKind::ConnectFailed { why, .. }
             | EventKind::Failed { why, .. }
             | EventKind::TimedOut { why, .. }
-            | EventKind::Wrong { why } => {
+            | EventKind::Invalid { why } => {
                 self.errors += 1;
                 self.why.get_or_insert_with(|| why.clone());
             }

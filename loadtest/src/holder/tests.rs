@@ -210,7 +210,7 @@ fn consecutive_failures_back_off() {
 
 #[test]
 fn invalid_call_stops_the_holder() {
-    let (calls, seen) = run(vec![UP, Step::CallError(CallError::Wrong { why: why() }), Step::Grant(7)]);
+    let (calls, seen) = run(vec![UP, Step::CallError(CallError::Invalid { why: why() }), Step::Grant(7)]);
     assert_eq!(calls, ["claim New"]);
-    assert!(matches!(&seen[1], (0, EventKind::Wrong { why }) if why == "why"));
+    assert!(matches!(&seen[1], (0, EventKind::Invalid { why }) if why == "why"));
 }

@@ -95,7 +95,7 @@ pub(crate) struct OneAgent {
 impl OneAgent {
     /// Adds the lease, the holder and a remedy to a fatal error. Juju's message has none of them.
     fn explained(&self, error: CallError) -> CallError {
-        let CallError::Wrong { why } = error else { return error };
+        let CallError::Invalid { why } = error else { return error };
         let remedy = match why.as_str() {
             "permission denied" => {
                 ": log in as that holder's unit (--unit), or start a test server with \
@@ -103,7 +103,7 @@ impl OneAgent {
             }
             _ => "",
         };
-        CallError::Wrong {
+        CallError::Invalid {
             why: format!("the claim of {} for {}: {why}{remedy}", self.spec.lease, self.spec.holder),
         }
     }
@@ -156,7 +156,7 @@ impl From<Failure> for CallError {
         match failure {
             Failure::Denied => CallError::Held { after: None },
             Failure::TryAgain(why) => CallError::Retry { after: None, why },
-            Failure::Invalid(why) => CallError::Wrong { why },
+            Failure::Invalid(why) => CallError::Invalid { why },
             Failure::Unknown(why) => CallError::Unknown { why },
             Failure::Disconnected(why) => CallError::Disconnected { why },
         }

@@ -148,7 +148,7 @@ fn refused(problem: &Problem) -> CallError {
         Code::Held | Code::Cooldown => CallError::Held { after: problem.revision },
         // A revoked grant lasts until its deadline, but cannot be extended.
         Code::Lost | Code::StaleToken | Code::NotYours | Code::Ending => CallError::Lost,
-        code if code.kind() == Kind::Usage => CallError::Wrong { why: problem.to_string() },
+        code if code.kind() == Kind::Usage => CallError::Invalid { why: problem.to_string() },
         _ => again(problem),
     }
 }
@@ -185,7 +185,7 @@ mod tests {
                     "wait"
                 }
                 CallError::Lost => "claim",
-                CallError::Wrong { .. } => "stop",
+                CallError::Invalid { .. } => "stop",
                 CallError::Retry { .. } => "again",
                 CallError::Unknown { .. } | CallError::Disconnected { .. } => "unknown",
             };

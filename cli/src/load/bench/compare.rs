@@ -150,9 +150,9 @@ pub(super) struct Storm {
 
 impl Storm {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
-        let at = ServerOptions { door: self.target.door(), ..self.servers.resolve()? };
+        let at = ServerOptions { protocol: self.target.protocol(), ..self.servers.resolve()? };
         // External servers may have the Juju protocol disabled or rate-limited.
-        if at.door == Protocol::Juju && !at.endpoints.is_empty() {
+        if at.protocol == Protocol::Juju && !at.endpoints.is_empty() {
             return Err(Failure::usage(
                 "--target juju needs a temporary cluster: omit --endpoints, or use `tenure claimer \
                  --target juju`",

@@ -86,7 +86,7 @@ struct Target {
 }
 
 impl Target {
-    fn door(&self) -> Protocol {
+    fn protocol(&self) -> Protocol {
         match self.target {
             Protocol::Tenure => Protocol::Session,
             Protocol::Juju => Protocol::Juju,
@@ -235,8 +235,8 @@ impl OutputArgs {
 
 fn failed(error: RunError) -> Failure {
     match error {
-        RunError::Wrong(why) => Failure::usage(why),
+        RunError::Invalid(why) => Failure::usage(why),
         RunError::Broken(why) => Failure::unavailable(why),
-        RunError::Unread => Failure::unavailable("cannot print the results: the pipe is closed"),
+        RunError::OutputClosed => Failure::unavailable("cannot print the results: the pipe is closed"),
     }
 }

@@ -79,7 +79,8 @@ impl Memory {
             holders: self.holders as usize,
             members: self.members,
         };
-        let at = ServerOptions { tls: self.tls, door: self.target.door(), ..ServerOptions::default() };
+        let at =
+            ServerOptions { tls: self.tls, protocol: self.target.protocol(), ..ServerOptions::default() };
         self.output.run(|program| memory::measure(memory, &at, program))
     }
 }

@@ -89,7 +89,7 @@ pub fn measure(
     raise_file_limit(overload.holders + overload.claimers)?;
     let deployment = Deployment::find(options, program, overload.members)?;
     if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
-        return Err(RunError::Wrong(
+        return Err(RunError::Invalid(
             "the overload benchmark needs plain connections: omit --tls and https://".into(),
         ));
     }
