@@ -35,6 +35,7 @@ mod check;
 mod codec;
 mod command;
 mod deadline;
+mod deprecated;
 mod error;
 mod event;
 mod expiry;
@@ -61,6 +62,7 @@ mod views;
 
 pub use access::*;
 pub use command::*;
+pub use deprecated::*;
 pub use error::*;
 pub use event::*;
 pub use limits::*;
