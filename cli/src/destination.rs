@@ -131,9 +131,10 @@ pub(crate) fn data_folder(settings: &Path) -> Result<PathBuf, Failure> {
 
 /// The default folder of the new member: the old member's folder with a suffix.
 fn default_folder(settings: &Path, suffix: &str) -> PathBuf {
-    let mut own = match settings.file_name().is_some_and(|name| name == SETTINGS) {
-        true => settings.parent().unwrap_or(Path::new("")).to_owned(),
-        false => settings.with_extension(""),
+    let mut own = if settings.file_name().is_some_and(|name| name == SETTINGS) {
+        settings.parent().unwrap_or(Path::new("")).to_owned()
+    } else {
+        settings.with_extension("")
     };
     // Paths such as `.` and `..` have no file name until they are resolved.
     if own.file_name().is_none() {

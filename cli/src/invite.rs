@@ -62,12 +62,13 @@ fn check(id: u64, members: &Members) -> Result<(), Failure> {
             member.address
         )));
     }
-    match members.removed.contains(&id) {
-        true => Err(refused(format!(
+    if members.removed.contains(&id) {
+        Err(refused(format!(
             "member {id} was removed, and its past votes and acknowledgements still count; choose an \
              id that was never used, such as {free}"
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }
 

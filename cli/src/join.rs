@@ -84,12 +84,13 @@ pub(crate) fn join(args: &Join) -> Result<Exit, Failure> {
     };
     let row = vec![output.member.clone(), output.cluster.clone(), output.data.clone()];
     print(args.json.format(), TITLES, &[row], &output)?;
-    match is_running {
-        true => say("joined as an observer; the server is already running and needs no restart"),
-        false => say(format!(
+    if is_running {
+        say("joined as an observer; the server is already running and needs no restart")
+    } else {
+        say(format!(
             "joined as an observer; start the member with `{}` and any other flags that it needs",
             args.serve(listen.is_some())
-        )),
+        ))
     }
     if let Some(listen) = listen.filter(|_| needs_forwarding) {
         say(format!(

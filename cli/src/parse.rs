@@ -154,9 +154,12 @@ pub(crate) fn run_ttl(min: Duration) -> impl TypedValueParser<Value = Duration> 
 
 /// A shell command.
 pub(crate) fn script() -> impl TypedValueParser<Value = String> {
-    text(|value| match value.trim().is_empty() {
-        true => Err(bad("bad_request", "it is empty; give a shell command, or omit the flag")),
-        false => Ok(value.to_owned()),
+    text(|value| {
+        if value.trim().is_empty() {
+            Err(bad("bad_request", "it is empty; give a shell command, or omit the flag"))
+        } else {
+            Ok(value.to_owned())
+        }
     })
 }
 

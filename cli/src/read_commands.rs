@@ -188,9 +188,10 @@ impl Filter {
     /// Rejects `--all-namespaces` together with `--namespace`. TENURE_NAMESPACE is only a default,
     /// so it does not conflict.
     fn check(&self) -> Result<(), Failure> {
-        match self.all_namespaces && is_given("--namespace") {
-            true => Err(Failure::usage("--all-namespaces cannot be used with --namespace; give one of them")),
-            false => Ok(()),
+        if self.all_namespaces && is_given("--namespace") {
+            Err(Failure::usage("--all-namespaces cannot be used with --namespace; give one of them"))
+        } else {
+            Ok(())
         }
     }
 }

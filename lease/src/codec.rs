@@ -171,10 +171,7 @@ impl<'a> Reader<'a> {
     /// Reads a count of items of at least `least` bytes each. Rejects a count that cannot fit.
     pub(crate) fn count(&mut self, least: usize) -> Result<usize, DecodeError> {
         let count = self.u32()? as usize;
-        match count > self.left() / least {
-            true => self.damaged_before(4),
-            false => Ok(count),
-        }
+        if count > self.left() / least { self.damaged_before(4) } else { Ok(count) }
     }
 
     pub(crate) fn flag(&mut self) -> Result<bool, DecodeError> {
@@ -189,10 +186,7 @@ impl<'a> Reader<'a> {
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
-        match self.flag()? {
-            true => read(self).map(Some),
-            false => Ok(None),
-        }
+        if self.flag()? { read(self).map(Some) } else { Ok(None) }
     }
 
     /// Reads a text without copying it.

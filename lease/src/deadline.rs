@@ -170,9 +170,10 @@ impl Deadlines {
             return;
         }
         let slots = self.take_valid_slots(at);
-        match slots.is_empty() {
-            true => self.buckets.remove(&at),
-            false => self.buckets.insert(at, Bucket { entries: Entries::Closed(slots), stale: 0 }),
+        if slots.is_empty() {
+            self.buckets.remove(&at)
+        } else {
+            self.buckets.insert(at, Bucket { entries: Entries::Closed(slots), stale: 0 })
         };
     }
 

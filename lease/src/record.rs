@@ -108,10 +108,7 @@ pub(crate) struct Expiry {
 
 /// Joins a name and a holder in one allocation.
 fn texts(name: &str, holder: &str) -> Arc<str> {
-    match holder.is_empty() {
-        true => name.into(),
-        false => [name, holder].concat().into(),
-    }
+    if holder.is_empty() { name.into() } else { [name, holder].concat().into() }
 }
 
 impl Lease {
@@ -231,9 +228,10 @@ impl Lease {
     /// Like `Table::settle`, but updates no counters or indexes. Used on a copy, to predict an
     /// outcome.
     pub(crate) fn settle(&mut self, now: Time, cooldown: Ttl, next: Token) {
-        match self.grant.is_some() {
-            true => drop(self.finish(now, self.why_over(), None, cooldown, next)),
-            false => self.end_cooldown(),
+        if self.grant.is_some() {
+            drop(self.finish(now, self.why_over(), None, cooldown, next))
+        } else {
+            self.end_cooldown()
         }
     }
 

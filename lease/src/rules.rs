@@ -164,17 +164,19 @@ impl Table {
         let unset = |namespace: &Namespace| !next.namespaces.contains_key(namespace);
         let in_use =
             self.spaces.iter().filter(|(_, space)| !space.names.is_empty() && unset(&space.namespace));
-        match next.namespaces.len() + in_use.count() > NAMESPACES_MAX {
-            true => Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 }),
-            false => Ok(next),
+        if next.namespaces.len() + in_use.count() > NAMESPACES_MAX {
+            Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 })
+        } else {
+            Ok(next)
         }
     }
 
     fn validate_successor(&self, namespace: &Namespace, heir: &Successor) -> Result<(), Refusal> {
         self.settings_of(namespace).check_ttl(heir.ttl)?;
-        match heir.confirm > TTL_MAX {
-            true => Err(Refusal::Ttl { ttl: heir.confirm, min: Ttl::ZERO, max: TTL_MAX }),
-            false => Ok(()),
+        if heir.confirm > TTL_MAX {
+            Err(Refusal::Ttl { ttl: heir.confirm, min: Ttl::ZERO, max: TTL_MAX })
+        } else {
+            Ok(())
         }
     }
 
@@ -185,19 +187,18 @@ impl Table {
         }
         let limit = self.settings_of(&key.namespace).leases_max;
         let Some(space) = self.spaces.find(&key.namespace) else {
-            return match self.spaces.len() >= NAMESPACES_MAX {
-                true => Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 }),
-                false if limit == 0 => Err(Refusal::Full { what: Resource::Leases, limit }),
-                false => Ok(()),
+            return if self.spaces.len() >= NAMESPACES_MAX {
+                Err(Refusal::Full { what: Resource::Namespaces, limit: NAMESPACES_MAX as u64 })
+            } else if limit == 0 {
+                Err(Refusal::Full { what: Resource::Leases, limit })
+            } else {
+                Ok(())
             };
         };
         // In a dry run, the stored record may still count although its settled copy does not.
         let recorded = self.slot(key).and_then(|slot| self.slab.get(slot));
         let others = space.leases - u64::from(recorded.is_some_and(Lease::counts));
-        match others >= limit {
-            true => Err(Refusal::Full { what: Resource::Leases, limit }),
-            false => Ok(()),
-        }
+        if others >= limit { Err(Refusal::Full { what: Resource::Leases, limit }) } else { Ok(()) }
     }
 
     /// Returns the lease if `token` is its live grant. Otherwise the refusal says how that grant
@@ -212,9 +213,10 @@ impl Table {
 
     /// The refusal for an unknown token: it is either older than the history or was never issued.
     fn unknown_token(&self, token: Token) -> Refusal {
-        match token < self.next_token {
-            true => Refusal::Lost { end: None },
-            false => Refusal::NeverGiven { newest: self.newest_token() },
+        if token < self.next_token {
+            Refusal::Lost { end: None }
+        } else {
+            Refusal::NeverGiven { newest: self.newest_token() }
         }
     }
 
@@ -271,8 +273,5 @@ fn newer_of(lease: Option<&Lease>, lost: Refusal) -> Refusal {
         return lost;
     };
     let is_the_same = lease.holder() == end.holder.as_str() && grant.instance == end.instance;
-    match grant.token > end.token && is_the_same {
-        true => Refusal::StaleToken { current: grant.token },
-        false => lost,
-    }
+    if grant.token > end.token && is_the_same { Refusal::StaleToken { current: grant.token } } else { lost }
 }

@@ -73,9 +73,10 @@ impl NamespaceSettings {
 
     /// Refuses a ttl outside this namespace's range.
     pub(crate) fn check_ttl(&self, ttl: Ttl) -> Result<(), Refusal> {
-        match (self.ttl_min..=self.ttl_max).contains(&ttl) {
-            true => Ok(()),
-            false => Err(Refusal::Ttl { ttl, min: self.ttl_min, max: self.ttl_max }),
+        if (self.ttl_min..=self.ttl_max).contains(&ttl) {
+            Ok(())
+        } else {
+            Err(Refusal::Ttl { ttl, min: self.ttl_min, max: self.ttl_max })
         }
     }
 }
@@ -115,9 +116,10 @@ impl Settings {
             Change::Namespace(namespace, Some(settings)) => {
                 settings.check()?;
                 // The defaults are not stored, so that equal settings are equal bytes.
-                match *settings == NamespaceSettings::default() {
-                    true => self.namespaces.remove(namespace),
-                    false => self.namespaces.insert(namespace.clone(), *settings),
+                if *settings == NamespaceSettings::default() {
+                    self.namespaces.remove(namespace)
+                } else {
+                    self.namespaces.insert(namespace.clone(), *settings)
                 };
             }
         }
@@ -149,12 +151,13 @@ impl Settings {
                 credentials.insert(id, credential.clone());
             }
         }
-        match credentials.len() > CREDENTIALS_MAX {
-            false => Ok(()),
-            true => Err(Refusal::Settings(format!(
+        if credentials.len() > CREDENTIALS_MAX {
+            Err(Refusal::Settings(format!(
                 "the limit of {} credentials is reached: forget some that are revoked or expired",
                 CREDENTIALS_MAX
-            ))),
+            )))
+        } else {
+            Ok(())
         }
     }
 }

@@ -221,10 +221,7 @@ impl Holder {
 }
 
 fn check_length(text: &str, limit: usize) -> Result<(), InvalidName> {
-    match text.len() > limit {
-        true => Err(InvalidName::TooLong { bytes: text.len(), limit }),
-        false => Ok(()),
-    }
+    if text.len() > limit { Err(InvalidName::TooLong { bytes: text.len(), limit }) } else { Ok(()) }
 }
 
 /// Identifies a lease.

@@ -169,9 +169,10 @@ impl Script {
 fn restored(table: &Table) -> Result<Table, Box<dyn Error>> {
     let sections: Vec<_> = table.freeze().sections().collect();
     let restored = Table::thaw(sections.iter().cloned().map(Ok))?;
-    match restored.freeze().sections().eq(sections) {
-        true => Ok(restored),
-        false => Err("a restored table encodes differently".into()),
+    if restored.freeze().sections().eq(sections) {
+        Ok(restored)
+    } else {
+        Err("a restored table encodes differently".into())
     }
 }
 

@@ -193,9 +193,10 @@ impl Findings {
                 last = *belief;
             }
         }
-        match last.until >= end {
-            true => self.held += 1,
-            false => self.free.push(format!("{lease} for the last {}", rounded(end.since(last.until)))),
+        if last.until >= end {
+            self.held += 1
+        } else {
+            self.free.push(format!("{lease} for the last {}", rounded(end.since(last.until))))
         }
     }
 
@@ -290,15 +291,19 @@ impl Verdict {
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.is_clean() {
-            true if self.tokens == Tokens::Absent => write!(
-                f,
-                "clean: one believer at a time, all {} leases held; the Juju protocol has no tokens \
+        if self.is_clean() {
+            if self.tokens == Tokens::Absent {
+                write!(
+                    f,
+                    "clean: one believer at a time, all {} leases held; the Juju protocol has no tokens \
                  to check",
-                self.leases
-            ),
-            true => write!(f, "clean: one believer at a time, tokens rise, all {} leases held", self.leases),
-            false => write!(f, "not clean: {}", self.reasons.join("\n  and ")),
+                    self.leases
+                )
+            } else {
+                write!(f, "clean: one believer at a time, tokens rise, all {} leases held", self.leases)
+            }
+        } else {
+            write!(f, "not clean: {}", self.reasons.join("\n  and "))
         }
     }
 }

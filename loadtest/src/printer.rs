@@ -59,9 +59,10 @@ impl Printer {
     }
 
     fn push_error(&mut self, text: &str) {
-        match self.errors < ERRORS_PER_SECOND {
-            true => push(&mut self.err, text),
-            false => self.suppressed += 1,
+        if self.errors < ERRORS_PER_SECOND {
+            push(&mut self.err, text)
+        } else {
+            self.suppressed += 1
         }
         self.errors = self.errors.saturating_add(1);
     }

@@ -104,9 +104,10 @@ pub struct SampleSize {
 }
 
 fn clean_or_reasons<S: Serializer>(verdict: &Verdict, serializer: S) -> Result<S::Ok, S::Error> {
-    match verdict.is_clean() {
-        true => serializer.serialize_str("clean"),
-        false => serializer.collect_seq(&verdict.reasons),
+    if verdict.is_clean() {
+        serializer.serialize_str("clean")
+    } else {
+        serializer.collect_seq(&verdict.reasons)
     }
 }
 

@@ -85,12 +85,13 @@ pub(crate) fn raise_descriptors(holders: usize) -> io::Result<()> {
         setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
     }
     let needed = holders + DESCRIPTORS_SPARE;
-    match u64::try_from(needed).unwrap_or(u64::MAX) <= hard {
-        true => Ok(()),
-        false => Err(io::Error::other(format!(
+    if u64::try_from(needed).unwrap_or(u64::MAX) <= hard {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!(
             "{holders} connections in one process need {needed} open files, and the limit is {hard}; \
              raise it with ulimit -n, or use more --processes"
-        ))),
+        )))
     }
 }
 

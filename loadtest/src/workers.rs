@@ -53,9 +53,10 @@ impl Workers {
         let mut workers = Workers { inbox, handles: Vec::new() };
         let alone = shares.len() == 1;
         for share in shares {
-            let worker = match alone {
-                true => Worker::on_thread(share, out.clone()),
-                false => Worker::in_child(&share, program, out.clone())?,
+            let worker = if alone {
+                Worker::on_thread(share, out.clone())
+            } else {
+                Worker::in_child(&share, program, out.clone())?
             };
             workers.handles.push(worker);
         }

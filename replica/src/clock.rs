@@ -133,10 +133,7 @@ impl LeaseClock {
     /// The machine-clock reading at which a stamp first passes `deadline`.
     pub fn when_over(&self, deadline: Time) -> Mono {
         let past = Ttl::from_nanos(self.now0.until(deadline).as_nanos().saturating_add(1));
-        match deadline < self.now0 {
-            true => self.mono0,
-            false => self.mono0.after(self.grace).after(past),
-        }
+        if deadline < self.now0 { self.mono0 } else { self.mono0.after(self.grace).after(past) }
     }
 
     fn raw(&self, mono: Mono) -> Time {

@@ -105,9 +105,10 @@ pub(crate) fn decode_membership(bytes: &[u8]) -> Result<Membership<u64, Peer>, D
         let address = std::str::from_utf8(reader.take(length & !DRAINS)?).map_err(|_| reader.damaged())?;
         nodes.insert(id, Peer { drains: length & DRAINS != 0, ..Peer::at(address) });
     }
-    match reader.is_at_end() {
-        true => Membership::new(configs, nodes).map_err(|_| reader.damaged()),
-        false => Err(reader.damaged()),
+    if reader.is_at_end() {
+        Membership::new(configs, nodes).map_err(|_| reader.damaged())
+    } else {
+        Err(reader.damaged())
     }
 }
 

@@ -172,9 +172,12 @@ impl Queue {
     /// instead: as unknown if an earlier leader may have acted on them.
     pub(crate) fn resend_all(&mut self) -> Vec<DueAnswer> {
         let given_up = self.acquires.extract_if(.., |_, acquire| acquire.given_up);
-        let due = given_up.map(|(_, acquire)| match acquire.is_known() {
-            true => (acquire.reply, Answer::Unknown),
-            false => (acquire.reply, Answer::NotBegun(Unavailable::NoLeader)),
+        let due = given_up.map(|(_, acquire)| {
+            if acquire.is_known() {
+                (acquire.reply, Answer::Unknown)
+            } else {
+                (acquire.reply, Answer::NotBegun(Unavailable::NoLeader))
+            }
         });
         let due = due.collect();
         self.changed = Some(self.acquires.keys().copied().map(AcquireChange::Added).collect());

@@ -44,9 +44,10 @@ mod on {
     impl Steps {
         /// The number of the next step, or `None` if it does not count.
         fn next(&mut self, path: &Path) -> Option<u64> {
-            match self.last.0.as_deref() == Some(path) {
-                true => self.last.1 += 1,
-                false => self.last = (Some(path.to_owned()), 1),
+            if self.last.0.as_deref() == Some(path) {
+                self.last.1 += 1
+            } else {
+                self.last = (Some(path.to_owned()), 1)
             }
             let counts = self.last.1 <= IN_A_ROW_MAX;
             self.count += u64::from(counts);

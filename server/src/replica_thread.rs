@@ -162,10 +162,7 @@ fn options(config: &Config, data: &DataFolder) -> Options {
         member: identity.member,
         first: first(config, identity.joined),
         begun: identity.begun,
-        unprovable_tail: match config.accept_torn_tail {
-            true => UnprovableTail::Cut,
-            false => UnprovableTail::Refuse,
-        },
+        unprovable_tail: if config.accept_torn_tail { UnprovableTail::Cut } else { UnprovableTail::Refuse },
         segment_bytes: None,
         window: replica::Window { bytes: config.watch_bytes, ..replica::Window::default() },
         snapshot_log_bytes: config.snapshot_log_bytes,

@@ -128,9 +128,10 @@ pub fn read_backup(path: &Path) -> Result<Backup, RestoreError> {
 fn open(path: &Path) -> Result<File, RestoreError> {
     let failed = |error| RestoreError::Open { path: path.to_owned(), error };
     let file = File::open(path).map_err(failed)?;
-    match file.metadata().map_err(failed)?.is_file() {
-        true => Ok(file),
-        false => Err(failed(io::Error::other("it is not a regular file"))),
+    if file.metadata().map_err(failed)?.is_file() {
+        Ok(file)
+    } else {
+        Err(failed(io::Error::other("it is not a regular file")))
     }
 }
 
@@ -284,9 +285,10 @@ fn home(cluster: u128, member: u64, log: PathBuf, snapshots: PathBuf) -> Result<
 /// The seconds since 2020, which fit into a `u32` until 2156.
 fn epoch(now: SystemTime) -> Result<u32, RestoreError> {
     let seconds = now.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
-    match seconds < SECONDS_LEAST {
-        true => Err(RestoreError::Clock { seconds }),
-        false => Ok(u32::try_from(seconds - SECONDS_2020).unwrap_or(u32::MAX)),
+    if seconds < SECONDS_LEAST {
+        Err(RestoreError::Clock { seconds })
+    } else {
+        Ok(u32::try_from(seconds - SECONDS_2020).unwrap_or(u32::MAX))
     }
 }
 

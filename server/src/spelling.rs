@@ -19,9 +19,10 @@ const TRIED_MAX: usize = 32;
 
 /// `text` in its composed form.
 pub(crate) fn composed(text: &str) -> Cow<'_, str> {
-    match text.is_ascii() || unicode_normalization::is_nfc(text) {
-        true => Cow::Borrowed(text),
-        false => Cow::Owned(text.nfc().collect()),
+    if text.is_ascii() || unicode_normalization::is_nfc(text) {
+        Cow::Borrowed(text)
+    } else {
+        Cow::Owned(text.nfc().collect())
     }
 }
 

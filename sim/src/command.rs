@@ -101,10 +101,7 @@ fn number(text: &str) -> Result<u64, String> {
 fn range(text: &str) -> Result<Range<u64>, String> {
     let (from, to) = text.split_once("..").ok_or(format!("{text:?} is not a range: write A..B"))?;
     let (from, to) = (number(from)?, number(to)?);
-    match from < to {
-        true => Ok(from..to),
-        false => Err(format!("{text:?} is an empty range")),
-    }
+    if from < to { Ok(from..to) } else { Err(format!("{text:?} is an empty range")) }
 }
 
 fn one(program: Program, seed: u64, trace: Trace) -> ExitCode {

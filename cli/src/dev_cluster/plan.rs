@@ -61,12 +61,13 @@ struct Manifest {
 impl PlanOptions {
     /// The TOML settings for `--juju`.
     fn juju(self) -> String {
-        match self.juju {
-            true => format!(
+        if self.juju {
+            format!(
                 "juju.enabled = true\njuju.agent_ratelimit_max = 0\njuju.load_test_any_holder = {}\n",
                 self.load_test_any_holder
-            ),
-            false => String::new(),
+            )
+        } else {
+            String::new()
         }
     }
 }
@@ -154,9 +155,10 @@ impl Plan {
             data.to_str().ok_or_else(|| io::Error::other("the path is not UTF-8; use another folder"))?;
         let certificates =
             if self.manifest.tls { certificates::settings(&self.folder, member) } else { String::new() };
-        let begins = match member.observer {
-            true => "peer.join = true".to_owned(),
-            false => format!("peer.voters = \"{}\"", self.voters()),
+        let begins = if member.observer {
+            "peer.join = true".to_owned()
+        } else {
+            format!("peer.voters = \"{}\"", self.voters())
         };
         Ok(format!(
             "# Member {} of a cluster run by `tenure dev-cluster`, which rewrites this file at each start.\n\

@@ -60,17 +60,14 @@ impl MemberProcess {
     /// Waits until the member listens.
     pub(super) fn wait_until_listening(&mut self) -> Result<(), Failure> {
         self.has_served = self.first_line.recv_timeout(LISTENS_WITHIN).is_ok_and(listens);
-        match self.has_served {
-            true => Ok(()),
-            false => {
-                let log = std::fs::read_to_string(&self.log).unwrap_or_default();
-                let lines: Vec<&str> = log.lines().collect();
-                let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-                let (id, log) = (self.member.id, self.log.display());
-                Err(Failure::unavailable(format!(
-                    "member {id} failed to start; last lines of {log}:\n{tail}"
-                )))
-            }
+        if self.has_served {
+            Ok(())
+        } else {
+            let log = std::fs::read_to_string(&self.log).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
+            let (id, log) = (self.member.id, self.log.display());
+            Err(Failure::unavailable(format!("member {id} failed to start; last lines of {log}:\n{tail}")))
         }
     }
 

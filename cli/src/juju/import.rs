@@ -52,9 +52,10 @@ pub(super) fn import(file: &Path, admin: &AdminArgs) -> Result<Exit, Failure> {
 
 fn read(file: &Path) -> Result<Snapshot, Failure> {
     let shown = quoted(&file.display().to_string());
-    let bytes = match file.as_os_str() == "-" {
-        true => bounded(io::stdin().lock()),
-        false => File::open(file).and_then(bounded),
+    let bytes = if file.as_os_str() == "-" {
+        bounded(io::stdin().lock())
+    } else {
+        File::open(file).and_then(bounded)
     };
     let unreadable = |error: &dyn std::fmt::Display| {
         Failure::usage(format!("{shown} cannot be read: {error}; give the state.bin of a snapshot"))

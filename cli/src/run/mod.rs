@@ -192,9 +192,10 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
 
 /// The failure for a guardian that did not start. It or `unshare` has printed the cause.
 fn guardian_failed(args: &Run) -> Failure {
-    let remedy = match args.pid_namespace {
-        true => ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace",
-        false => "",
+    let remedy = if args.pid_namespace {
+        ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace"
+    } else {
+        ""
     };
     Failure::unavailable(format!("the command's guardian process did not start; nothing was claimed{remedy}"))
 }

@@ -77,10 +77,8 @@ fn report_shows_leader_workers_stopped_on_followers() {
                 .unwrap_or_default()
                 .to_owned()
         };
-        let (leads, state) = match member.id == leader {
-            true => ("Leader", "started"),
-            false => ("Follower", "stopped"),
-        };
+        let (leads, state) =
+            if member.id == leader { ("Leader", "started") } else { ("Follower", "stopped") };
         // A leader anchors its clock shortly after its election.
         support::until("the report matches the member's role", || {
             let report = cluster.done_at(member, &["report"]);

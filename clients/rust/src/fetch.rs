@@ -133,14 +133,15 @@ async fn ask(
         rejected.push(endpoint.to_string());
     }
     let download = Download { body, endpoint: endpoint.clone() };
-    match parts.status.is_success() {
-        true => Ok(download),
-        false => Err(download.refusal(within).await.unwrap_or_else(|| {
+    if parts.status.is_success() {
+        Ok(download)
+    } else {
+        Err(download.refusal(within).await.unwrap_or_else(|| {
             unreachable(format!(
                 "HTTP {} without a Tenure error body: is it a Tenure member's client port?",
                 parts.status
             ))
-        })),
+        }))
     }
 }
 

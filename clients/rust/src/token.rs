@@ -22,9 +22,10 @@ impl Bearer {
     pub fn parse(text: &str) -> Result<Bearer, InvalidToken> {
         let text = text.trim();
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-        match text.starts_with(BEARER_START) && text.bytes().all(plain) {
-            true => Ok(Bearer(text.into())),
-            false => Err(InvalidToken),
+        if text.starts_with(BEARER_START) && text.bytes().all(plain) {
+            Ok(Bearer(text.into()))
+        } else {
+            Err(InvalidToken)
         }
     }
 

@@ -76,14 +76,11 @@ impl Error {
 /// There are too many.
 pub(super) fn items<T>(items: Option<Vec<T>>) -> Result<Vec<T>, Error> {
     let items = items.unwrap_or_default();
-    match items.len() <= JUJU_ITEMS_MAX {
-        true => Ok(items),
-        false => {
-            let count = items.len();
-            Err(Error::plain(format!(
-                "the call has {count} items, and the limit is {JUJU_ITEMS_MAX}: split it"
-            )))
-        }
+    if items.len() <= JUJU_ITEMS_MAX {
+        Ok(items)
+    } else {
+        let count = items.len();
+        Err(Error::plain(format!("the call has {count} items, and the limit is {JUJU_ITEMS_MAX}: split it")))
     }
 }
 

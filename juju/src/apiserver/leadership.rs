@@ -98,9 +98,10 @@ pub(super) async fn block_until_released<S: Service>(
         _ => false,
     };
     let may = is_application(&named.name) && (is_member || connection.settings.any_holder);
-    let waited = match may {
-        true => leases::wait(connection, identity, LeaseKind::Leadership, &named.name).await,
-        false => Err(Error::permission_denied()),
+    let waited = if may {
+        leases::wait(connection, identity, LeaseKind::Leadership, &named.name).await
+    } else {
+        Err(Error::permission_denied())
     };
     Ok(waited.map_or_else(|error| json!({"error": error.item()}), |()| Value::Object(Default::default())))
 }

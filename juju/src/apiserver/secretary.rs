@@ -88,18 +88,20 @@ impl LeaseKind {
     /// Validates a pin. Juju has no such check, because its machines do not name the leases.
     pub(super) fn check_pin(self, uuids: Uuids<'_>, lease: &str) -> Result<(), Error> {
         let rule = self.rule();
-        match (rule.is_lease)(lease, uuids) {
-            true => Ok(()),
-            false => Err(Error::plain(format!("cannot pin lease {}: {}", Quoted(lease), rule.no_lease))),
+        if (rule.is_lease)(lease, uuids) {
+            Ok(())
+        } else {
+            Err(Error::plain(format!("cannot pin lease {}: {}", Quoted(lease), rule.no_lease)))
         }
     }
 
     /// Validates a wait.
     pub(super) fn check_wait(self, uuids: Uuids<'_>, lease: &str) -> Result<(), Error> {
         let rule = self.rule();
-        match (rule.is_lease)(lease, uuids) {
-            true => Ok(()),
-            false => Err(Error::plain(format!("cannot wait for lease {lease:?} expiry: {}", rule.no_lease))),
+        if (rule.is_lease)(lease, uuids) {
+            Ok(())
+        } else {
+            Err(Error::plain(format!("cannot wait for lease {lease:?} expiry: {}", rule.no_lease)))
         }
     }
 }

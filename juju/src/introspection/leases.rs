@@ -47,9 +47,10 @@ pub struct LeasesPage {
 impl LeasesPage {
     /// The position before the first page.
     pub fn first(lease_filter: LeaseFilter) -> LeasesPage {
-        let section = match lease_filter.apps.is_empty() {
-            true => JujuNamespace::SingularController,
-            false => JujuNamespace::ApplicationLeadership,
+        let section = if lease_filter.apps.is_empty() {
+            JujuNamespace::SingularController
+        } else {
+            JujuNamespace::ApplicationLeadership
         };
         LeasesPage {
             lease_filter,

@@ -49,9 +49,10 @@ impl Meta {
             return Err(InvalidMeta("Term or Index is missing"));
         }
         let servers = fields.get("Configuration").and_then(|of| of.get("Servers")?.as_array());
-        match servers.is_some_and(|servers| !servers.is_empty()) {
-            true => Ok(Meta(fields)),
-            false => Err(InvalidMeta("Configuration lists no Servers")),
+        if servers.is_some_and(|servers| !servers.is_empty()) {
+            Ok(Meta(fields))
+        } else {
+            Err(InvalidMeta("Configuration lists no Servers"))
         }
     }
 

@@ -113,9 +113,10 @@ impl Decoder {
             }
             known.insert(id, credential);
         }
-        match known.is_empty() || settings.cluster_version < CREDENTIALS_SINCE {
-            true => reader.damaged(),
-            false => Ok(()),
+        if known.is_empty() || settings.cluster_version < CREDENTIALS_SINCE {
+            reader.damaged()
+        } else {
+            Ok(())
         }
     }
 
@@ -223,9 +224,10 @@ impl Decoder {
             let trace = lease.last_end().and_then(|end| table.tokens.get(end.token));
             matches!(trace, Some((_, TokenState::InHistory)))
         };
-        match table.slab.iter().all(|(_, lease)| lease.counts() || in_history(lease)) {
-            true => Ok(()),
-            false => reader.damaged_before(16),
+        if table.slab.iter().all(|(_, lease)| lease.counts() || in_history(lease)) {
+            Ok(())
+        } else {
+            reader.damaged_before(16)
         }
     }
 }

@@ -125,9 +125,10 @@ fn flags_of(lease: &Lease) -> u8 {
 /// False for unknown flags, for grant fields without a grant, and for a grant with a cooldown.
 fn is_possible(flags: u8) -> bool {
     let has = |flag| flags & flag != 0;
-    match has(HELD) {
-        true => !has(COOLDOWN) && flags < 128,
-        false => !has(CONFIRMED) && !has(VALUE) && !has(ENDING) && flags < 128,
+    if has(HELD) {
+        !has(COOLDOWN) && flags < 128
+    } else {
+        !has(CONFIRMED) && !has(VALUE) && !has(ENDING) && flags < 128
     }
 }
 

@@ -33,9 +33,10 @@ impl Twin {
         let Some(key) = self.key_of(token) else { return Err(self.unknown_token(token)) };
         self.touch(&key);
         let grant = self.leases.get(&key).and_then(|lease| lease.grant.as_ref());
-        match grant.is_some_and(|grant| grant.token == token) {
-            true => Ok(key),
-            false => Err(Refusal::Lost { end: self.end_of(token).map(|(_, end)| end) }),
+        if grant.is_some_and(|grant| grant.token == token) {
+            Ok(key)
+        } else {
+            Err(Refusal::Lost { end: self.end_of(token).map(|(_, end)| end) })
         }
     }
 
@@ -68,10 +69,7 @@ impl Twin {
 
     pub(crate) fn check_ttl(&self, key: &Key, ttl: Ttl) -> Result<(), Refusal> {
         let NamespaceSettings { ttl_min: min, ttl_max: max, .. } = self.limits(key);
-        match ttl < min || ttl > max {
-            true => Err(Refusal::Ttl { ttl, min, max }),
-            false => Ok(()),
-        }
+        if ttl < min || ttl > max { Err(Refusal::Ttl { ttl, min, max }) } else { Ok(()) }
     }
 
     pub(crate) fn check_heir(&self, key: &Key, heir: &Successor) -> Result<(), Refusal> {
@@ -82,9 +80,10 @@ impl Twin {
         let limit = self.limits(key).leases_max;
         let present = self.leases.get(key).is_some_and(Lease::counts);
         let others = self.leases.iter().filter(|(of, lease)| of.namespace == key.namespace && lease.counts());
-        match !present && others.count() as u64 >= limit {
-            true => Err(Refusal::Full { what: Resource::Leases, limit }),
-            false => Ok(()),
+        if !present && others.count() as u64 >= limit {
+            Err(Refusal::Full { what: Resource::Leases, limit })
+        } else {
+            Ok(())
         }
     }
 

@@ -74,9 +74,10 @@ impl Holder for EtcdHolder {
 
     async fn extend(&mut self, turn: usize) -> Result<usize, RequestError> {
         let (name, id) = &self.leases[turn];
-        match self.keep_alive.extend(*id).await.map_err(failed)? {
-            true => Ok(1),
-            false => Err(RequestError(format!("{name} has lost lease {id}"))),
+        if self.keep_alive.extend(*id).await.map_err(failed)? {
+            Ok(1)
+        } else {
+            Err(RequestError(format!("{name} has lost lease {id}")))
         }
     }
 

@@ -170,9 +170,10 @@ impl Holder for TenureHolder {
 
 /// Checks that an extend returned the requested grant.
 fn check_token(asked: &Grant, answered: &Grant) -> Result<(), RequestError> {
-    match asked.token() == answered.token() && asked.name() == answered.name() {
-        true => Ok(()),
-        false => Err(RequestError(format!("an extend of {asked:?} returned {answered:?}"))),
+    if asked.token() == answered.token() && asked.name() == answered.name() {
+        Ok(())
+    } else {
+        Err(RequestError(format!("an extend of {asked:?} returned {answered:?}")))
     }
 }
 

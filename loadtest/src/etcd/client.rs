@@ -161,11 +161,10 @@ impl KeepAlive {
         let gone = || Status::unavailable("the stream of keep-alives ended");
         self.request.send(LeaseKeepAliveRequest { id }).map_err(|_| gone())?;
         let response = self.responses.message().await?.ok_or_else(gone)?;
-        match response.id == id {
-            true => Ok(response.ttl > 0),
-            false => {
-                Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", response.id)))
-            }
+        if response.id == id {
+            Ok(response.ttl > 0)
+        } else {
+            Err(Status::internal(format!("a keep-alive for lease {id} returned lease {}", response.id)))
         }
     }
 }

@@ -37,12 +37,11 @@ impl Shared {
                 Command::Claim(_) => self.capacity,
                 _ => self.capacity + self.capacity / 2,
             };
-            match inbox.proposals.len() + backlog < capacity {
-                true => {
-                    let due = now.after(proposal.deadline);
-                    inbox.proposals.push((proposal, due));
-                }
-                false => refused.push(proposal),
+            if inbox.proposals.len() + backlog < capacity {
+                let due = now.after(proposal.deadline);
+                inbox.proposals.push((proposal, due));
+            } else {
+                refused.push(proposal)
             }
         }
         let is_new = !inbox.proposals.is_empty();
@@ -83,20 +82,17 @@ impl Shared {
         // that is not applied here yet, the barrier shows whether it exists.
         state.waits.register(id, key, after, reply);
         let reading = state.reading();
-        match after.is_some_and(|after| after <= reading.revision) {
-            true => {
-                drop(inbox);
-                let State { table, waits, .. } = &mut *state;
-                let due = waits.batch_applied(&[], reading.revision, |key| table.is_free(key));
-                drop(state);
-                notify_free(due, reading);
-            }
-            false => {
-                drop(state);
-                inbox.waits.push(id);
-                drop(inbox);
-                self.poke();
-            }
+        if after.is_some_and(|after| after <= reading.revision) {
+            drop(inbox);
+            let State { table, waits, .. } = &mut *state;
+            let due = waits.batch_applied(&[], reading.revision, |key| table.is_free(key));
+            drop(state);
+            notify_free(due, reading);
+        } else {
+            drop(state);
+            inbox.waits.push(id);
+            drop(inbox);
+            self.poke();
         }
         WaitId(id)
     }

@@ -112,13 +112,14 @@ impl Reader {
     /// have the same state.
     fn header_of(&mut self, owner: Owner) -> Result<Head, SnapshotError> {
         let (found, head) = self.header()?;
-        match found.cluster == owner.cluster {
-            true => Ok(head),
-            false => Err(SnapshotError::Foreign {
+        if found.cluster == owner.cluster {
+            Ok(head)
+        } else {
+            Err(SnapshotError::Foreign {
                 path: self.path.clone(),
                 found: (found.cluster, found.member),
                 wanted: (owner.cluster, owner.member),
-            }),
+            })
         }
     }
 
@@ -239,10 +240,7 @@ impl Chunks<'_> {
             )));
         }
         self.ended = self.reader.offset == self.reader.length;
-        match self.ended {
-            true => Ok(()),
-            false => Err(self.reader.damaged("bytes follow the trailer")),
-        }
+        if self.ended { Ok(()) } else { Err(self.reader.damaged("bytes follow the trailer")) }
     }
 }
 

@@ -134,13 +134,12 @@ fn header(owner: Owner, Head { meta, removed }: &Head) -> Vec<u8> {
     encode_membership(meta.last_membership.membership(), &mut membership);
     rest.extend_from_slice(&(membership.len() as u32).to_le_bytes());
     rest.extend_from_slice(&membership);
-    let version = match removed.is_empty() {
-        true => VERSION_WITHOUT_REMOVALS,
-        false => {
-            rest.extend_from_slice(&(removed.len() as u32).to_le_bytes());
-            removed.iter().for_each(|id| rest.extend_from_slice(&id.to_le_bytes()));
-            VERSION
-        }
+    let version = if removed.is_empty() {
+        VERSION_WITHOUT_REMOVALS
+    } else {
+        rest.extend_from_slice(&(removed.len() as u32).to_le_bytes());
+        removed.iter().for_each(|id| rest.extend_from_slice(&id.to_le_bytes()));
+        VERSION
     };
     let mut header = Vec::from(MAGIC);
     header.extend_from_slice(&version.to_le_bytes());

@@ -126,21 +126,22 @@ fn undo(data: &Data, (name, bytes): &File, at: usize, damage: Damage) {
 /// log, which determines the table.
 fn verify(data: &Data, expected: &ExpectedState, (name, _): &File, at: usize, how: Damage) -> Class {
     let what = || format!("{name} byte {at} {how:?}");
-    let (path, byte) = match name.starts_with("log/") {
-        true => match data.log() {
+    let (path, byte) = if name.starts_with("log/") {
+        match data.log() {
             Ok(found) => {
                 assert!(expected.is_log(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place_in_log(&error),
-        },
-        false => match data.state() {
+        }
+    } else {
+        match data.state() {
             Ok(found) => {
                 assert!(expected.is_state(&found), "{}: data was lost silently", what());
                 return Class::Harmless;
             }
             Err(error) => place(&error),
-        },
+        }
     };
     assert!(path.ends_with(name.as_str()), "{}: {path} is named instead", what());
     assert!(byte.is_some_and(|byte| byte <= at as u64), "{}: byte {byte:?} is named instead", what());

@@ -155,9 +155,10 @@ impl fmt::Display for DataError {
                 f.write_str(": stop that process, or use another folder")
             }
             DataError::Unfinished { path, command } => {
-                let command = match command.is_empty() {
-                    true => "the command that created it".to_owned(),
-                    false => format!("`tenure {command}`"),
+                let command = if command.is_empty() {
+                    "the command that created it".to_owned()
+                } else {
+                    format!("`tenure {command}`")
                 };
                 write!(
                     f,

@@ -105,10 +105,7 @@ pub(super) fn check_no_unrelated_files(root: &Path) -> Result<(), DataError> {
     }
     let mut names = names_in(root)?;
     names.retain(|name| !ALLOWED.contains(&name.as_str()));
-    match names.is_empty() {
-        true => Ok(()),
-        false => Err(DataError::UnrelatedFiles { path: root.to_owned(), names }),
-    }
+    if names.is_empty() { Ok(()) } else { Err(DataError::UnrelatedFiles { path: root.to_owned(), names }) }
 }
 
 /// Writes the identity atomically.
@@ -153,11 +150,10 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<Identity, DataError> {
     }
     // Detects a file truncated after `begun`, which would let a joined member bootstrap its own
     // cluster.
-    match text.joined == (format == FORMAT) {
-        true => Ok(Identity { cluster, member: text.member, begun: text.begun, joined: text.joined }),
-        false => {
-            Err(unreadable("the fields format and joined disagree on whether the member joined a cluster"))
-        }
+    if text.joined == (format == FORMAT) {
+        Ok(Identity { cluster, member: text.member, begun: text.begun, joined: text.joined })
+    } else {
+        Err(unreadable("the fields format and joined disagree on whether the member joined a cluster"))
     }
 }
 

@@ -228,8 +228,5 @@ fn check_free(root: &Path, owner: Option<Identity>) -> Result<Option<Identity>, 
             names.retain(|name| name != lock::FILE && (founder.is_none() || name != identity::FILE));
         }
     }
-    match names.is_empty() {
-        true => Ok(founder),
-        false => Err(DataError::NotEmpty { path: root.to_owned(), names }),
-    }
+    if names.is_empty() { Ok(founder) } else { Err(DataError::NotEmpty { path: root.to_owned(), names }) }
 }

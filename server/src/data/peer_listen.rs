@@ -28,9 +28,9 @@ pub(crate) fn remembered(config: &Config) -> Option<SocketAddr> {
 /// Stores the address.
 pub(super) fn keep(root: &Path, address: SocketAddr) -> Result<(), DataError> {
     let path = root.join(FILE);
-    match peer_listen_of(root) == Some(address) {
-        true => Ok(()),
-        false => files::replace(&path, &format!("{address}\n"))
-            .map_err(|error| DataError::io("writing", &path, error)),
+    if peer_listen_of(root) == Some(address) {
+        Ok(())
+    } else {
+        files::replace(&path, &format!("{address}\n")).map_err(|error| DataError::io("writing", &path, error))
     }
 }

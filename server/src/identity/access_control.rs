@@ -104,9 +104,10 @@ impl AccessControl {
     /// counted.
     pub(crate) fn audit_auth_failure(&self, peer: Option<SocketAddr>, why: AuthFailure) {
         let Some(audit) = &self.audit else { return };
-        match self.unknown_tokens.may_write(peer, Instant::now()) {
-            true => audit.write(Entry::of_unknown(peer, why)),
-            false => self.count_omitted(),
+        if self.unknown_tokens.may_write(peer, Instant::now()) {
+            audit.write(Entry::of_unknown(peer, why))
+        } else {
+            self.count_omitted()
         }
     }
 

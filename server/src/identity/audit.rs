@@ -211,12 +211,11 @@ impl Audit {
         // Closing the channel makes the writer exit after the last line.
         self.lines = None;
         let Some(writer) = self.writer.take() else { return 0 };
-        match ends_within(&writer, within) {
-            true => {
-                let _ = writer.join();
-                0
-            }
-            false => self.state.waiting.load(Ordering::Relaxed) + self.state.dropped.load(Ordering::Relaxed),
+        if ends_within(&writer, within) {
+            let _ = writer.join();
+            0
+        } else {
+            self.state.waiting.load(Ordering::Relaxed) + self.state.dropped.load(Ordering::Relaxed)
         }
     }
 }
@@ -246,9 +245,10 @@ fn write(waiting: &Receiver<Message>, mut file: RotatingFile, state: &WriterStat
             file.reopen();
         }
         if let Message::Line(line, lines) = message {
-            match file.write(line) {
-                true => drop(state.waiting.fetch_sub(lines, Ordering::Relaxed)),
-                false => state.lose(lines),
+            if file.write(line) {
+                drop(state.waiting.fetch_sub(lines, Ordering::Relaxed))
+            } else {
+                state.lose(lines)
             }
         }
     }

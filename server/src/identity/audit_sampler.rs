@@ -97,9 +97,10 @@ impl AuditSampler {
             outcome,
         };
         counts.evict_idle(&key, now);
-        let count = match counts.known.len() < KNOWN_MAX || counts.known.contains_key(&key) {
-            true => counts.known.entry(key).or_default(),
-            false => &mut counts.others,
+        let count = if counts.known.len() < KNOWN_MAX || counts.known.contains_key(&key) {
+            counts.known.entry(key).or_default()
+        } else {
+            &mut counts.others
         };
         let may = count.lines.take(PRINCIPAL_RATE, now).is_ok() && counts.all.take(MEMBER_RATE, now).is_ok();
         count.left_out += u64::from(!may);
@@ -120,10 +121,11 @@ impl AuditSampler {
         let mut summaries = Vec::new();
         for (key, count) in counts.known.iter_mut().filter(|(_, count)| count.left_out > 0) {
             let count = std::mem::take(&mut count.left_out);
-            match summaries.len() < SUMMARIES_MAX {
-                true => summaries
-                    .push(RefusalSummary { of: Some((Arc::clone(&key.name), key.role, key.outcome)), count }),
-                false => rest += count,
+            if summaries.len() < SUMMARIES_MAX {
+                summaries
+                    .push(RefusalSummary { of: Some((Arc::clone(&key.name), key.role, key.outcome)), count })
+            } else {
+                rest += count
             }
         }
         summaries.extend((rest > 0).then_some(RefusalSummary { of: None, count: rest }));

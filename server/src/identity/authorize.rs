@@ -170,9 +170,10 @@ pub(crate) fn authorize(principal: &Principal, operation: Operation, scope: Scop
         Role::Operator => here,
         Role::Backup => here && operation == Operation::Backup,
     };
-    match may && fits(operation, scope) {
-        true => Ok(()),
-        false => Err(Denial { operation, principal: principal.to_string() }),
+    if may && fits(operation, scope) {
+        Ok(())
+    } else {
+        Err(Denial { operation, principal: principal.to_string() })
     }
 }
 

@@ -163,10 +163,7 @@ impl CredentialCache {
         self.check(id, credential, state.now)?;
         // A credential never changes its principal. If it did, the client would have to
         // authenticate again.
-        match self::principal(id, credential) == *principal {
-            true => Ok(()),
-            false => Err(AuthFailure::NoSuch(id)),
-        }
+        if self::principal(id, credential) == *principal { Ok(()) } else { Err(AuthFailure::NoSuch(id)) }
     }
 
     /// Checks a certificate's expiry against the last refresh. Registers the expiry, so that the

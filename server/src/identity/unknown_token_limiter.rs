@@ -57,10 +57,8 @@ pub(crate) struct LookupRateExceeded {
 
 impl fmt::Display for LookupRateExceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (rate, scope) = match self.of_source {
-            true => (SOURCE_RATE, "per address"),
-            false => (MEMBER_RATE, "per member"),
-        };
+        let (rate, scope) =
+            if self.of_source { (SOURCE_RATE, "per address") } else { (MEMBER_RATE, "per member") };
         write!(
             f,
             "too many unknown tokens: the limit is {} lookups a second {scope}. Retry later; known \

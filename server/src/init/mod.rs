@@ -184,9 +184,10 @@ impl Init {
     }
 
     fn listen_default(&self) -> SocketAddr {
-        let ip = match self.hosts.iter().all(Host::is_this_machine) {
-            true => IpAddr::from([127, 0, 0, 1]),
-            false => IpAddr::from([0, 0, 0, 0]),
+        let ip = if self.hosts.iter().all(Host::is_this_machine) {
+            IpAddr::from([127, 0, 0, 1])
+        } else {
+            IpAddr::from([0, 0, 0, 0])
         };
         SocketAddr::new(ip, api::PORT_DEFAULT)
     }
@@ -243,9 +244,10 @@ pub(crate) fn peer_authority(cluster: u128, member: u64) -> Result<(PemPair, Pem
 fn authorities(from: &Path) -> Result<(Authority, Authority), InitError> {
     let (clients, peers) = (open_clients(from)?, Authority::open(from, "ca/peer", &Role::PeerCa)?);
     let is_former = || former_clusters_in(from).contains(&format!("{:032x}", clients.cluster()));
-    match peers.cluster() == clients.cluster() || is_former() {
-        true => Ok((clients, peers)),
-        false => Err(InitError::TwoClusters { folder: from.to_owned() }),
+    if peers.cluster() == clients.cluster() || is_former() {
+        Ok((clients, peers))
+    } else {
+        Err(InitError::TwoClusters { folder: from.to_owned() })
     }
 }
 
@@ -254,9 +256,10 @@ fn open_clients(from: &Path) -> Result<Authority, InitError> {
 }
 
 fn check_voter(member: u64, voters: &BTreeMap<u64, String>) -> Result<(), InitError> {
-    match voters.is_empty() || voters.contains_key(&member) {
-        true => Ok(()),
-        false => Err(InitError::NoVoter { member, voters: templates::listed(voters) }),
+    if voters.is_empty() || voters.contains_key(&member) {
+        Ok(())
+    } else {
+        Err(InitError::NoVoter { member, voters: templates::listed(voters) })
     }
 }
 

@@ -29,9 +29,10 @@ impl Renew {
     pub fn make(&self, from: &Path) -> Result<Vec<Host>, InitError> {
         let (clients, peers) = authorities(from)?;
         let owner = Name { cluster: peers.cluster(), role: Role::Member(self.member) };
-        let hosts = match self.hosts.is_empty() {
-            true => self.old_hosts(from, &owner, clients.cluster())?,
-            false => self.hosts.clone(),
+        let hosts = if self.hosts.is_empty() {
+            self.old_hosts(from, &owner, clients.cluster())?
+        } else {
+            self.hosts.clone()
         };
         let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
@@ -58,9 +59,6 @@ impl Renew {
         // The Juju host is added to every server certificate anyway.
         let own = leaf.names.iter().filter(|name| *name != JUJU_HOST);
         let hosts: Vec<Host> = own.filter_map(|name| name.parse().ok()).collect();
-        match hosts.is_empty() {
-            true => Err(unknown("it names no host".to_owned())),
-            false => Ok(hosts),
-        }
+        if hosts.is_empty() { Err(unknown("it names no host".to_owned())) } else { Ok(hosts) }
     }
 }

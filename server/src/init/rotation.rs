@@ -66,9 +66,10 @@ pub fn switch_authorities(folder: &Path) -> Result<(), InitError> {
     let next = folder.join(NEXT);
     if !next.exists() {
         // An earlier run may have completed the switch.
-        return match is_rotating(folder)? {
-            true => Ok(()),
-            false => Err(InitError::NoRotation { folder: folder.to_owned() }),
+        return if is_rotating(folder)? {
+            Ok(())
+        } else {
+            Err(InitError::NoRotation { folder: folder.to_owned() })
         };
     }
     for (name, _) in &AUTHORITIES {

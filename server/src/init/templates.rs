@@ -34,10 +34,8 @@ impl ConfigTemplate<'_> {
         let ConfigTemplate { cluster, member, listen, peers_at, begins, first_token, former } = self;
         let auth =
             first_token.map_or(String::new(), |token| format!("\n[auth]\nfirst_token = \"{token}\"\n"));
-        let former = match former.is_empty() {
-            true => String::new(),
-            false => format!("former_clusters = \"{former}\"\n"),
-        };
+        let former =
+            if former.is_empty() { String::new() } else { format!("former_clusters = \"{former}\"\n") };
         let peer = match begins {
             StartMode::Joiner => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
             StartMode::With(voters) => match voters.get(member) {
@@ -95,9 +93,10 @@ pub(super) fn operator_env(folder: &Path, operator: &str, endpoints: &str, has_t
     // Use absolute paths, because the file may be sourced from any folder.
     let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     let path = |rest: &str| shell_quoted(&folder.join(rest).display().to_string());
-    let token = match has_token {
-        true => format!("export TENURE_TOKEN_FILE={}\n", path(&format!("operator/{operator}.token"))),
-        false => String::new(),
+    let token = if has_token {
+        format!("export TENURE_TOKEN_FILE={}\n", path(&format!("operator/{operator}.token")))
+    } else {
+        String::new()
     };
     format!(
         "# Endpoints and credentials. After `. operator.env`, tenure needs no flags. Made by `tenure init`.\n\
@@ -121,8 +120,5 @@ pub(super) fn endpoints_in(env: &str) -> Option<&str> {
 /// Quotes a word for a POSIX shell, if necessary.
 pub fn shell_quoted(word: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-.:@%+=,".contains(&byte);
-    match word.bytes().all(plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
+    if word.bytes().all(plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

@@ -29,12 +29,12 @@ pub(super) fn check(address: &str, listen: Option<SocketAddr>) -> Result<Route, 
         Err(_) if bare == "localhost" => (true, listen.ip().is_loopback() || listen.ip().is_unspecified()),
         Err(_) => (false, !listen.ip().is_loopback()),
     };
-    match is_port && is_heard {
-        true => Ok(Route::Direct),
-        false if is_ours && listen.port() != 0 => {
-            Err(JoinError::NotListening { address: address.to_owned(), listen })
-        }
-        false => Ok(Route::Forwarded),
+    if is_port && is_heard {
+        Ok(Route::Direct)
+    } else if is_ours && listen.port() != 0 {
+        Err(JoinError::NotListening { address: address.to_owned(), listen })
+    } else {
+        Ok(Route::Forwarded)
     }
 }
 

@@ -124,22 +124,25 @@ fn check(token: &JoinToken, address: &str, config: &Config) -> Result<(), JoinEr
     }
     let other = config.cluster.is_some_and(|cluster| cluster != token.cluster)
         || config.member.is_some_and(|member| member != token.member);
-    match other {
-        true => Err(JoinError::IdentityMismatch {
+    if other {
+        Err(JoinError::IdentityMismatch {
             configured: (config.cluster, config.member),
             token: (token.cluster, token.member),
-        }),
-        false if !config.peer_voters.is_empty() => Err(JoinError::InitialVoter),
-        false => Ok(()),
+        })
+    } else if !config.peer_voters.is_empty() {
+        Err(JoinError::InitialVoter)
+    } else {
+        Ok(())
     }
 }
 
 /// Loads the TLS configuration for connecting to the members, and checks its CAs against the token.
 fn security(token: &JoinToken, config: &Config) -> Result<Security, JoinError> {
     let Some(files) = &config.peer_tls else {
-        return match token.authorities.is_empty() {
-            true => Ok(Security::Plain),
-            false => Err(JoinError::NoCertificate { member: token.member }),
+        return if token.authorities.is_empty() {
+            Ok(Security::Plain)
+        } else {
+            Err(JoinError::NoCertificate { member: token.member })
         };
     };
     if token.authorities.is_empty() {

@@ -155,11 +155,10 @@ impl Dialer {
     }
 
     fn log_connected(&mut self) {
-        match std::mem::take(&mut self.logged_unreachable) {
-            true => {
-                tracing::info!(member = self.member, address = self.address, "a member is reachable again")
-            }
-            false => tracing::debug!(member = self.member, address = self.address, "connected to a member"),
+        if std::mem::take(&mut self.logged_unreachable) {
+            tracing::info!(member = self.member, address = self.address, "a member is reachable again")
+        } else {
+            tracing::debug!(member = self.member, address = self.address, "connected to a member")
         }
     }
 }
@@ -274,12 +273,11 @@ impl PendingRequests {
             waiting.retain(|_, (_, answer)| !answer.is_closed());
         }
         let has_room = waiting.len() < UNANSWERED_MAX;
-        match has_room {
-            true => drop(waiting.insert(number, (Instant::now(), answer))),
-            false => {
-                let why = format!("the limit of {UNANSWERED_MAX} unanswered requests is reached");
-                drop(answer.send(Err(SendError::never_left(why))));
-            }
+        if has_room {
+            drop(waiting.insert(number, (Instant::now(), answer)))
+        } else {
+            let why = format!("the limit of {UNANSWERED_MAX} unanswered requests is reached");
+            drop(answer.send(Err(SendError::never_left(why))));
         }
         has_room
     }

@@ -97,9 +97,10 @@ fn in_json_terms(why: &str, path: &str) -> String {
         of if of.starts_with("struct ") => "an object",
         of => of,
     };
-    match what.contains("expected ") {
-        true => format!("{start}expected {expected}{place}"),
-        false => format!("{what}{place}"),
+    if what.contains("expected ") {
+        format!("{start}expected {expected}{place}")
+    } else {
+        format!("{what}{place}")
     }
 }
 

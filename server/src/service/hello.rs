@@ -37,13 +37,12 @@ impl Service {
     /// # Errors
     /// `no_leader`. The client can use another member, or retry shortly.
     pub(crate) fn knows_its_cluster(&self) -> Result<(), Problem> {
-        match self.joins && self.backend.status().applied == 0 {
-            false => Ok(()),
-            true => {
-                let message = "this member has joined, but has not received the cluster's state yet: use another \
+        if self.joins && self.backend.status().applied == 0 {
+            let message = "this member has joined, but has not received the cluster's state yet: use another \
                      member, or try again";
-                Err(Problem::new(Code::NoLeader, message).retry_after_ms(500))
-            }
+            Err(Problem::new(Code::NoLeader, message).retry_after_ms(500))
+        } else {
+            Ok(())
         }
     }
 

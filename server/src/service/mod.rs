@@ -224,9 +224,10 @@ pub(crate) fn response_timeout(call: &Call) -> Duration {
 /// The error for a call that the replica did not answer. A command may have been applied; a read
 /// had no effect.
 pub(crate) fn unanswered(is_command: bool) -> Problem {
-    match is_command {
-        true => responses::unknown(),
-        false => responses::overloaded(Ttl::from_millis(200), rand::random()),
+    if is_command {
+        responses::unknown()
+    } else {
+        responses::overloaded(Ttl::from_millis(200), rand::random())
     }
 }
 

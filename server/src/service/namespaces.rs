@@ -75,9 +75,10 @@ fn missing(settings: &Settings) -> Vec<Change> {
 fn changes(settings: &Settings, namespace: &Namespace, change: &NamespaceChange) -> Option<Vec<Change>> {
     let stored = |other: &&Namespace| is_same(other.as_str(), namespace.as_str());
     let mut spellings: BTreeSet<&Namespace> = settings.namespaces.keys().filter(stored).collect();
-    let before = match settings.namespaces.contains_key(namespace) {
-        true => settings.of(namespace),
-        false => spellings.first().map_or_else(NamespaceSettings::default, |stored| settings.of(stored)),
+    let before = if settings.namespaces.contains_key(namespace) {
+        settings.of(namespace)
+    } else {
+        spellings.first().map_or_else(NamespaceSettings::default, |stored| settings.of(stored))
     };
     let after = changed(before, change);
     spellings.insert(namespace);

@@ -65,12 +65,11 @@ pub(super) fn reason(text: &str) -> Result<Reason, Problem> {
 /// A name prefix: any text that is no longer than a name.
 pub(super) fn prefix(text: &str) -> Result<String, Problem> {
     let text = composed(text);
-    match text.len() <= NAME_BYTES_MAX {
-        true => Ok(text.into_owned()),
-        false => {
-            let why = InvalidName::TooLong { bytes: text.len(), limit: NAME_BYTES_MAX };
-            Err(bad_name("prefix", &text, &why, NAME_BYTES_MAX))
-        }
+    if text.len() <= NAME_BYTES_MAX {
+        Ok(text.into_owned())
+    } else {
+        let why = InvalidName::TooLong { bytes: text.len(), limit: NAME_BYTES_MAX };
+        Err(bad_name("prefix", &text, &why, NAME_BYTES_MAX))
     }
 }
 
@@ -102,16 +101,15 @@ pub(super) fn ttl_or_default(ttl_ms: Option<u64>) -> Result<Ttl, Problem> {
 
 pub(super) fn ttl(ttl_ms: u64) -> Result<Ttl, Problem> {
     let (least, most) = (TTL_MIN.as_millis(), TTL_MAX.as_millis());
-    match (least..=most).contains(&ttl_ms) {
-        true => Ok(Ttl::from_millis(ttl_ms)),
-        false => {
-            let usual = TTL_MIN_DEFAULT.as_millis();
-            let message = format!(
-                "ttl_ms {ttl_ms} is out of bounds: give {least} to {most} milliseconds ({least} is \
+    if (least..=most).contains(&ttl_ms) {
+        Ok(Ttl::from_millis(ttl_ms))
+    } else {
+        let usual = TTL_MIN_DEFAULT.as_millis();
+        let message = format!(
+            "ttl_ms {ttl_ms} is out of bounds: give {least} to {most} milliseconds ({least} is \
                  the absolute minimum; a namespace's default minimum is {usual})"
-            );
-            Err(Problem::new(Code::BadTtl, message).in_field("ttl_ms"))
-        }
+        );
+        Err(Problem::new(Code::BadTtl, message).in_field("ttl_ms"))
     }
 }
 

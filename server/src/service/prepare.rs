@@ -133,10 +133,7 @@ pub(super) fn transfer(transfer: api::Transfer) -> PrepareResult<Draft> {
 pub(super) fn revoke(revoke: api::Revoke) -> PrepareResult<Draft> {
     let token = parse::token(revoke.token)?;
     let request = LeaseRequest::of(revoke.namespace, revoke.name, LeaseAction::Revoke(token));
-    let when = match revoke.now {
-        true => RevokeWhen::Now,
-        false => RevokeWhen::AtDeadline,
-    };
+    let when = if revoke.now { RevokeWhen::Now } else { RevokeWhen::AtDeadline };
     let heir = revoke.heir.as_deref().map(|holder| heir("heir", holder, revoke.heir_ttl_ms)).transpose()?;
     let command = Command::Revoke { token, why: parse::reason(&revoke.why)?, when, heir };
     let draft = Draft::of(&request, None, command, revoke.deadline_ms)?;

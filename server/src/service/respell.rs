@@ -45,9 +45,10 @@ enum Decision {
 impl Service {
     /// Proposes a command, using the spelling under which its lease is stored.
     pub(super) fn send_proposal(&self, proposal: Proposal) {
-        match is_plain(&self.legacy_keys, &proposal) {
-            true => self.backend.propose(proposal),
-            false => self.send_proposals(vec![proposal]),
+        if is_plain(&self.legacy_keys, &proposal) {
+            self.backend.propose(proposal)
+        } else {
+            self.send_proposals(vec![proposal])
         }
     }
 

@@ -121,10 +121,8 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
 fn grant(request: LeaseRequest, granted: GrantInfo, random: u32) -> Grant {
     // The holder must not rely on an unconfirmed grant before its first extend, which is due at
     // once.
-    let (hold_ms, extend_after_ms) = match granted.confirmed {
-        true => (hold_ms(granted.ttl), extend_after_ms(granted.ttl, random)),
-        false => (0, 0),
-    };
+    let (hold_ms, extend_after_ms) =
+        if granted.confirmed { (hold_ms(granted.ttl), extend_after_ms(granted.ttl, random)) } else { (0, 0) };
     Grant {
         namespace: request.namespace,
         name: request.name,
@@ -148,10 +146,7 @@ fn refused(
             hidden_token(request)
         }
         Refusal::Held { holder, token, remaining, by_you } => {
-            let whom = match by_you {
-                true => "another incarnation of your holder name",
-                false => "another holder",
-            };
+            let whom = if by_you { "another incarnation of your holder name" } else { "another holder" };
             let message = format!(
                 "{lease} is held by {whom}, {}, for at least another {} (token {token}): wait for it, \
                  then claim again",

@@ -151,12 +151,13 @@ fn member(text: &str) -> Result<u64, InvalidName> {
 pub(crate) fn operator(text: &str) -> Result<String, InvalidName> {
     let fits = (1..=OPERATOR_BYTES_MAX).contains(&text.len());
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
-    match fits && text.bytes().all(plain) && !text.starts_with(['.', '-']) {
-        true => Ok(text.to_owned()),
-        false => Err(InvalidName(
+    if fits && text.bytes().all(plain) && !text.starts_with(['.', '-']) {
+        Ok(text.to_owned())
+    } else {
+        Err(InvalidName(
             "an operator's name has 1 to 64 letters, digits, '-', '_' or '.', and starts with a \
              letter, a digit or '_'",
-        )),
+        ))
     }
 }
 

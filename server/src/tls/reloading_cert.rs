@@ -86,9 +86,10 @@ impl<T: Clone> ReloadingCert<T> {
             }
             Err(error) => {
                 let last_error = Some(error.clone().timeless());
-                match std::mem::replace(&mut state.last_error, last_error.clone()) == last_error {
-                    true => ReloadOutcome::StillInvalid(error),
-                    false => ReloadOutcome::Invalid(error),
+                if std::mem::replace(&mut state.last_error, last_error.clone()) == last_error {
+                    ReloadOutcome::StillInvalid(error)
+                } else {
+                    ReloadOutcome::Invalid(error)
                 }
             }
         }

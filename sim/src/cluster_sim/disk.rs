@@ -73,9 +73,8 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
             None => work.await,
         }
         drive(incarnation, |it| it.pending = true);
-        executor::sleep(with_rng(|it| match it.one_in(20) {
-            true => it.millis(3, 30),
-            false => it.between(100 * MICRO, 2 * MILLI),
+        executor::sleep(with_rng(|it| {
+            if it.one_in(20) { it.millis(3, 30) } else { it.between(100 * MICRO, 2 * MILLI) }
         }))
         .await;
         executor::sleep_until(drive(incarnation, |it| it.stalled_until)).await;

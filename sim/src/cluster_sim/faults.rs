@@ -36,10 +36,7 @@ async fn inject_one(cluster: &Cluster, clients: &[Incarnation]) {
     let any = with_rng(|it| it.pick(&ids));
     // Aim half of the faults at the leader.
     let member = cluster.leader().filter(|_| with_rng(|it| it.one_in(2))).unwrap_or(any);
-    let length = with_rng(|it| match it.one_in(3) {
-        true => it.millis(500, 4_000),
-        false => it.millis(20, 500),
-    });
+    let length = with_rng(|it| if it.one_in(3) { it.millis(500, 4_000) } else { it.millis(20, 500) });
     match with_rng(|it| it.below(14)) {
         0 => crash(cluster, member, CrashKind::Killed),
         1 => crash(cluster, member, CrashKind::PowerCut),

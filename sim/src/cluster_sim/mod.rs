@@ -171,12 +171,11 @@ impl Drop for ClusterGuard {
 
 fn begin_client(number: usize, cluster: &Cluster) -> Incarnation {
     let incarnation = cluster.new_incarnation();
-    let rate = match executor::with_rng(|it| it.one_in(40)) {
-        true => {
-            checker::client_strays(number);
-            executor::with_rng(Rate::stray)
-        }
-        false => executor::with_rng(Rate::any),
+    let rate = if executor::with_rng(|it| it.one_in(40)) {
+        checker::client_strays(number);
+        executor::with_rng(Rate::stray)
+    } else {
+        executor::with_rng(Rate::any)
     };
     executor::spawn_in(incarnation, clients::run(number, rate, cluster.clone()));
     incarnation

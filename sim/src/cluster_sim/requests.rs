@@ -229,12 +229,13 @@ pub(crate) async fn read(cluster: Cluster) {
         let before = checker::record_revision(0);
         let reply = Box::new(move |read: Result<(&lease::Table, replica::Reading), _>| {
             let Ok((_, at)) = read else { return };
-            let checked = match at.revision.0 < before {
-                true => Err(format!(
+            let checked = if at.revision.0 < before {
+                Err(format!(
                     "a read returned revision {} after revision {before} was reported",
                     at.revision.0
-                )),
-                false => Ok(()),
+                ))
+            } else {
+                Ok(())
             };
             checker::record_check("no read is stale", checked);
             checker::record_revision(at.revision.0);

@@ -6,8 +6,9 @@ use lease::Table;
 use super::CheckResult;
 
 pub(crate) fn same_bytes(a: &Table, b: &Table, label: &str) -> CheckResult {
-    match a.freeze().sections().eq(b.freeze().sections()) {
-        true => Ok(()),
-        false => Err(format!("{label} table differs from the table that the log produces")),
+    if a.freeze().sections().eq(b.freeze().sections()) {
+        Ok(())
+    } else {
+        Err(format!("{label} table differs from the table that the log produces"))
     }
 }

@@ -45,13 +45,14 @@ impl Liveness {
             return Ok(());
         };
         let since = (*self.waiting.entry(place).or_insert(now)).max(arrival).max(calm_since);
-        match since + bound < now {
-            true => Err(format!(
+        if since + bound < now {
+            Err(format!(
                 "lease {} is free, but a waiter ({kind:?}) has had no response for {} ms",
                 crate::front_end::NAMES[key],
                 (now - since) / MILLI
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

@@ -66,12 +66,13 @@ impl LateExpiryCheck {
 
 fn check(token: Token, due: &ExpiryBound, now: u64, disruption: u64) -> CheckResult {
     let by = due.by + (disruption - due.disruption);
-    match now > by {
-        true => Err(format!(
+    if now > by {
+        Err(format!(
             "the grant of token {token} lasted until {}, but was due to end by {}",
             Seconds(now),
             Seconds(by)
-        )),
-        false => Ok(()),
+        ))
+    } else {
+        Ok(())
     }
 }

@@ -34,12 +34,13 @@ impl ReplicaAgreement {
             self.entries.insert(id.index, Entry { id, batch, applied });
             return Ok(true);
         };
-        match first.id == id && first.batch == *batch && first.applied == *applied {
-            true => Ok(false),
-            false => Err(format!(
+        if first.id == id && first.batch == *batch && first.applied == *applied {
+            Ok(false)
+        } else {
+            Err(format!(
                 "m{member} got {applied:?} from entry {id}, but the first result was {:?} from entry {}",
                 first.applied, first.id
-            )),
+            ))
         }
     }
 

@@ -98,12 +98,13 @@ impl TicketOrder {
         }
         let stayed = queue.iter().any(|waiter| waiter.live && waiter.ticket == first.ticket)
             && self.left.get(&member).is_none_or(|left| left < at);
-        match stayed {
-            true => Err(format!(
+        if stayed {
+            Err(format!(
                 "{}: a claim of {} overtook {}, which waits with ticket {:?}",
                 claim.key, claim.holder, first.holder, first.ticket
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

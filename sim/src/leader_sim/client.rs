@@ -195,10 +195,7 @@ impl World {
         let up = self.members[m].leader.is_some() && !self.rng.one_in(20);
         let after = self.latency().unwrap_or(50 * MILLI);
         self.clients[c].links.insert(link, (m, false));
-        let input = match up {
-            true => Input::Opened { link },
-            false => Input::Lost { link, cause: String::new() },
-        };
+        let input = if up { Input::Opened { link } } else { Input::Lost { link, cause: String::new() } };
         self.after(after, Event::Link { c, input: Box::new(input) });
     }
 
@@ -301,10 +298,7 @@ impl World {
     }
 
     fn ttl_ms(&mut self) -> u64 {
-        match self.rng.one_in(3) {
-            true => self.rng.between(1_500, 3_000),
-            false => self.rng.between(250, 1_200),
-        }
+        if self.rng.one_in(3) { self.rng.between(1_500, 3_000) } else { self.rng.between(250, 1_200) }
     }
 
     fn done(&mut self, c: usize, op: OpId, result: Result<Done, Failure>) {

@@ -31,10 +31,7 @@ impl World {
     }
 
     fn length(&mut self) -> u64 {
-        match self.rng.one_in(3) {
-            true => self.rng.millis(500, 3_500),
-            false => self.rng.millis(20, 600),
-        }
+        if self.rng.one_in(3) { self.rng.millis(500, 3_500) } else { self.rng.millis(20, 600) }
     }
 
     fn stall_leader(&mut self) {

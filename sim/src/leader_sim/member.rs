@@ -280,10 +280,7 @@ impl World {
         let own = |grant: lease::GrantView| {
             grant.holder == *holder && (grant.instance == *instance || grant.instance == Instance(0))
         };
-        let line = match held.is_some_and(own) || !leads {
-            true => Vec::new(),
-            false => leader.line(key),
-        };
+        let line = if held.is_some_and(own) || !leads { Vec::new() } else { leader.line(key) };
         // The queues belong to the term that this member knows, which may be stale.
         let term = leader.handle().status().term;
         self.invariants.ticket_order.record_arrival(m, self.now, term, (holder, *instance, *seq), &line);

@@ -42,10 +42,7 @@ impl World {
     }
 
     pub(crate) fn submit_operator_command(&mut self, key: usize, command: Command) {
-        let m = match self.rng.one_in(4) {
-            true => self.rng.index(self.members.len()),
-            false => self.log.get().leader,
-        };
+        let m = if self.rng.one_in(4) { self.rng.index(self.members.len()) } else { self.log.get().leader };
         if self.tracing() {
             self.trace_event(format!("operator to m{m}: {command:?}"));
         }

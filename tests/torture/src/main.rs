@@ -162,9 +162,10 @@ fn torture(cli: &Cli, kinds: Vec<Kind>) -> Result<RunOutcome, rig::RunError> {
 
 /// Runs each scenario in a fresh cluster. A violation does not stop the remaining ones.
 fn scenarios(cli: &Cli, run: &Run) -> Result<RunOutcome, rig::RunError> {
-    let wanted = match cli.scenarios {
-        true => Scenario::ALL.iter().map(|(scenario, ..)| *scenario).collect(),
-        false => cli.scenario.clone(),
+    let wanted = if cli.scenarios {
+        Scenario::ALL.iter().map(|(scenario, ..)| *scenario).collect()
+    } else {
+        cli.scenario.clone()
     };
     let mut all = RunOutcome::Clean;
     for scenario in wanted {

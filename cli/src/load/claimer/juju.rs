@@ -71,11 +71,12 @@ fn login(args: &Claimer, endpoints: &[Endpoint]) -> Result<Login, Failure> {
 fn check_claim_time(args: &Claimer) -> Result<(), Failure> {
     let seconds = args.claimtime.div_f64(args.scale_time).as_secs_f64();
     let (least, most) = (*CLAIM_SECONDS.start(), *CLAIM_SECONDS.end());
-    match (least as f64..=most as f64).contains(&seconds) {
-        true => Ok(()),
-        false => Err(Failure::usage(format!(
+    if (least as f64..=most as f64).contains(&seconds) {
+        Ok(())
+    } else {
+        Err(Failure::usage(format!(
             "--claimtime is {seconds} s after scaling, but Juju takes claims of {least} s to {most} \
              s; change --claimtime or --scale-time"
-        ))),
+        )))
     }
 }

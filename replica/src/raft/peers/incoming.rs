@@ -301,9 +301,8 @@ impl<R: AsyncRuntime> Appends<R> {
     fn push(&self, append: Rpc<R>) -> ResultOf<R> {
         let (result, answer) = R::Oneshot::channel();
         // Dropping the sender fails the append.
-        self.queue.change(|queued| match queued.closed {
-            true => drop(result),
-            false => queued.appends.push_back((append, result)),
+        self.queue.change(|queued| {
+            if queued.closed { drop(result) } else { queued.appends.push_back((append, result)) }
         });
         answer
     }
