@@ -13,7 +13,7 @@ use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
-use super::{JsonOutput, Protocol, tls_files};
+use super::{JsonOutput, TargetArg, tls_files};
 use crate::connect::ENDPOINTS_DEFAULT;
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, exit_by_signal};
@@ -63,7 +63,7 @@ pub(crate) struct Claimer {
     scale_time: f64,
     /// The protocol to use. With juju, the server can be Tenure or a Juju controller.
     #[arg(long, value_name = "PROTOCOL", default_value = "tenure")]
-    target: Protocol,
+    target: TargetArg,
     /// Print short lines, and omit denied claims and waits.
     #[arg(long)]
     quiet: bool,
@@ -180,19 +180,19 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
         scale: args.scale_time,
     };
     let (endpoints, trust, token, juju) = match args.target {
-        Protocol::Tenure if args.no_tls => {
+        TargetArg::Tenure if args.no_tls => {
             return Err(Failure::usage(
                 "--no-tls requires --target juju; with --target tenure, only https:// endpoints use TLS",
             ));
         }
-        Protocol::Tenure if args.embedded => (endpoints(args)?, None, None, None),
-        Protocol::Tenure => {
+        TargetArg::Tenure if args.embedded => (endpoints(args)?, None, None, None),
+        TargetArg::Tenure => {
             let endpoints = endpoints(args)?;
             let trust = tls_files(&args.credentials, &endpoints)?;
             let token = args.credentials.secret(&endpoints)?.map(Credential);
             (endpoints, trust, token, None)
         }
-        Protocol::Juju => {
+        TargetArg::Juju => {
             let (endpoints, trust, login) = juju::resolve(args)?;
             // Juju's protocol sends the token as the password.
             (endpoints, trust, None, Some(login))

@@ -19,7 +19,7 @@ use crate::output::{json_line, write_out};
 
 /// The protocol of a load test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Protocol {
+enum TargetArg {
     /// Tenure's session protocol.
     Tenure,
     /// The protocol of Juju's agents.

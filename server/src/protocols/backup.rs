@@ -71,7 +71,7 @@ pub(super) async fn backup(State(protocols): State<RouterState>, context: Reques
     tokio::task::spawn_blocking(move || {
         // Freezing holds the state's lock, so it must not run on a client thread.
         let frozen = protocols.service.freeze();
-        give(&frozen, (cluster, member), |sent| {
+        encode(&frozen, (cluster, member), |sent| {
             here.block_on(send(&protocols, &context.caller, &pieces, sent))
         });
         drop(place);

@@ -62,7 +62,7 @@ pub(crate) enum CallResult {
         /// The request.
         request: LeaseRequest,
         /// The current grant, or why the token does not match it.
-        found: Result<Box<GrantView>, TokenMismatch>,
+        found: Result<Box<GrantView>, CheckFailure>,
         /// The state that was read.
         at: Reading,
     },
@@ -92,7 +92,7 @@ impl CallResult {
 }
 
 /// Why a token does not match the current grant of a lease.
-pub(crate) enum TokenMismatch {
+pub(crate) enum CheckFailure {
     /// The token belongs or belonged to another lease.
     OtherLease(Token),
     /// The token's grant has ended or never existed.

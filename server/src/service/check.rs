@@ -9,7 +9,7 @@ use api::Check;
 use lease::{Command, GrantOwner, GrantView, Key, Refusal, Table, Token};
 
 use super::reads::LINEARIZABLE;
-use super::{CallResult, LeaseAction, LeaseRequest, Responder, Service, TokenMismatch, legacy_keys, parse};
+use super::{CallResult, CheckFailure, LeaseAction, LeaseRequest, Responder, Service, legacy_keys, parse};
 use crate::identity::{self, Caller, Scope, authorize};
 
 impl Service {
@@ -43,16 +43,16 @@ fn checked(
     key: &Key,
     token: Token,
     may_see: impl Fn(GrantOwner<'_>) -> bool,
-) -> Result<GrantView, TokenMismatch> {
+) -> Result<GrantView, CheckFailure> {
     let is_hidden = match table.grant_owner(token) {
         Some(grant) if !grant.is_of(key) && may_see(grant) => {
-            return Err(TokenMismatch::OtherLease(token));
+            return Err(CheckFailure::OtherLease(token));
         }
         Some(grant) => !grant.is_of(key),
         None => false,
     };
     let grant = table.get(key).and_then(|lease| lease.grant);
-    Err(TokenMismatch::Refused(match grant {
+    Err(CheckFailure::Refused(match grant {
         Some(grant) if grant.token == token => return Ok(grant),
         Some(grant) if grant.token > token => Refusal::StaleToken { current: grant.token },
         _ if is_hidden => Refusal::Lost { end: None },

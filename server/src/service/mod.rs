@@ -60,7 +60,7 @@ use lease::{DEADLINE_DEFAULT, DEADLINE_MAX, Ttl};
 
 pub(crate) use backend::{Backend, Ticket};
 pub(crate) use by_name::NamedClaim;
-pub(crate) use call_result::{CallResult, LeaseAction, LeaseRequest, TokenMismatch};
+pub(crate) use call_result::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 use legacy_keys::LegacyKeys;
 pub(crate) use parse::bounds;
 use prepare::Draft;

@@ -11,7 +11,7 @@ use super::convert::{
     checked, end_of, ends_of, free_lease, lease_of, member_of, namespaces_of, page_of, tokens_of,
 };
 use super::time::{extend_after_ms, hold_ms, retry_after_ms};
-use super::{CallResult, LeaseAction, LeaseRequest, TokenMismatch};
+use super::{CallResult, CheckFailure, LeaseAction, LeaseRequest};
 
 impl CallResult {
     /// Converts the result to a reply. `random` supplies the jitter for extend and retry times.
@@ -34,8 +34,8 @@ impl CallResult {
             }
             CallResult::Checked { request, found: Err(unfit), at } => {
                 let mut problem = match unfit {
-                    TokenMismatch::OtherLease(token) => foreign_token(&request, token),
-                    TokenMismatch::Refused(refusal) => refused(&request, refusal, at, random),
+                    CheckFailure::OtherLease(token) => foreign_token(&request, token),
+                    CheckFailure::Refused(refusal) => refused(&request, refusal, at, random),
                 };
                 problem.revision = Some(at.revision.0);
                 Reply::Error(problem)

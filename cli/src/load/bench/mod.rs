@@ -16,7 +16,7 @@ use loadtest::bench::{Protocol, Report, ServerOptions};
 use loadtest::credential::Credential;
 use serde::Serialize;
 
-use super::{JsonOutput, Protocol, tls_files};
+use super::{JsonOutput, TargetArg, tls_files};
 use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
@@ -82,14 +82,14 @@ impl ServerArgs {
 struct Target {
     /// The protocol to use with the temporary cluster.
     #[arg(long, value_name = "PROTOCOL", default_value = "tenure")]
-    target: Protocol,
+    target: TargetArg,
 }
 
 impl Target {
     fn protocol(&self) -> Protocol {
         match self.target {
-            Protocol::Tenure => Protocol::Session,
-            Protocol::Juju => Protocol::Juju,
+            TargetArg::Tenure => Protocol::Session,
+            TargetArg::Juju => Protocol::Juju,
         }
     }
 }
