@@ -84,8 +84,13 @@ fn links_between_pages_resolve() {
         for link in links.filter(|link| !link.contains(':')) {
             let (file, section) = link.split_once('#').unwrap_or((link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            let has_section = |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == section);
-            let resolves = if section.is_empty() { target.exists() } else { fs::read_to_string(target).is_ok_and(has_section) };
+            let has_section =
+                |text: String| text.lines().any(|line| line.starts_with('#') && anchor(line) == section);
+            let resolves = if section.is_empty() {
+                target.exists()
+            } else {
+                fs::read_to_string(target).is_ok_and(has_section)
+            };
             checked += 1;
             if !resolves {
                 broken.push(format!("{}: {link}", relative(&page)));
@@ -99,7 +104,7 @@ fn links_between_pages_resolve() {
 /// The generated sections of docs/format.md: heading and source file.
 const FORMAT: [(&str, &str); 5] = [
     ("The log", "replica/src/log/format.rs"),
-    ("An entry's payload", "replica/src/raft/codec.rs"),
+    ("An entry's payload", "replica/src/codec.rs"),
     ("A batch", "lease/src/codec.rs"),
     ("A snapshot", "replica/src/snapshot/mod.rs"),
     ("The table in a snapshot", "lease/src/snapshot.rs"),

@@ -16,10 +16,13 @@ const CRATES: &[(&str, &[&str])] = &[
     ("replica", &["lease"]),
     ("api", &["lease"]),
     ("input", &["lease"]),
-    ("client", &["api", "input"]),
-    ("server", &["api", "input", "lease", "replica"]),
-    ("loadtest", &["api", "client", "input"]),
-    ("cli", &["api", "loadtest", "client", "input", "lease", "server"]),
+    ("clock", &[]),
+    ("clients/rust", &["api", "clock", "input"]),
+    ("client", &["clients/rust"]),
+    ("juju", &["api", "input", "lease", "replica"]),
+    ("server", &["api", "clock", "input", "juju", "lease", "replica"]),
+    ("loadtest", &["api", "client", "clock", "input", "juju"]),
+    ("cli", &["api", "clients/rust", "input", "juju", "loadtest", "server"]),
     ("sim", &["api", "client", "lease", "replica"]),
     ("tests/torture", &["api", "client"]),
 ];
@@ -46,7 +49,7 @@ const PURE: [(&str, &[&str], &[&str]); 4] = [
     (
         "replica/src",
         // These implement the traits of the log with real threads and files.
-        &["replica/src/log/shell.rs", "replica/src/log/folder.rs"],
+        &["replica/src/log/log_thread.rs", "replica/src/log/folder.rs"],
         &[
             "Instant::now",
             "SystemTime",
@@ -60,7 +63,7 @@ const PURE: [(&str, &[&str], &[&str]); 4] = [
         ],
     ),
     (
-        "client/src/machine",
+        "clients/rust/src/machine",
         &[],
         &["Instant::now", "SystemTime", "std::net", "tokio::", "HashMap", "HashSet", "async "],
     ),
@@ -91,7 +94,10 @@ fn crates_import_in_one_direction() {
 fn modules_have_no_import_cycles() {
     for (folder, _) in CRATES {
         let imports = cycles::cyclic_imports(&root().join(folder).join("src")).join("\n");
-        assert!(imports.is_empty(), "import cycle in {folder}; move shared items to a leaf module:\n{imports}");
+        assert!(
+            imports.is_empty(),
+            "import cycle in {folder}; move shared items to a leaf module:\n{imports}"
+        );
     }
 }
 
@@ -113,7 +119,11 @@ fn source_files_are_short() {
     for (folder, _) in CRATES {
         for file in files(&root().join(folder).join("src"), "rs") {
             let lines = fs::read_to_string(&file).unwrap().lines().count();
-            assert!(lines <= LINES_MAX, "{} has {lines} lines, and the limit is {LINES_MAX}: split it", relative(&file));
+            assert!(
+                lines <= LINES_MAX,
+                "{} has {lines} lines, and the limit is {LINES_MAX}: split it",
+                relative(&file)
+            );
         }
     }
 }
@@ -129,5 +139,16 @@ fn no_stubs_or_ignored_tests() {
                 assert!(!text.contains(word), "{} has {word}", relative(&file));
             }
         }
+    }
+}
+
+#[test]
+fn only_load_commands_use_the_load_test() {
+    for file in product_files(&root().join("cli/src")) {
+        let name = relative(&file);
+        assert!(
+            name.starts_with("cli/src/load/") || !code(&file).contains("loadtest::"),
+            "{name} uses loadtest"
+        );
     }
 }

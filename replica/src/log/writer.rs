@@ -267,8 +267,8 @@ impl Writer {
         }
     }
 
-    /// Classifies a failed batch write. Lack of space is retried only if `retryable` is set. All other
-    /// failures are fatal.
+    /// Classifies a failed batch write. Lack of space is retried only if `retryable` is set. All
+    /// other failures are fatal.
     fn halt(&mut self, error: WriteError, retryable: bool) -> Halt {
         let name = segment_name(self.active.segment.number);
         match error {

@@ -10,8 +10,8 @@
 //! ```
 //!
 //! A session has thousands of calls in flight on one task, so calls are not futures. Each call
-//! names a [`Responder`], which receives the result as a [`CallResult`]. The protocol converts that to a
-//! reply on its own task, which keeps formatting off the replica's thread.
+//! names a [`Responder`], which receives the result as a [`CallResult`]. The protocol converts that
+//! to a reply on its own task, which keeps formatting off the replica's thread.
 //!
 //! Every call is authorized here, by [`crate::identity`], before anything is read or proposed.
 
