@@ -6,7 +6,11 @@ verify:
 fix:
     cargo fmt --all
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + test(=the_kept_document_is_the_served_one) + test(=the_format_is_drawn_as_the_code_has_it)'
+    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + binary_id(server::openapi) + test(golden_file) + test(page_matches)'
+
+# An archive with the stripped binary, man pages and completions, in target/dist.
+dist:
+    ./dist
 
 # Licences, sources, advisories. Not a part of `verify`: the advisories are a database that CI cannot fetch.
 deny:
