@@ -6,22 +6,22 @@ verify:
 fix:
     cargo fmt --all
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + binary_id(server::openapi) + test(golden_file) + test(page_matches)'
+    UPDATE_GOLDENFILES=1 cargo nextest run --workspace -E 'binary_id(lease::scripts) + binary_id(server::juju) + binary_id(server::openapi) + test(golden_file) + test(introspection::engine) + test(page_matches)'
 
-# An archive with the stripped binary, man pages and completions, in target/dist.
+# Builds an archive with the stripped binary, man pages and completions, in target/dist.
 dist:
     ./dist
 
-# Licences, sources, advisories. Not a part of `verify`: the advisories are a database that CI cannot fetch.
+# Checks licences, sources and advisories. Not part of `verify`, because CI cannot fetch the advisory database.
 deny:
     cargo deny check
 
-# Every benchmark of functions; `tenure claimer` measures the system.
+# Runs the microbenchmarks. `tenure claimer` measures the whole system.
 bench:
     cargo bench -p lease
     cargo bench -p replica
     cargo bench -p server
 
-# One target of fuzz/ for a minute; fuzz/README.md says what it takes.
+# Runs one fuzz target for a minute. fuzz/README.md lists the prerequisites.
 fuzz target:
     cargo +nightly fuzz run --fuzz-dir fuzz {{target}} -- -max_total_time=60

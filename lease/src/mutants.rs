@@ -39,9 +39,9 @@ macro_rules! bugs {
         }
 
         impl Bug {
-            /// The bugs that the leader simulation (`fast`) finds.
+            /// The bugs that the leader simulation finds.
             pub const LEADER_SIM: &[Bug] = &[$(Bug::$bug,)*];
-            /// The bugs that need the cluster simulation (`whole`) and its disks.
+            /// The bugs that need the cluster simulation and its disks.
             pub const CLUSTER_SIM: &[Bug] = &[$(Bug::$whole,)*];
 
             /// A short description.

@@ -101,7 +101,7 @@ fn snapshot_with_invalid_credentials_is_rejected() {
     let thaw = |sections: Vec<Vec<u8>>| Table::thaw(sections.into_iter().map(Ok)).is_ok();
     assert!(thaw(sections.clone()));
     let at = sections.iter().position(|section| section[0] == 7).unwrap();
-    // The cluster version follows the settings version in the previous section.
+    // Zero the cluster version. It is stored in the previous section, after the settings version.
     let mut older = sections.clone();
     older[at - 1][6 + 8] = 0;
     assert!(!thaw(older), "below their cluster version");

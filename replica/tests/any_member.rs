@@ -43,7 +43,7 @@ async fn until_placed(cluster: &Cluster, member: u64, waiters: u64) {
     }
 }
 
-/// A cluster past its leader's grace: the leader, and the two others.
+/// Starts a cluster and waits out the grace period. Also returns the leader's and followers' ids.
 async fn past_grace() -> (Cluster, u64, [u64; 2]) {
     let cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;

@@ -23,7 +23,7 @@ use crate::{RunSummary, Trace, Violation};
 const USAGE: &str =
     "usage: --seeds A..B [--cores N] [--seconds N] | --seed N [--trace] | --planted [--few] [--seconds N]";
 
-/// `--few` selects bugs with a budget of at most this many chunks of seeds.
+/// `--few` skips a planted bug if its seed budget exceeds this many chunks.
 #[cfg(planted)]
 const FEW: u64 = 100;
 

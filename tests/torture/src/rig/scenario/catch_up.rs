@@ -247,7 +247,7 @@ fn is_in_step(samples: &[Sample], node: NodeId, healed: Nanos) -> bool {
         || since.clone().any(|sample| sample.node == node && sample.asked >= leader.at && is_there(sample))
 }
 
-/// Counts the samples that report ready while more than a quarter of a second behind the leader.
+/// Counts the samples in which the member reports ready although it lags the leader by over 250 ms.
 /// This is safe, because refusals and reads wait for the leader, but should be rare.
 fn ready_early(samples: &[Sample], node: NodeId) -> usize {
     let leader = |sample: &Sample| leads(sample).and(applied(sample)).map(|applied| (sample.at, applied));
