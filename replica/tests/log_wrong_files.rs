@@ -192,3 +192,21 @@ fn renamed_segment_is_detected() {
         &["segment-0000000000000001.log", "byte 0", "this is segment 2"],
     );
 }
+
+/// Version 0.1.0 could write up to 192 bytes beyond the length in a segment's header.
+#[test]
+fn segment_overfilled_by_the_first_release_opens() {
+    let (disk, harness) = filled();
+    let overfilled = |surplus: u64| {
+        let disk = disk.fork();
+        disk.damage(&segment(1), |bytes| {
+            let header = SegmentHeader { bytes: 4096 - surplus, ..SegmentHeader::decode(bytes).unwrap() };
+            bytes[..64].copy_from_slice(&header.encode());
+        });
+        disk
+    };
+    for surplus in [64, 128, 192] {
+        assert_eq!(&model_of(&open_memory(&overfilled(surplus), small()).unwrap().0), harness.state());
+    }
+    assert!(matches!(refusal(&overfilled(256), IDENTITY, small()), OpenError::WrongLength { .. }));
+}

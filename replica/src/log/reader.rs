@@ -10,9 +10,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::batch::space_for;
 use super::disk::{Disk, LogFile};
 use super::error::{Cut, CutKind, OpenError};
-use super::format::{FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
+use super::format::{BATCH_ALIGN, FIRST_BATCH, FORMAT_VERSION, Identity, SegmentHeader};
 use super::options::{ExpectedContents, Options, SEGMENT_BYTES_MAX, UnprovableTail};
 use super::preallocate::{SegmentFile, segment_name, segment_number};
 use super::replay::Replay;
@@ -159,7 +160,14 @@ impl LogReader {
             return Err(self.damaged(number, 0, what));
         }
         let (found, wanted) = (bytes.len() as u64, header.bytes);
-        if found != wanted {
+        // Version 0.1.0 could write a seal and the `closed` record beyond the end of a full
+        // segment. The scan verifies these bytes like all others.
+        let is_overfilled = || {
+            (wanted..=wanted.saturating_add(space_for(0))).contains(&found)
+                && found.is_multiple_of(BATCH_ALIGN)
+                && !self.segment(number, bytes).is_blank()
+        };
+        if found != wanted && !is_overfilled() {
             return Err(OpenError::WrongLength { file, found, wanted, index: self.replay.state.next });
         }
         Ok(())
