@@ -42,7 +42,7 @@ pub trait Engine: Send + Sync + 'static {
     fn oldest_unsynced(&self) -> Option<Duration>;
 
     /// Why the log accepts no more records, if its disk is full.
-    fn no_room(&self) -> Option<DiskFull>;
+    fn disk_full(&self) -> Option<DiskFull>;
 
     /// The index of the last log entry, if the engine reports it.
     fn last_index(&self) -> Option<u64> {

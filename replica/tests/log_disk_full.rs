@@ -17,7 +17,7 @@ fn full_disk_is_reported_before_the_segment_fills() {
     let mut harness = Harness::new(&disk, small());
     disk.set_room(Some(5000));
     harness.write(vec![entry(1, 0)]);
-    let full = harness.writer.no_room().expect("the next segment cannot be made").clone();
+    let full = harness.writer.disk_full().expect("the next segment cannot be made").clone();
     for part in
         ["disk full", "segment-0000000000000002.log", "4096 B", "904 B are free", "still takes records"]
     {
@@ -25,9 +25,9 @@ fn full_disk_is_reported_before_the_segment_fills() {
     }
     harness.write(vec![entry(1, 1)]);
     disk.set_room(None);
-    harness.writer.retry_room();
+    harness.writer.retry_preallocation();
     while harness.writer.prepare().unwrap() {}
-    assert_eq!(harness.writer.no_room(), None);
+    assert_eq!(harness.writer.disk_full(), None);
 }
 
 #[test]
@@ -41,12 +41,12 @@ fn full_disk_is_detected_by_a_failed_write() {
             _ => Ok(()),
         }));
         harness.write(vec![entry(1, 0)]);
-        assert!(harness.writer.no_room().is_some(), "{kind}");
+        assert!(harness.writer.disk_full().is_some(), "{kind}");
         assert_eq!(disk.read("spare.tmp"), None, "the partial spare is removed");
         disk.clear_hook();
-        harness.writer.retry_room();
+        harness.writer.retry_preallocation();
         while harness.writer.prepare().unwrap() {}
-        assert_eq!(harness.writer.no_room(), None, "{kind}");
+        assert_eq!(harness.writer.disk_full(), None, "{kind}");
     }
 }
 
@@ -113,7 +113,7 @@ fn batch_is_retried_after_no_space_within_a_segment() {
 #[test]
 fn full_log_resumes_and_can_be_stopped() {
     let disk = MemoryDisk::new();
-    let options = Options { room_retry: Duration::from_millis(1), ..small() };
+    let options = Options { disk_full_retry: Duration::from_millis(1), ..small() };
     let log =
         Log::start(open_memory(&disk, options).unwrap().1, Box::new(|error| panic!("{error}"))).unwrap();
     disk.set_room(Some(5000));
@@ -127,7 +127,7 @@ fn full_log_resumes_and_can_be_stopped() {
     };
     (0..100).for_each(append);
     // Wait until the log reports waiting records.
-    while !log.no_room().is_some_and(|full| full.waiting) {
+    while !log.disk_full().is_some_and(|full| full.waiting) {
         std::thread::yield_now();
     }
     disk.set_room(None);
@@ -136,7 +136,7 @@ fn full_log_resumes_and_can_be_stopped() {
     }
     disk.set_room(Some(0));
     (100..200).for_each(append);
-    while !log.no_room().is_some_and(|full| full.waiting) {
+    while !log.disk_full().is_some_and(|full| full.waiting) {
         std::thread::yield_now();
     }
     log.stop();

@@ -61,7 +61,7 @@ impl<E: Engine> Driver<E> {
         if self.unchecked.is_empty() {
             return;
         }
-        if self.engine.no_room().is_some_and(|no_room| no_room.waiting) {
+        if self.engine.disk_full().is_some_and(|disk_full| disk_full.waiting) {
             return self.refuse_new(Unavailable::DiskFull);
         }
         let in_grace = now < clock.grace_ends();

@@ -232,7 +232,7 @@ impl<E: Engine> Driver<E> {
         let must = stalled
             || strays
             || self.shared.is_cut_off()
-            || self.engine.no_room().is_some()
+            || self.engine.disk_full().is_some()
             || self.stop_by.is_some();
         if (must || self.engine.drains()) && self.leadership.leads && self.transfer_not_before <= now {
             if strays {

@@ -49,7 +49,7 @@ impl Engine for SilentEngine {
         None
     }
 
-    fn no_room(&self) -> Option<DiskFull> {
+    fn disk_full(&self) -> Option<DiskFull> {
         None
     }
 

@@ -188,7 +188,7 @@ impl fmt::Display for Cut {
         };
         write!(
             f,
-            "{}: cut at byte {}, {} B, entries from {} on: {why} ({})",
+            "{}: cut at byte {}, discarding {} B and the entries from {} on: {why} ({})",
             self.file, self.offset, self.bytes, self.from_index, self.what
         )?;
         match self.seen {

@@ -61,7 +61,7 @@ struct Queue {
     /// Wakes the task that steps a manual pump.
     waker: Option<Waker>,
     stopping: bool,
-    no_room: Option<DiskFull>,
+    disk_full: Option<DiskFull>,
     fatal: Option<FatalError>,
 }
 
@@ -78,7 +78,7 @@ pub struct Pump {
 pub enum Step {
     /// This many jobs were completed, or 0 for preallocation. More work may remain.
     Worked(usize),
-    /// Jobs wait for disk space. Step again after `Options::room_retry`.
+    /// Jobs wait for disk space. Step again after `Options::disk_full_retry`.
     DiskFull,
     /// There is nothing to do.
     Idle,
@@ -91,9 +91,9 @@ pub enum Step {
 impl Log {
     /// Starts the writer thread.
     pub fn start(writer: Writer, on_fatal: OnFatal) -> Result<Log, OpenError> {
-        let (disk, room_retry) = (writer.disk.clone(), writer.options.room_retry);
+        let (disk, disk_full_retry) = (writer.disk.clone(), writer.options.disk_full_retry);
         let (log, pump) = Log::manual(writer, on_fatal);
-        let thread = thread::Builder::new().name("log".to_string()).spawn(move || pump.run(room_retry));
+        let thread = thread::Builder::new().name("log".to_string()).spawn(move || pump.run(disk_full_retry));
         let thread = thread.map_err(|error| OpenError::io(&disk, "starting the log's thread", "", error))?;
         *lock(&log.handle.thread) = Some(thread);
         Ok(log)
@@ -142,8 +142,8 @@ impl Log {
     }
 
     /// Reports a full disk. A member with a full disk is not ready and must not lead.
-    pub fn no_room(&self) -> Option<DiskFull> {
-        self.queue().no_room.clone()
+    pub fn disk_full(&self) -> Option<DiskFull> {
+        self.queue().disk_full.clone()
     }
 
     /// The error that stopped the log, if any.
@@ -219,8 +219,8 @@ impl Pump {
     }
 
     /// Allows preallocation to be retried on a full disk, even if nothing is queued.
-    pub fn retry_room(&mut self) {
-        self.writer.retry_room();
+    pub fn retry_preallocation(&mut self) {
+        self.writer.retry_preallocation();
     }
 
     fn drain(&mut self) {
@@ -233,7 +233,7 @@ impl Pump {
         match self.writer.write(&mut self.jobs)? {
             WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
             WriteOutcome::DiskFull if self.give_up() => {
-                let error = self.writer.no_room().map(DiskFull::to_io);
+                let error = self.writer.disk_full().map(DiskFull::to_io);
                 self.fail(|| error.as_ref().map_or(io::ErrorKind::StorageFull.into(), clone_error));
                 Ok(Step::Stopped)
             }
@@ -289,37 +289,37 @@ impl Pump {
 
     fn publish(&mut self) {
         let waiting = !self.jobs.is_empty();
-        let no_room = self.writer.no_room().map(|no_room| DiskFull { waiting, ..no_room.clone() });
+        let disk_full = self.writer.disk_full().map(|disk_full| DiskFull { waiting, ..disk_full.clone() });
         let mut queue = lock(&self.shared.queue);
         if !waiting {
             queue.writing_since = None;
         }
-        match (&queue.no_room, &no_room) {
+        match (&queue.disk_full, &disk_full) {
             (None, Some(full)) => tracing::error!("{full}"),
             (Some(_), None) => tracing::warn!("the disk has free space again"),
             _ => {}
         }
-        queue.no_room = no_room;
+        queue.disk_full = disk_full;
     }
 
-    fn run(mut self, room_retry: Duration) {
+    fn run(mut self, disk_full_retry: Duration) {
         let mut retry_at = None;
         loop {
             match self.step() {
                 Step::Worked(_) => {}
                 Step::Stopped | Step::Dead => return,
-                Step::DiskFull => self.sleep(Some(room_retry), WakeCondition::Stop),
+                Step::DiskFull => self.sleep(Some(disk_full_retry), WakeCondition::Stop),
                 Step::Idle => {
-                    let wait = self.writer.no_room().map(|_| room_retry);
+                    let wait = self.writer.disk_full().map(|_| disk_full_retry);
                     self.sleep(wait, WakeCondition::Work);
                 }
             }
             // Limit the retry rate, because each retry may write zeros until the disk is full
             // again.
-            if self.writer.no_room().is_none() {
+            if self.writer.disk_full().is_none() {
                 retry_at = None;
-            } else if *retry_at.get_or_insert_with(|| Instant::now() + room_retry) <= Instant::now() {
-                self.retry_room();
+            } else if *retry_at.get_or_insert_with(|| Instant::now() + disk_full_retry) <= Instant::now() {
+                self.retry_preallocation();
                 retry_at = None;
             }
         }

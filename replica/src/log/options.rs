@@ -52,7 +52,7 @@ pub struct Options {
     /// Whether a log must already exist.
     pub expect: ExpectedContents,
     /// The retry interval on a full disk.
-    pub room_retry: Duration,
+    pub disk_full_retry: Duration,
 }
 
 impl Default for Options {
@@ -61,7 +61,7 @@ impl Default for Options {
             segment_bytes: SEGMENT_BYTES_DEFAULT,
             unprovable_tail: UnprovableTail::Refuse,
             expect: ExpectedContents::Any,
-            room_retry: Duration::from_millis(500),
+            disk_full_retry: Duration::from_millis(500),
         }
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn repair(mut reader: LogReader, cut: Option<Cut>) -> Result<(LogCont
         state,
         chain,
         buffer: Vec::new(),
-        no_room: None,
+        disk_full: None,
         fatal: None,
     };
     Ok((recovered, writer))

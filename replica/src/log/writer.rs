@@ -50,7 +50,7 @@ pub struct Writer {
     /// The batch being written. Reused to avoid allocations.
     pub(super) buffer: Vec<u8>,
     /// Set while the disk is known to be full. Pauses preallocation.
-    pub(super) no_room: Option<DiskFull>,
+    pub(super) disk_full: Option<DiskFull>,
     /// Once set, it is never cleared and nothing more is written.
     pub(super) fatal: Option<FatalError>,
 }
@@ -67,7 +67,7 @@ pub(super) struct ClosedSegment {
 pub enum WriteOutcome {
     /// This many jobs were removed from the queue, and their callbacks were called.
     Done(usize),
-    /// The disk is full, and all jobs are still queued. See [`Writer::no_room`].
+    /// The disk is full, and all jobs are still queued. See [`Writer::disk_full`].
     DiskFull,
 }
 
@@ -110,7 +110,7 @@ impl Writer {
     /// queued.
     pub fn prepare(&mut self) -> Result<bool, FatalError> {
         self.alive()?;
-        if self.spare.is_ready() || self.no_room.is_some() {
+        if self.spare.is_ready() || self.disk_full.is_some() {
             return Ok(false);
         }
         match self.step_spare(self.spare_size()) {
@@ -121,13 +121,13 @@ impl Writer {
     }
 
     /// Lets [`Writer::prepare`] try again after a full disk.
-    pub fn retry_room(&mut self) {
-        self.no_room = None;
+    pub fn retry_preallocation(&mut self) {
+        self.disk_full = None;
     }
 
     /// Reports a full disk.
-    pub fn no_room(&self) -> Option<&DiskFull> {
-        self.no_room.as_ref()
+    pub fn disk_full(&self) -> Option<&DiskFull> {
+        self.disk_full.as_ref()
     }
 
     /// The error that stopped the writer, if any.
@@ -232,7 +232,7 @@ impl Writer {
     fn preallocate_ahead(&mut self) -> Result<(), FatalError> {
         let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.segment.number));
         let goal = (2 * growth * self.active.offset).min(self.spare_size());
-        while !self.spare.is_ready() && self.no_room.is_none() && self.spare.filled() < goal {
+        while !self.spare.is_ready() && self.disk_full.is_none() && self.spare.filled() < goal {
             if let Err(Halt::Fatal(fatal)) = self.step_spare(self.spare_size()) {
                 return Err(fatal);
             }
@@ -244,11 +244,11 @@ impl Writer {
         let number = self.active.segment.number + 1;
         match self.spare.step(&self.disk, self.identity, number, bytes) {
             Ok(()) => {
-                self.no_room = self.no_room.take().filter(|_| !self.spare.is_ready());
+                self.disk_full = self.disk_full.take().filter(|_| !self.spare.is_ready());
                 Ok(())
             }
             Err(WriteError::NoSpace(error)) => {
-                self.no_room = Some(self.no_room_for(number, bytes, &error));
+                self.disk_full = Some(self.no_room_for(number, bytes, &error));
                 Err(Halt::NoSpace)
             }
             Err(WriteError::Disk { what, error }) => {
@@ -273,7 +273,7 @@ impl Writer {
         let name = segment_name(self.active.segment.number);
         match error {
             WriteError::NoSpace(error) if retryable => {
-                self.no_room =
+                self.disk_full =
                     Some(self.no_room_for(self.active.segment.number, self.active.segment.bytes, &error));
                 Halt::NoSpace
             }

@@ -226,8 +226,8 @@ impl<W: World> Engine for Raft<W> {
         self.log.oldest_unsynced()
     }
 
-    fn no_room(&self) -> Option<DiskFull> {
-        self.log.no_room()
+    fn disk_full(&self) -> Option<DiskFull> {
+        self.log.disk_full()
     }
 
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {

@@ -246,9 +246,9 @@ fn write(waiting: &Receiver<Message>, mut file: RotatingFile, state: &WriterStat
         }
         if let Message::Line(line, lines) = message {
             if file.write(line) {
-                drop(state.waiting.fetch_sub(lines, Ordering::Relaxed))
+                state.waiting.fetch_sub(lines, Ordering::Relaxed);
             } else {
-                state.lose(lines)
+                state.lose(lines);
             }
         }
     }

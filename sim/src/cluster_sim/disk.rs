@@ -64,11 +64,11 @@ const ROOM_RETRY: u64 = 500 * MILLI;
 async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
     loop {
         let work = poll_fn(|cx| pump.poll_work(cx));
-        match log.no_room() {
+        match log.disk_full() {
             // Retry even with an empty queue, because nothing is queued while the disk is full.
             Some(_) => {
                 let _: Select2<(), ()> = SimRuntime::select2(work, executor::sleep(ROOM_RETRY)).await;
-                pump.retry_room();
+                pump.retry_preallocation();
             }
             None => work.await,
         }
@@ -84,7 +84,7 @@ async fn write(incarnation: Incarnation, log: Log, mut pump: Pump) {
                 Step::Worked(_) | Step::Idle => break,
                 Step::DiskFull => {
                     executor::sleep(ROOM_RETRY).await;
-                    pump.retry_room();
+                    pump.retry_preallocation();
                 }
                 Step::Stopped | Step::Dead => return,
             }

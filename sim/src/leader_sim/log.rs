@@ -162,7 +162,7 @@ impl Engine for IdealEngine {
         None
     }
 
-    fn no_room(&self) -> Option<replica::log::DiskFull> {
+    fn disk_full(&self) -> Option<replica::log::DiskFull> {
         None
     }
 

@@ -43,7 +43,7 @@ impl Engine for ManualEngine {
         None
     }
 
-    fn no_room(&self) -> Option<DiskFull> {
+    fn disk_full(&self) -> Option<DiskFull> {
         None
     }
 

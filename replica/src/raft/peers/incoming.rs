@@ -56,7 +56,7 @@ impl<W: World> Peers<W> {
     fn unfit(&self) -> Option<&'static str> {
         let stalled = self.log.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         match () {
-            () if stalled || self.log.no_room().is_some() => {
+            () if stalled || self.log.disk_full().is_some() => {
                 Some("the member does not vote, because its disk is full or stalled")
             }
             () if self.shared.bootstrap_stage() != BootstrapStage::Begun => {
