@@ -24,7 +24,7 @@ use crate::record::{Expiry, Slot};
 /// A bucket is 2^22 ns (about 4 ms) wide. With a million leases of 15 s, it has a few hundred
 /// entries.
 const BUCKET_BITS: u32 = 22;
-/// Smaller buckets are cleaned only when all of their entries are stale.
+/// A bucket with fewer entries than this is cleaned only when all of them are stale.
 const CLEAN_MIN: usize = 32;
 const NOWHERE: u64 = u64::MAX;
 /// Marks per chunk.

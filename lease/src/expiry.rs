@@ -3,16 +3,16 @@
 //! A grant is *over* if its deadline is before the lease clock and it is unpinned, unconfirmed or
 //! ending. A cooldown is over if its end is before the lease clock.
 //!
-//! Each batch starts with a *sweep*, which ends at most N of them in (deadline, token) order. A
-//! cooldown sorts by the token of the preceding grant. Anything that the sweep leaves ends when a
-//! command touches its lease, so no outcome depends on N.
+//! Each batch starts with a *sweep*, which ends at most N such grants and cooldowns in (deadline,
+//! token) order. A cooldown sorts by the token of the preceding grant. Anything that the sweep
+//! leaves ends when a command touches its lease, so no outcome depends on N.
 //!
 //! * An expired grant ends at the time of the batch that ends it, not at its deadline, because
 //!   readers saw it as held until then. Its cooldown starts at the same time.
 //! * Only a confirmed, unrevoked grant ends as expired and starts a cooldown. The others end as
 //!   revoked or unconfirmed.
 //! * Ending a cooldown, including that of a restore, counts towards N. It produces no event, but
-//!   adds the key to [`Applied::freed`](crate::BatchResult::freed).
+//!   adds the key to [`BatchResult::freed`](crate::BatchResult::freed).
 
 use crate::record::{Expiry, Slot};
 use crate::table::BatchState;

@@ -65,7 +65,7 @@ pub const QUEUE_MAX: usize = 65_536;
 pub const CLAIMS_WAIT_MAX: Ttl = Ttl::from_millis(500);
 /// Pending reads at one member. Each response may hold a page of leases.
 pub const READS_MAX: usize = 1_024;
-/// Pending reads at one member while the claim queue is half full.
+/// Pending reads at one member while the claim queue is at least half full.
 pub const READS_PRESSED_MAX: usize = 16;
 /// The shortest retry delay suggested to a rejected client.
 pub const RETRY_AFTER_MIN: Ttl = Ttl::from_millis(100);
@@ -79,7 +79,7 @@ pub const RETRY_AFTER_MAX: Ttl = Ttl::from_millis(5_000);
 pub const HANDSHAKES_MAX: usize = 64;
 /// Concurrent TLS handshakes, including idle ones, from one IPv4 address or IPv6 /64 network.
 pub const HANDSHAKES_OF_SOURCE_MAX: usize = 128;
-/// Connections that a member accepts per second while the claim queue is half full.
+/// Connections that a member accepts per second while the claim queue is at least half full.
 pub const CONNECTIONS_PRESSED_A_SECOND: u32 = 500;
 /// Calls in flight on one session, waits not counted.
 pub const SESSION_CALLS_MAX: usize = 10_000;
@@ -124,8 +124,8 @@ pub const WAIT_MAX: Ttl = Ttl::from_millis(24 * 60 * 60 * 1000);
 /// The default duration of a wait over HTTP. Proxies and clients give up on a silent request soon
 /// after.
 pub const WAIT_DEFAULT: Ttl = Ttl::from_millis(30_000);
-/// How far one batch may advance the lease clock. A command has no effect once the clock has passed
-/// its deadline by this much.
+/// How far one batch may advance the lease clock. A command has no effect once the lease clock is
+/// more than this past the command's deadline.
 pub const CLAMP: Ttl = Ttl::from_millis(500);
 /// The default ttl of a claim.
 pub const TTL_DEFAULT: Ttl = Ttl::from_millis(15_000);

@@ -87,7 +87,7 @@ bugs! {
     /// A new leader's grace lasts a whole ttl.
     GraceOfWholeTtl = "a whole ttl more at a change of leader" in 500,
     ;
-    /// A wait reads the table when it comes, and is registered later.
+    /// A wait checks the table on arrival but is registered only later, so it can miss a release.
     WaitAfterRead = "wait registered after the read" in 20,
     /// An entry counts as synced as soon as it is queued.
     AckBeforeSync = "acknowledged before the sync" in 40,

@@ -66,12 +66,12 @@ pub enum Refusal {
         /// The remaining time.
         remaining: Ttl,
     },
-    /// That grant ended, and this holder and instance have a newer one.
+    /// The token's grant has ended, and the same holder and instance have a newer grant.
     StaleToken {
         /// The newer grant's token.
         current: Token,
     },
-    /// That grant ended.
+    /// The token's grant has ended.
     Lost {
         /// How and when, if the end is still retained.
         end: Option<End>,
@@ -81,7 +81,7 @@ pub enum Refusal {
         /// The newest token, or `None` if this epoch has issued none.
         newest: Option<Token>,
     },
-    /// That grant was revoked, so it cannot be extended or transferred.
+    /// The token's grant was revoked, so it cannot be extended or transferred.
     Ending {
         /// When it ends.
         deadline: Time,
@@ -145,8 +145,8 @@ pub struct End {
     pub why: EndReason,
     /// When it ended, on the lease clock.
     pub at: Time,
-    /// The time that was left at its last extend or repeated claim. Shows how close it came to
-    /// expiring.
+    /// The time that the grant had left at its last extend or repeated claim. Shows how close the
+    /// grant came to expiring.
     pub remained: Ttl,
 }
 

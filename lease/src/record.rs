@@ -36,8 +36,8 @@ pub(crate) struct Lease {
     pub(crate) space: NamespaceId,
     pub(crate) grant: Option<Grant>,
     pub(crate) extras: Option<Box<Extras>>,
-    /// Whether the grant is confirmed; false without a grant. It belongs in [`Grant`], where
-    /// alignment would make it 8 bytes.
+    /// Whether the grant is confirmed; false without a grant. The flag is stored here because
+    /// padding would make it take 8 bytes in [`Grant`].
     pub(crate) confirmed: bool,
 }
 
@@ -173,7 +173,7 @@ impl Lease {
         self.due().is_some_and(|due| due.at < now)
     }
 
-    /// Why a grant that is over ended.
+    /// The reason to record when the grant ends at its deadline.
     pub(crate) fn why_over(&self) -> EndReason {
         match self.revoked() {
             Some(revoked) => EndReason::Revoked(revoked.why.clone()),

@@ -24,8 +24,8 @@ impl Table {
         self.slab.get(slot).unwrap_or_else(|| broken("a slot is empty"))
     }
 
-    /// Only for changes that do not free or grant the key or make its deadline earlier. Use `edit`
-    /// for those.
+    /// Gives mutable access without updating the counters or the deadline index. Use `edit` to free
+    /// or grant the key, or to make its deadline earlier.
     pub(crate) fn lease_mut(&mut self, slot: Slot) -> &mut Lease {
         self.slab.get_mut(slot).unwrap_or_else(|| broken("a slot is empty"))
     }

@@ -70,7 +70,7 @@ impl Table {
         }
     }
 
-    /// Validates `command` against `lease`, which must already be settled.
+    /// Validates `command` against `lease`. Any overdue grant or cooldown must already have ended.
     pub(crate) fn validate(
         &self,
         now: Time,
@@ -195,7 +195,8 @@ impl Table {
                 Ok(())
             };
         };
-        // In a dry run, the stored record may still count although its settled copy does not.
+        // In a dry run, `lease` is a copy in which an overdue grant or cooldown has ended. The
+        // stored record may still count towards the limit, so subtract it.
         let recorded = self.slot(key).and_then(|slot| self.slab.get(slot));
         let others = space.leases - u64::from(recorded.is_some_and(Lease::counts));
         if others >= limit { Err(Refusal::Full { what: Resource::Leases, limit }) } else { Ok(()) }

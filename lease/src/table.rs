@@ -181,8 +181,8 @@ impl Table {
         if self.lease(slot).grant.is_some() {
             return self.claim_again(slot, claim, step);
         }
-        // The key was in a cooldown, and may be free by the end of the batch. It is already in
-        // `freed` if the preceding grant ended in this batch.
+        // A key that was in a cooldown is a candidate for `freed`, because the new grant may end
+        // within this batch. The key is already listed if the preceding grant ended in this batch.
         if self.lease(slot).cooldown().is_some() && !step.applied.freed.contains(&claim.key) {
             step.applied.freed.push(claim.key.clone());
         }

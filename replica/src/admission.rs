@@ -75,9 +75,9 @@ impl Admission {
         Ttl::from_nanos(self.claim_nanos.unwrap_or(0).saturating_mul(claims as u64))
     }
 
-    /// Whether a claim with the timeout `deadline` is admitted behind `claims` others. A claim that
-    /// fits into the next batch is admitted at any measured rate, because only admitted claims can
-    /// correct the measurement.
+    /// Whether a claim with the timeout `deadline` is admitted while `claims` others wait. A claim
+    /// that fits into the next batch is admitted however low the measured rate is. Otherwise no new
+    /// samples would arrive to correct that rate.
     pub(crate) fn admits(&self, claims: usize, deadline: Ttl) -> bool {
         let in_time = claims < BATCH_COMMANDS_MAX || self.wait_behind(claims) < deadline;
         claims < self.claim_capacity() && in_time

@@ -4,7 +4,7 @@
 //! If it took part again, committed entries could be lost, or one term could have two leaders. A
 //! member therefore writes a *mark* to its folder before its first vote, and only if it cannot have
 //! voted before. Without the mark it neither votes nor asks for votes. With the mark it refuses to
-//! start without its log.
+//! start if its log is missing. A member has *begun* once it may vote.
 //!
 //! ```text
 //!  initial  forming ──no other has begun──▶ ready ──all others ready, or one begun──▶ begun

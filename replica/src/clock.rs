@@ -102,8 +102,9 @@ impl LeaseClock {
         self.raw(mono).min(applied.after(CLAMP)).max(applied)
     }
 
-    /// The stamp of a batch sealed at `mono`, when the table's time is `applied`. Where more than
-    /// [`CLAMP`] has passed since, the clock re-anchors there, without a new grace.
+    /// The stamp of a batch sealed at `mono`, when the table's time is `applied`. The stamp is
+    /// capped at `applied` plus [`CLAMP`]. If the cap applies, the clock is anchored again at the
+    /// capped time, without a new grace.
     pub fn stamp(&mut self, applied: Time, mono: Mono) -> Time {
         let raw = self.raw(mono);
         let mut highest = applied.after(CLAMP);

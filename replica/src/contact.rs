@@ -25,11 +25,11 @@ pub(crate) const ROUND: Duration = Duration::from_millis(100);
 pub(crate) const SILENT_ROUNDS: u32 = 6;
 /// A voter is unheard after this many unanswered rounds. It may only be slow.
 const UNHEARD_ROUNDS: u32 = 3;
-/// Voters lost to the same partition fall silent within this many rounds of each other. A voter
-/// that was down earlier does not count towards it.
+/// Voters behind the same partition fall silent within this many rounds of each other. A voter that
+/// fell silent earlier is no evidence of that partition.
 const TOGETHER_ROUNDS: u32 = 4;
-/// A voter cannot reach this member if it responds but has sent no probe for this many rounds. The
-/// threshold is lower because the responses show that the voter is not slow.
+/// A voter cannot reach this member if it responds but has sent no probe for this many rounds. This
+/// is lower than `SILENT_ROUNDS`, because the responses show that the voter is not merely slow.
 const UNPROBED_ROUNDS: u32 = 4;
 /// After probes in this many consecutive rounds, a voter is expected to probe in every round. Older
 /// versions send no probes.
@@ -51,13 +51,13 @@ pub(crate) struct Round {
 pub(crate) struct Contact {
     /// The voters that answer no probes.
     pub(crate) silent: BTreeSet<u64>,
-    /// The others can continue without this member: a quorum of them fell silent together, or
-    /// responds but cannot reach it.
+    /// The other voters can continue without this member. Either a quorum of them fell silent
+    /// together, or a quorum answers probes but cannot send requests to this member.
     pub(crate) is_cut_off: bool,
     /// No quorum responds, whether or not the others can continue.
     pub(crate) lacks_quorum: bool,
-    /// No quorum is currently heard. A leader then stops its heartbeats, because in a one-way
-    /// partition they would only prevent an election.
+    /// No quorum has responded in the last `UNHEARD_ROUNDS` rounds. A leader then stops its
+    /// heartbeats, because in a one-way partition they would only prevent an election.
     pub(crate) hears_no_quorum: bool,
 }
 

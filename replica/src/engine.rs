@@ -25,7 +25,7 @@ pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
     type ProposeFuture: Future<Output = ProposeResult> + Send + Unpin;
 
-    /// Who leads, as far as this member knows.
+    /// This member's current view of leadership.
     fn leadership(&self) -> Leadership;
 
     /// Proposes `batch`, for its own term only. Returns `None` if the engine has ended.

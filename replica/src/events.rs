@@ -26,8 +26,8 @@ use crate::clock::Mono;
 use ledger::Ledger;
 pub use ledger::LedgerPage;
 
-/// Retention of events: the newest `events` and all younger than `age`, but never more than
-/// `bytes`.
+/// The retention policy for events. An event is kept if it is among the newest `events` or is
+/// younger than `age`. The memory limit `bytes` overrides both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
     /// The number of events kept regardless of age.

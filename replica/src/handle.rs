@@ -67,8 +67,8 @@ impl Handle {
         self.shared.acquire(claim, reply)
     }
 
-    /// Cancels an acquire and frees its position. It is still answered: with the outcome of a grant
-    /// in flight, or otherwise with [`Answer::NotItsTurn`] at once.
+    /// Cancels an acquire and frees its position. The acquire is still answered. If a grant is in
+    /// flight, the answer is its outcome. Otherwise the answer is [`Answer::NotItsTurn`], at once.
     pub fn give_up(&self, acquire: WaitId) {
         self.shared.give_up(acquire);
     }
@@ -79,9 +79,9 @@ impl Handle {
         self.shared.leave(acquire);
     }
 
-    /// Watches the events after revision `after`, by default the newest. `reply` receives that
-    /// revision within [`lease::DEADLINE_DEFAULT`]; pulling earlier is harmless. After a
-    /// [`Handle::pull`] has reported no more events, the next event calls `wake`.
+    /// Watches the events after revision `after`, by default the newest. `reply` receives the
+    /// starting revision within [`lease::DEADLINE_DEFAULT`]. Pulling before then is harmless. Once
+    /// [`Handle::pull`] has reported no more events, `wake` is called for the next event.
     pub fn watch(
         &self,
         watched: WatchTarget,

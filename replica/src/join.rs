@@ -12,7 +12,7 @@ use crate::peer_messages::{PeerRequest, PeerResponse, decode_response, encode_re
 /// Whether this data folder has tried to join before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinAttempt {
-    /// The first attempt: an existing member with this id is a different member.
+    /// The first attempt. If the id is already in use, it belongs to a different member.
     First,
     /// A retry: the earlier attempt may have succeeded although its response was lost.
     Again,

@@ -32,7 +32,7 @@ pub(crate) use plan::plan;
 pub const VOTERS_MAX: usize = 7;
 /// The most members in a cluster.
 pub const MEMBERS_MAX: usize = 64;
-/// Why a change has to wait.
+/// The refusal message while another change is in progress.
 pub(crate) const UNDER_WAY: &str = "another membership change is under way: wait until it has finished";
 /// A candidate for a leadership transfer must have responded within this time.
 pub(crate) const HEARD_LATELY: Duration = Duration::from_millis(500);

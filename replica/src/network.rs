@@ -26,7 +26,7 @@ pub type ResponseFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>
 /// Why a frame got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendError {
-    /// A message for people.
+    /// A human-readable reason.
     pub why: String,
     /// Whether the frame may still have arrived.
     pub may_have_arrived: bool,

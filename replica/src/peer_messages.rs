@@ -92,7 +92,7 @@ pub(crate) struct SyncRequest {
     pub(crate) registration: u32,
     /// The leader's term, as the member knows it.
     pub(crate) term: u64,
-    /// The leader's session that responded before; 0 if none has.
+    /// The session id from the leader's earlier responses; 0 before the first response.
     pub(crate) session_id: u64,
     /// Acknowledges all updates before this number.
     pub(crate) next_update: u64,
@@ -412,7 +412,7 @@ fn put_answer(answer: &Answer, to: &mut Vec<u8>) {
         Answer::Queued { at } => put_reading(3, at, to),
         Answer::NotWaiting { at } => put_reading(4, at, to),
         Answer::Replaced { at } => put_reading(5, at, to),
-        // `NotBegun` holds only for this member, so other members get just the reason.
+        // Only this member can vouch for `NotBegun`, so it is sent as `Unavailable`.
         Answer::Unavailable(why) | Answer::NotBegun(why) => {
             to.push(6);
             let (why, retry_after) = match why {

@@ -24,8 +24,8 @@
 //! * Within one term, waiters that stay connected are granted in ticket order.
 //! * A free key with a live waiter is in `ready`, or has a `GrantNext` in flight.
 //!
-//! Only the leader keeps queues. A follower sends it its acquires (`waiter_sync`), and the leader
-//! tracks them by follower (`waiter_sessions`).
+//! Only the leader keeps queues. A follower sends its acquires to the leader (`waiter_sync`), and
+//! the leader tracks them by follower (`waiter_sessions`).
 
 mod cancellation;
 mod lease_queue;
@@ -107,7 +107,7 @@ impl Acquire {
 pub(crate) type DueAnswer = (ReplyFn<Answer>, Answer);
 
 impl Default for Queue {
-    // Changes are recorded from the start, for the first leader.
+    // Record changes from the start, so that they can be sent once a leader is known.
     fn default() -> Queue {
         Queue {
             acquires: BTreeMap::new(),
@@ -168,8 +168,9 @@ impl Queue {
         self.acquires.keys().copied().collect()
     }
 
-    /// Schedules all acquires to be sent to the leader again. Cancelled acquires are answered
-    /// instead: as unknown if an earlier leader may have acted on them.
+    /// Schedules all acquires to be sent to the leader again, except cancelled ones. A cancelled
+    /// acquire is answered `Unknown` if an earlier leader may have acted on it, and `NotBegun`
+    /// otherwise.
     pub(crate) fn resend_all(&mut self) -> Vec<DueAnswer> {
         let given_up = self.acquires.extract_if(.., |_, acquire| acquire.given_up);
         let due = given_up.map(|(_, acquire)| {
@@ -263,8 +264,9 @@ impl Queue {
         self.remove(id).map(|acquire| acquire.reply)
     }
 
-    /// Queues acquire `id`, at the existing position of its holder and instance if there is one.
-    /// The newest acquire of a waiter wins, and the other is answered.
+    /// Queues acquire `id`. If its holder and instance already have a position, it takes that
+    /// position. If a waiter then has two acquires, the newer one stays and the older one is
+    /// answered.
     pub(crate) fn join(&mut self, id: u64, term: u64, at: Reading) -> Option<DueAnswer> {
         if self.acquires.get(&id)?.given_up {
             return self.take(id).map(|reply| (reply, Answer::NotItsTurn { at }));
@@ -452,7 +454,8 @@ impl Queue {
     }
 }
 
-/// How long a holder has to confirm a grant that was made at a time unknown to it.
+/// The confirmation timeout of a grant with this ttl. A holder must confirm a grant if it cannot
+/// know when the grant started.
 pub(crate) fn confirm(ttl: Ttl) -> Ttl {
     ttl.min(CONFIRM_MAX).max(CONFIRM_MIN)
 }

@@ -19,10 +19,10 @@ pub struct Proposal {
     pub reply: ReplyFn<Answer>,
 }
 
-/// The condition on the successor of a transfer.
+/// Whether the successor of a transfer must be waiting.
 ///
-/// The leader takes the successor's instance from the queue, and also its ttl if the command's is
-/// zero. It ignores the instance and the confirmation timeout in the command.
+/// The leader ignores the instance and the confirmation timeout in the command, and takes the
+/// instance from the queue. If the command's ttl is zero, the leader also uses the waiter's ttl.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TransferPolicy {
     /// The successor must be waiting for the lease.
@@ -32,15 +32,15 @@ pub enum TransferPolicy {
     Claim,
 }
 
-/// The lease and instance that the caller says a token belongs to. The leader checks it before it
-/// proposes.
+/// The lease and instance that a token belongs to, according to the caller. The leader verifies
+/// them before it proposes the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantIdentity {
     /// The lease.
     pub key: Key,
     /// The instance; `None` for an operator.
     pub instance: Option<Instance>,
-    /// The holder, if the caller may act only for that one.
+    /// Set if the caller is authorized to act only for this holder.
     pub holder: Option<Holder>,
 }
 

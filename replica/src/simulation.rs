@@ -19,7 +19,7 @@ use crate::response::Reading;
 use crate::shared::Shared;
 use crate::{Clock, Handle, Mono, Window};
 
-/// One member.
+/// A manually stepped member, in any role.
 pub struct Leader<E: Engine> {
     shared: Arc<Shared>,
     driver: Driver<E>,

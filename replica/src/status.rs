@@ -54,7 +54,8 @@ pub struct Status {
 pub struct Age {
     /// The member.
     pub member: u64,
-    /// The time since a follower heard the leader, or the leader a quorum. Changes since then, or
-    /// shortly before, may be missing. `None` if there was no contact since the start.
+    /// The time since this member last heard from the leader or, if it leads, from a quorum. The
+    /// local state may lack changes made since then or shortly before. `None` if there was no
+    /// contact since the start.
     pub heard_ago: Option<Ttl>,
 }

@@ -5,6 +5,9 @@
 //! are waiters, one request is always in flight as a long poll, so that grants arrive without
 //! delay. A new change is sent at once in another request.
 //!
+//! A *registration* starts the numbering at zero and sends all waiters again. The follower
+//! registers after each change of leader or term, and when the leader rejects a request.
+//!
 //! This module does no I/O: it returns requests and is given responses.
 
 use std::collections::VecDeque;
@@ -25,7 +28,7 @@ pub(crate) struct WaiterSync {
     incarnation: u64,
     registration: u32,
     term: u64,
-    /// The leader's session; 0 until one has responded.
+    /// The session id that the leader assigned; 0 before the first response.
     session_id: u64,
     /// The changes that the leader has not acknowledged.
     unacknowledged: VecDeque<WaiterChange>,
@@ -54,7 +57,7 @@ impl WaiterSync {
         }
     }
 
-    /// Starts a new registration with the leader of `term`, which resends all waiters.
+    /// Starts a new registration with the leader of `term`. All waiters will be sent again.
     pub(crate) fn register(&mut self, term: u64, queue: &mut Queue) -> Vec<DueAnswer> {
         let registration = self.registration.wrapping_add(1);
         *self = WaiterSync { registration, term, ..WaiterSync::new(self.member, self.incarnation) };
@@ -66,8 +69,8 @@ impl WaiterSync {
         for changed in queue.take_changed() {
             match changed {
                 AcquireChange::GivenUp(id) if queue.claim(id).is_none() => self.withdraw_join(id, |_| true),
-                // The leader must still learn of a ticket from an earlier leader, in order to keep
-                // it.
+                // A join with a ticket from an earlier leader is still sent, so that the new leader
+                // keeps the waiter's position.
                 AcquireChange::Left(id) => self.withdraw_join(id, |place| place.is_none()),
                 _ => {}
             }

@@ -105,8 +105,8 @@ impl Waits {
         }
     }
 
-    /// Returns the waits that are due after a batch: those on a key of `freed` that is still free,
-    /// and those on a free key that have just reached their revision.
+    /// Returns the waits that are due after a batch. A wait is due if its key is free, and either
+    /// the key is in `freed` or the wait's revision has just been reached.
     pub(crate) fn batch_applied(
         &mut self,
         freed: &[Key],

@@ -87,7 +87,8 @@ impl Clock for HolderClock {
         let mut stopwatch = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match Sample::boottime() {
             Ok(sample) => Instant(stopwatch.advance(sample)),
-            // A clock that stood still would keep every belief alive. End them all instead.
+            // A stopped clock would keep every belief alive. Jump to the maximum time instead,
+            // which ends all beliefs.
             Err(_) => Instant(stopwatch.saturate()),
         }
     }

@@ -102,7 +102,7 @@ impl fmt::Display for Unavailable {
 pub struct EndpointError {
     /// The endpoint.
     pub endpoint: String,
-    /// The reason, for people.
+    /// A human-readable reason.
     pub cause: String,
 }
 

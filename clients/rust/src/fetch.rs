@@ -36,7 +36,7 @@ pub struct Download {
 pub struct DownloadError {
     /// The member's endpoint.
     pub endpoint: String,
-    /// The reason, for people.
+    /// A human-readable reason.
     pub cause: String,
 }
 
@@ -145,8 +145,8 @@ async fn ask(
     }
 }
 
-/// In TLS 1.3, the rejection of a client certificate arrives after the client has finished its
-/// handshake, so it appears as an HTTP error.
+/// Describes an HTTP error, which may wrap a TLS error. In TLS 1.3, the rejection of a client
+/// certificate arrives only after the client has finished its handshake.
 fn cause(error: &hyper::Error, tls: Option<&Tls>) -> String {
     match error.source().and_then(|source| source.downcast_ref::<io::Error>()) {
         Some(error) => tls::cause(error, tls),

@@ -46,8 +46,8 @@ impl Session {
         self.acquire(acquire).await.map(|grant| self.guard(grant))
     }
 
-    /// Creates a guard for a grant of this session. Use one guard per grant, because releasing or
-    /// dropping any of them ends the grant.
+    /// Creates a guard for a grant of this session. Use only one guard per grant: with several,
+    /// releasing or dropping one ends the grant for all.
     pub fn guard(&self, grant: Grant) -> Guard {
         self.keep(&grant);
         Guard { session: self.clone(), grant, detached: false }
@@ -88,8 +88,9 @@ impl Guard {
         self.grant.validity.extend_refusal()
     }
 
-    /// Resolves with the reason when the lease is lost, or immediately if it already is. The future
-    /// is cancel safe and does not borrow the guard. Any number of them may wait at once.
+    /// Resolves with the reason once the lease is lost, or immediately if it is already lost. The
+    /// future is cancel safe and does not borrow the guard. Any number of these futures may wait at
+    /// once.
     pub fn lost(&self) -> impl Future<Output = Loss> + Send + use<> {
         lost(self.session.shared.clone(), self.grant.clone())
     }

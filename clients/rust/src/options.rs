@@ -94,7 +94,7 @@ pub enum ConnectionEvent<'a> {
     Lost {
         /// The member's endpoint.
         endpoint: &'a str,
-        /// The reason, for people.
+        /// A human-readable reason.
         cause: &'a str,
     },
 }

@@ -23,7 +23,8 @@ use crate::machine::LinkId;
 use crate::tls::{self, Stream, Tls};
 use crate::{Bearer, Endpoint};
 
-/// The library's default of 128 KiB would be resident memory for each connection.
+/// The size of the read buffer. The library's default would cost 128 KiB of resident memory per
+/// connection.
 const READ_BUFFER: usize = 2 * 1024;
 /// Frames are batched into one system call up to this size. The buffer grows on demand.
 const WRITE_BUFFER: usize = 4 * 1024;

@@ -30,7 +30,7 @@ struct Decoder {
 }
 
 impl Table {
-    /// Decodes the output of [`Frozen::sections`](crate::FrozenTable::sections).
+    /// Decodes the output of [`crate::FrozenTable::sections`].
     ///
     /// # Errors
     /// [`DecodeError`] names the section and the offset.

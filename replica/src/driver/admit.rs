@@ -200,8 +200,9 @@ impl<E: Engine> Driver<E> {
         }
         let mut state = self.shared.state();
         let mut pending = pending;
-        // Use the table's time instead of the clock's: a refusal must hold for a state in the log.
-        // A command that only the clock would refuse is proposed, and its own stamp decides.
+        // Check at the table's time, not at the current lease time, because a refusal must be true
+        // of a state in the log. A command that would be refused only at the later time is
+        // proposed. The stamp of its batch then decides.
         let check = check(&state, state.table.now(), false, &mut pending);
         if matches!(check, Check::Passes) {
             note_begun(&mut state, &pending);
@@ -270,7 +271,8 @@ fn check(state: &State, lease_now: Time, in_grace: bool, pending: &mut PendingCo
 /// Checks a claim that the table would grant against the queue.
 fn check_claim(state: &State, lease_now: Time, in_grace: bool, claim: &mut Claim, origin: &Origin) -> Check {
     let queue = &state.queue;
-    // A claim overtakes no waiter if the holder already has the grant, or if a cooldown admits it.
+    // A claim overtakes no waiter if its holder already has the grant, or is the only holder
+    // allowed to claim during a cooldown.
     let is_open = state.table.is_open(lease_now, &claim.key);
     match origin {
         // An acquire with a ticket from an earlier leader keeps its position instead of claiming.
@@ -320,9 +322,9 @@ fn grant_mismatch(named: &GrantIdentity, grant: GrantOwner<'_>) -> Option<TokenM
 }
 
 impl<E: Engine> Driver<E> {
-    /// Checks on a follower that the grant belongs to the only holder that the caller may act for,
-    /// and removes that holder from the request. Until the cluster version supports credentials,
-    /// the leader may be too old to decode the field.
+    /// Enforces on a follower that a caller restricted to one holder uses only that holder's
+    /// grants. Then removes the restriction from the request, because the leader may be too old to
+    /// decode it. Does nothing once the cluster version supports credentials.
     pub(super) fn check_holder_locally(&self, pending: &mut PendingCommand) -> Option<Answer> {
         let state = self.shared.state();
         if state.table.settings().cluster_version >= CREDENTIALS_SINCE {

@@ -14,7 +14,8 @@ impl<E: Engine> Driver<E> {
         let due = match origin {
             Origin::Client(reply) => return reply(answer),
             Origin::Follower(slot) => return slot.fill(answer),
-            // Send the same claim to the next leader, which reveals the outcome of this one.
+            // Resend the acquire to the next leader. Its answer will show whether this claim took
+            // effect.
             Origin::Acquire(id) if !self.leadership.leads && is_undecided(&answer) => {
                 self.shared.state().queue.resend(id)
             }

@@ -14,19 +14,20 @@ use crate::response::{Answer, Unavailable, WaitOutcome, send_all};
 /// election after a leader's death. A member that is cut off answers `behind` at once, because the
 /// others continue without it.
 const BEHIND_AFTER: Ttl = Ttl::from_millis(3_000);
-/// A follower reports no leader after this long without quorum contact. The others may elect a new
-/// one 750 ms after the last heartbeat at the earliest.
+/// A follower reports no leader after this long without quorum contact. This is the earliest time
+/// after the last heartbeat at which the other voters can elect a new leader.
 const LEADER_FOR: Ttl = Ttl::from_millis(750);
-/// How long a member is behind before it rejects commands. Its sessions are closed in this time,
-/// and their clients resend unanswered commands elsewhere at once. After a rejection they would
-/// back off first.
+/// How long a member must be `behind` before it rejects commands. During this delay its sessions
+/// are closed, so clients resend unanswered commands to another member at once. A rejection would
+/// make them back off first.
 const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
 /// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
 const HEARD_FOR: Ttl = Ttl::from_millis(500);
-/// The interval between an unfit leader's attempts to transfer leadership.
+/// The interval between a leader's attempts to transfer leadership, for example because its disk is
+/// stalled.
 const TRANSFER_INTERVAL: Ttl = Ttl::from_millis(1_000);
-/// The same interval for a draining leader. It is longer, because nothing commits during a
-/// transfer.
+/// The interval between a draining leader's attempts to transfer leadership. It is longer, because
+/// nothing commits during a transfer.
 const DRAIN_TRANSFER_INTERVAL: Ttl = Ttl::from_millis(5_000);
 
 impl<E: Engine> Driver<E> {
@@ -41,7 +42,7 @@ impl<E: Engine> Driver<E> {
         let leadership = self.engine.leadership();
         if leadership != before {
             if leadership.leads {
-                // A quorum has just voted for it.
+                // Winning the election counts as contact with a quorum.
                 self.quorum_contact_at = now;
             }
             let leader = leadership.leader.map_or("none".to_owned(), |leader| leader.to_string());
@@ -66,7 +67,8 @@ impl<E: Engine> Driver<E> {
             let mut state = self.shared.state();
             if state.applied.is_some_and(|id| id.leader_id.term == leadership.term) {
                 state.led = Some(leadership.term);
-                // Read after the entry was applied, under the lock that it was applied under.
+                // The clock must be read after the entry was applied. Holding the state lock
+                // ensures that order.
                 let now = self.shared.clock.now();
                 self.clock = Some(LeaseClock::anchor(leadership.term, state.table.now(), now));
                 self.last_stamp = state.table.now();
@@ -105,7 +107,8 @@ impl<E: Engine> Driver<E> {
         self.reject_forwarded();
     }
 
-    /// Leaves only local clients' commands in `unchecked`, on a member that does not lead.
+    /// Rejects forwarded commands on a member that does not lead. Only local clients' commands
+    /// remain in `unchecked`.
     pub(super) fn reject_forwarded(&mut self) {
         let mut forwarded = Vec::new();
         for pending in std::mem::take(&mut self.unchecked) {

@@ -72,7 +72,8 @@ impl Waiters {
         self.sync.register(term, queue)
     }
 
-    /// Marks each acquire as begun if its announcement may have reached the leader.
+    /// Records that an acquire may take effect if a sync request that announces it may have reached
+    /// the leader.
     pub(super) fn mark_announced(&self, queue: &mut Queue) {
         let maybe_sent = self
             .syncs
@@ -155,7 +156,8 @@ impl<E: Engine> Driver<E> {
         }
         let due = self.shared.state().queue.end_given_up(|_, is_begun| match is_begun {
             false => Some(Answer::NotBegun(Unavailable::NoLeader)),
-            // On a leader, its own claim will reveal what an earlier leader did.
+            // A leader does not answer yet. Its claim for this acquire will show whether an earlier
+            // leader granted the lease.
             true => (!leads).then_some(Answer::Unknown),
         });
         send_all(due);
@@ -245,7 +247,8 @@ impl<E: Engine> Driver<E> {
             }));
             for (id, answer) in answers {
                 match answer {
-                    // That member no longer leads. Announce the acquire to the next leader.
+                    // The responding member no longer leads. Announce the acquire to the next
+                    // leader.
                     Answer::Unavailable(Unavailable::NoLeader | Unavailable::Stopping) => {
                         due.extend(state.queue.resend(id));
                         self.waiters.not_before = now.after(PAUSE);

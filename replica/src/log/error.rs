@@ -81,9 +81,9 @@ pub enum OpenError {
 pub enum CutKind {
     /// An incomplete write. It was never acknowledged, so cutting it loses nothing.
     Torn,
-    /// Damage in the last batch. Its entries may have been acknowledged, so cutting it needs
-    /// permission. It has no acknowledged vote, truncation or purge, because a seal would follow
-    /// those.
+    /// Damage in the last batch. The batch's entries may have been acknowledged, so cutting it
+    /// needs permission. It contains no acknowledged vote, truncation or purge, because those are
+    /// acknowledged only after a seal (an empty batch) follows them.
     Unprovable,
 }
 

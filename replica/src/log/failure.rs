@@ -41,8 +41,8 @@ pub struct DiskFull {
     pub free: Option<u64>,
     /// The I/O error's message.
     pub cause: String,
-    /// Whether records are already waiting. Until then, the current segment still has space for a
-    /// leadership transfer, and for the purge that follows a snapshot.
+    /// Whether records are already waiting for space. If not, the current segment still has room
+    /// for a leadership transfer, and for the purge that follows a snapshot.
     pub waiting: bool,
 }
 

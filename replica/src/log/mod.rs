@@ -15,9 +15,9 @@
 //! Guarantees:
 //! * Acknowledged records survive a kill or a power cut. If they are damaged, the log refuses to
 //!   open and names the file and offset.
-//! * Only for the last batch can it be unknown whether damaged records were acknowledged. Only
-//!   entries and commit marks are at risk there, and [`Options::unprovable_tail`] decides what
-//!   happens.
+//! * If the last batch is damaged, it may be unknown whether it was acknowledged. No other batch
+//!   has this ambiguity. Only entries and commit marks are at risk, and
+//!   [`Options::unprovable_tail`] decides what happens.
 //! * A torn (incomplete) write was never acknowledged, and is cut off.
 //! * A failed write or sync stops the log permanently. On a full disk, records wait instead.
 //! * `append` never waits for the disk and does no I/O.

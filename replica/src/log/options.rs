@@ -28,8 +28,8 @@ const _: () = assert!(
 pub enum UnprovableTail {
     /// Refuse to open. For a single voter, which has the only copy of the log.
     Refuse,
-    /// Cut it off and report it in `Recovered::cut`. For use if other voters have the entries, or
-    /// with `--accept-torn-tail`.
+    /// Cut off the batch and report it in `LogContents::cut`. Use this if other voters have the
+    /// entries, or with `--accept-torn-tail`.
     Cut,
 }
 

@@ -62,8 +62,8 @@ impl Spare {
         matches!(self, Spare::Ready(_))
     }
 
-    /// Starts over if the spare is smaller than `bytes`. If it already has its final name, the
-    /// larger file replaces it later.
+    /// Restarts preallocation if the spare is smaller than `bytes`. If the old spare already has
+    /// its final name, the larger file replaces it later.
     pub(super) fn require_size(&mut self, bytes: u64) {
         if matches!(self, Spare::Filling { segment, .. } | Spare::Ready(segment) if segment.bytes < bytes) {
             *self = Spare::None;

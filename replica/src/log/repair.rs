@@ -81,7 +81,8 @@ fn resume_tail(reader: &mut LogReader, spare: &mut Spare) -> Option<ActiveSegmen
     let tail = reader.tail.take()?;
     let blank = SegmentFile { file: tail.file, number: tail.number, bytes: tail.bytes.len() as u64 };
     if tail.scan.last.is_none() {
-        // Its checkpoint was never completed, so it is blank again after the cut.
+        // The segment's checkpoint was never completed, so the segment is blank again after the
+        // cut.
         *spare = Spare::Ready(blank);
         return None;
     }

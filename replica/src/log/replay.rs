@@ -20,8 +20,8 @@ pub struct LogContents {
     pub purged: Option<LogId>,
     /// The entries after `purged`, without gaps.
     pub entries: Vec<Entry>,
-    /// The tail that was cut off. The caller must log it, and must consider an unprovable cut
-    /// before voting.
+    /// The tail that was cut off. The caller must log it. An unprovable cut may have removed
+    /// acknowledged entries, which the caller must consider before voting.
     pub cut: Option<Cut>,
 }
 

@@ -230,8 +230,9 @@ impl Segment<'_> {
         }
     }
 
-    /// Whether at most the segment's checkpoint was written. Cutting that loses nothing: it repeats
-    /// the state of the earlier segments, which are kept until another batch follows.
+    /// Whether nothing beyond the segment's checkpoint was written. Cutting off a checkpoint loses
+    /// nothing, because it only repeats the state of the earlier segments. Those segments are kept
+    /// until another batch follows.
     fn only_checkpoint(&self, start: usize, written: usize) -> bool {
         start == FIRST_BATCH as usize && written <= start + CHECKPOINT_BATCH_BYTES as usize
     }

@@ -228,7 +228,8 @@ impl Writer {
         self.options.segment_size(self.active.segment.number + 1)
     }
 
-    /// Has the spare filled when the active segment is half full, so that rotation does not wait.
+    /// Preallocates in proportion to the bytes written. The spare is filled by the time the active
+    /// segment is half full, so that rotation does not wait.
     fn preallocate_ahead(&mut self) -> Result<(), FatalError> {
         let growth = self.spare_size().div_ceil(self.options.segment_size(self.active.segment.number));
         let goal = (2 * growth * self.active.offset).min(self.spare_size());

@@ -110,7 +110,8 @@ fn replace(state: &MembershipState, old: u64, new: u64) -> PlanResult {
         ));
     }
     check_near(new)?;
-    // The only voter leads, and cannot transfer leadership before it is removed.
+    // A sole voter is the leader, and has no other voter to transfer leadership to before its
+    // removal.
     if state.members.values().filter(|it| it.is_voter).count() == 1 {
         return refused(format!(
             "member {old} is the only voter, so no other member can lead before it is removed. Add a \
@@ -273,7 +274,8 @@ fn check_voters(
             list(&before)
         ));
     }
-    // Going from three voters to one is allowed, because two would be even.
+    // Going from three voters to one is allowed, because the number must stay odd and there is no
+    // smaller step.
     if 2 * leaving > before.len() && before.len() > 3 {
         return refused(format!(
             "removing {leaving} of the voters {} would remove a majority at once: remove two at a time",

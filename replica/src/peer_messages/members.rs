@@ -97,7 +97,7 @@ fn put_member(member: &MemberView, to: &mut Vec<u8>) {
     put_u64(member.id, to);
     put_text(&member.address, to);
     to.push(u8::from(member.is_voter));
-    // Older versions know only the lowest bit. No member drains while the cluster has such a
+    // Older versions know only the lowest bit. Draining is refused while any member runs such a
     // version.
     to.push(u8::from(member.leads) | u8::from(member.drains) << 1);
     put_option(member.lacks.as_ref(), to, |lacks, to| put_u64(*lacks, to));

@@ -47,8 +47,8 @@ impl Queue {
         }
     }
 
-    /// Whether a claim for acquire `id` is pointless: its caller is gone, or cancelled before it
-    /// had begun.
+    /// Whether acquire `id` needs no claim, because its caller is gone or cancelled before the
+    /// acquire could take effect.
     pub(crate) fn is_abandoned(&self, id: u64) -> bool {
         self.acquires.get(&id).is_none_or(|acquire| acquire.given_up && !acquire.is_begun)
     }
@@ -80,8 +80,8 @@ impl Queue {
         self.acquires.get(&id).is_some_and(|acquire| acquire.given_up)
     }
 
-    /// Answers the cancelled acquires for which `answer` returns one. Its arguments are the id, and
-    /// whether the acquire may take effect.
+    /// Calls `answer` for each cancelled acquire, with its id and whether it may take effect. Ends
+    /// the acquire if the result is `Some`.
     pub(crate) fn end_given_up(
         &mut self,
         mut answer: impl FnMut(u64, bool) -> Option<Answer>,

@@ -91,8 +91,8 @@ async fn form<W: World>(
     if shared.bootstrap_stage() == BootstrapStage::Forming {
         poll_voters(&raft, &others, |other, stage| match stage {
             BootstrapStage::Begun => Err(lost(me, other, "is already in a running cluster")),
-            // This initial voter was configured as an added member. The log will list it as
-            // missing.
+            // That initial voter is configured as an added member. The periodic warning will list
+            // it as missing.
             BootstrapStage::Waiting => Ok(Polling::Retry),
             BootstrapStage::Forming | BootstrapStage::Ready => Ok(Polling::Others),
         })
@@ -123,7 +123,8 @@ enum Polling {
     Stop,
 }
 
-/// Polls the other voters in turn, until `next` is satisfied with all of them or stops early.
+/// Polls the other voters in turn, until `next` has returned `Others` for each of them or `Stop`
+/// for one.
 async fn poll_voters<W: World>(
     raft: &Raft<W>,
     others: &BTreeMap<u64, Peer>,

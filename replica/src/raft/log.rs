@@ -187,8 +187,8 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
         self.write(Record::Vote(record)).await
     }
 
-    // This only keeps a restarted member from serving an older state than before, which is not
-    // worth an extra sync.
+    // The commit mark is written with the next entries. It only keeps a restarted member from
+    // serving an older state than before, which is not worth an extra sync.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let mut memory = self.memory();
         memory.committed = committed;

@@ -71,8 +71,8 @@ impl LogCache {
         Ok(Some(Entry { log_id: *log_id, payload }))
     }
 
-    /// A prefix of `range` that needs at most `bytes` bytes decoded, but has at least one entry.
-    /// `first` is the index of the oldest cached entry.
+    /// Returns the first entries of `range`. Decodes at most `bytes` bytes, but always returns at
+    /// least one entry. `first` is the index of the oldest cached entry.
     ///
     /// # Errors
     /// As [`LogCache::get`].

@@ -84,7 +84,8 @@ impl<W: World> Raft<W> {
             step = self.plan(&change, &removed)?;
         }
         if let Step::Move(id, address) = &step
-            // A leader cannot call itself. It moves itself only if no other voter could be elected.
+            // A leader cannot verify its own address. `plan` allows that change only if no other
+            // voter could be elected.
             && Some(*id) != self.leader_here()
         {
             self.check_address(*id, address).await?;
@@ -169,8 +170,8 @@ impl<W: World> Raft<W> {
         }
     }
 
-    /// Starts or ends draining. A start returns only once the member no longer leads, because the
-    /// operator may stop it next.
+    /// Starts or ends draining. When starting, waits until the member no longer leads, because the
+    /// operator may stop the member next.
     async fn drain(&self, id: u64, on: bool) -> Result<(), MemberChangeError> {
         if self.peer(id).is_none_or(|peer| peer.drains != on) {
             if on {
@@ -322,7 +323,8 @@ impl<W: World> Raft<W> {
     }
 }
 
-/// Marks a change as in progress until it is dropped, also if the caller cancels the change.
+/// Marks a membership change as in progress. Dropping the guard clears the flag, even if the caller
+/// cancels the change.
 struct ChangeGuard<'a>(&'a AtomicBool);
 
 impl<'a> ChangeGuard<'a> {

@@ -92,7 +92,7 @@ impl Shared {
         }
     }
 
-    /// Whether this voter has answered nothing for a while.
+    /// Whether `voter` has answered no probe for `SILENT_ROUNDS` rounds.
     pub(crate) fn is_silent(&self, voter: u64) -> bool {
         self.contact().silent.contains(&voter)
     }

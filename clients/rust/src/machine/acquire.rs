@@ -31,7 +31,7 @@ const WINDOW_MAX: Duration = Duration::from_nanos(api::rules::CONFIRM_MAX.as_nan
 
 impl Op {
     /// Records that an attempt was cancelled, lost its connection, or got the response `unknown`.
-    /// For an acquire, this starts the period in which the attempt can still take effect.
+    /// An acquire's attempt has no time limit while it waits, so its `not_after` is set now.
     pub(super) fn cancelled(&mut self, now: Instant, frame: u64) {
         if !matches!(self.call(), Some(Call::Acquire(_))) {
             return;
@@ -41,8 +41,9 @@ impl Op {
         }
     }
 
-    /// Whether one more attempt would make a `still_held` refusal definite. Once no older attempt
-    /// can take effect, a new attempt returns any grant that they won.
+    /// Whether one more attempt would make a `still_held` refusal definite. This requires that no
+    /// older attempt can still take effect. The new attempt then returns any grant that an older
+    /// one won.
     pub(super) fn may_ask_again(&self, now: Instant, problem: &Problem) -> bool {
         let acquire = matches!(self.call(), Some(Call::Acquire(_)));
         let settled = self.attempts.iter().filter(|attempt| attempt.not_after <= now).count();

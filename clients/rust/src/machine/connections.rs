@@ -211,7 +211,7 @@ impl Machine {
         let at_home = link.endpoint == 0;
         self.connections.homing = false;
         if self.connections.home_since.is_some_and(|since| since.after(self.config.home_after) <= now) {
-            // Home kept the session for a full period, so reset the backoff.
+            // The session stayed at home for at least `home_after`, so reset the backoff.
             self.connections.sent_away = 0;
         }
         self.connections.home_since = at_home.then_some(now);
@@ -260,8 +260,8 @@ impl Machine {
         }
     }
 
-    // Calls that wanted to avoid the current connection now use it anyway. A slow member is better
-    // than none.
+    // Handles a failed attempt to connect. Calls that were avoiding the current connection now use
+    // it anyway, because a slow member is better than none.
     fn candidate_lost(&mut self, now: Instant) {
         if self.connections.current.is_some() {
             self.ops.values_mut().for_each(|op| op.avoid = None);
@@ -299,8 +299,9 @@ impl Machine {
         self.timers.set(Timer::Connection(id), Some(due));
     }
 
-    /// Pings the only endpoint when an attempt is overdue. Resending on a working connection would
-    /// not help, but replacing a dead one does. Returns true if the connection is gone.
+    /// Pings the connection when an attempt is overdue and there is no other endpoint. Resending on
+    /// a working connection would not help, but replacing a dead connection does. Returns true if
+    /// the connection is gone.
     pub(super) fn probe(
         &mut self,
         now: Instant,

@@ -279,8 +279,7 @@ impl Machine {
         match (op.releasing_token, &op.last) {
             (Some(token), _) => Unavailable::LetGo { token },
             (None, Some(problem)) => Unavailable::Answered(problem.clone()),
-            // The unanswered attempts of a read do not matter, so report why there is no
-            // connection.
+            // An unanswered read has no effect. Report the connection failure instead.
             (None, None) if self.connections.current().is_none() && in_doubt(op).is_none() => {
                 Unavailable::Unreachable(self.tries())
             }

@@ -111,7 +111,7 @@ pub enum Input {
     Lost {
         /// The connection.
         link: LinkId,
-        /// The reason, for people.
+        /// A human-readable reason.
         cause: String,
     },
     /// A ping or pong has arrived, so the connection is alive.

@@ -1,10 +1,11 @@
-//! What the session does for its leases without being asked:
+//! The calls that the session makes in the background:
 //!
-//! * It extends grants automatically, if the caller asked for that once.
-//! * It checks for an unwanted grant after a claim or release without a response, and releases it.
+//! * It extends a grant automatically once the caller has enabled that.
+//! * After an unanswered claim or release, it reads the lease (a *check*) and releases any unwanted
+//!   grant.
 //! * It reads why an operator revoked a grant.
 //!
-//! `leases` defines the terms, and the state of a lease that these calls change.
+//! `leases` defines the other terms, and the per-lease state that these calls change.
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ impl Machine {
     pub(super) fn release_unwanted(&mut self, now: Instant, name: &LeaseName, token: u64) {
         let lease = self.leases.entry(name.clone()).or_default();
         if lease.cleanup == Cleanup::Releasing {
-            // One release at a time. The check that follows it finds this grant too.
+            // Only one release runs at a time. The check after the pending release will find this
+            // grant.
             self.begin_release(now, name, token);
             return;
         }
@@ -132,7 +134,8 @@ impl Machine {
             ttl_ms: Some(millis(belief.ttl())),
             deadline_ms: None,
         });
-        // An extend after that would restore a grant that the caller already treats as lost.
+        // Stop trying when the belief ends. A later extend would restore a grant that the caller
+        // already treats as lost.
         let ends = lease.belief_ends_at();
         lease.extend_op = Some(id);
         self.begin(now, id, Request::Call(call), ends, Purpose::AutoExtend(name.clone()));
@@ -146,12 +149,13 @@ impl Machine {
         match (result, token) {
             (Err(_), Some(token)) if expired => self.end_belief(now, name, token, End::Expired),
             (Err(failure), Some(token)) => match refusal(failure) {
-                // `unauthenticated` is about the caller at one member, whose clock may be wrong. It
-                // says nothing about the grant.
+                // `unauthenticated` says nothing about the grant. One member has rejected the
+                // caller, and that member's clock may be wrong.
                 Some(problem) if problem.code != Code::Unauthenticated => {
                     self.stop_auto_extend(now, name, token, problem)
                 }
-                // The extend was not done in time. The belief stands, and the next extend follows.
+                // The extend did not succeed in time. The belief is still valid, so retry after a
+                // delay.
                 _ => lease.delay_extend(now),
             },
             _ => {}
@@ -159,9 +163,9 @@ impl Machine {
         self.settle(name);
     }
 
-    /// Stops extending a grant that the cluster refuses to extend, for example because it was
-    /// revoked and ends at its deadline. The belief stands until it expires; `extend_refusal` is
-    /// then the cause.
+    /// Stops extending a grant after the cluster has refused an extend, for example because the
+    /// grant was revoked. The belief stays valid until it expires. `extend_refusal` is then
+    /// reported as the cause.
     fn stop_auto_extend(&mut self, now: Instant, name: &LeaseName, token: u64, problem: &Problem) {
         let Some(lease) = self.leases.get_mut(name) else { return };
         lease.auto_extend = false;
@@ -237,8 +241,8 @@ impl Machine {
         lease.cleanup = Cleanup::Idle;
         match result {
             Ok(_) | Err(Error::Refused(_)) => {
-                // A claim that was answered with the unwanted grant is paused until that grant is
-                // gone.
+                // A claim that returned the unwanted grant has been backing off during this
+                // release. Resume it.
                 if let Some(claim_op) = lease.claim_op {
                     self.end_backoff(now, claim_op);
                 }
@@ -261,7 +265,7 @@ impl Machine {
 }
 
 /// The refusal in a failure, if there is one. An extend with unanswered attempts counts as refused
-/// if a later attempt was: that proves as much about the grant.
+/// if a later attempt was refused, because that still proves that the grant cannot be extended.
 fn refusal(failure: &Error) -> Option<&Problem> {
     match failure {
         Error::Refused(problem) => Some(problem),

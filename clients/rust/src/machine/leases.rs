@@ -63,20 +63,22 @@ pub(super) struct LeaseState {
     /// Why the cluster refused to extend the grant. Reported as the cause when the belief expires.
     pub(super) extend_refusal: Option<End>,
 
-    /// The highest token whose grant has ended, or whose release or transfer was asked for; 0 if
-    /// there is none. Never decreases. No response restores belief in this token or a lower one.
+    /// The highest token of a grant that has ended or is being released or transferred; 0 if there
+    /// is none. Never decreases. No response restores belief in this token or a lower one.
     pub(super) last_ended_token: u64,
     /// Whether a release or transfer of `last_ended_token` still lacks proof that the grant has
     /// ended. If so, the session checks the lease.
     pub(super) release_unresolved: bool,
-    /// Until when a release of `last_ended_token` may take effect although the cluster refused it
-    /// as `not_yours`. This happens after a forced transfer: its grant becomes the new holder's,
-    /// under the same token, only with that holder's next claim. Until this time, the session must
-    /// remember `last_ended_token`.
+    /// Until when a release of `last_ended_token` may still take effect, although the cluster
+    /// refused it as `not_yours`. The session must remember the token until then.
+    ///
+    /// This happens after a forced transfer. The grant belongs to no instance until the new
+    /// holder's next claim takes it over, under the same token.
     pub(super) late_release_until: Option<Instant>,
 
-    /// When to check the lease for an unwanted grant: once no unanswered claim can take effect any
-    /// more, or when a failed check or release is to be repeated. `None` if no claim is in doubt.
+    /// When to check the lease for an unwanted grant. This is the time after which no unanswered
+    /// claim can take effect, or the retry time of a failed check or release. `None` if no claim
+    /// has an unknown outcome.
     pub(super) check_at: Option<Instant>,
     /// The holders that unanswered claims named. A check releases a grant that one of them holds.
     pub(super) unanswered_holders: BTreeSet<String>,
@@ -87,11 +89,11 @@ pub(super) struct LeaseState {
     pub(super) claim_op: Option<OpId>,
     /// The automatic extend that has no outcome yet.
     pub(super) extend_op: Option<OpId>,
-    /// How many calls that name this lease have no outcome yet, the session's own among them.
+    /// The number of pending calls that name this lease, including the session's background calls.
     pub(super) pending_calls: u32,
 }
 
-/// How far the session is with finding and releasing an unwanted grant.
+/// The progress of finding and releasing an unwanted grant.
 ///
 /// ```text
 ///   Idle ──a check is due──▶ Checking ──unwanted grant found──▶ Releasing ──outcome──▶ Idle
@@ -113,8 +115,8 @@ impl LeaseState {
         self.belief.as_ref()
     }
 
-    /// When the belief ends for good. A grant that the caller extends may be extended after
-    /// `safe_until`, so its belief is kept for one more ttl.
+    /// When the session drops the belief. A caller that extends manually may do so after
+    /// `safe_until`, so the belief is then kept for one more ttl.
     pub(super) fn belief_ends_at(&self) -> Option<Instant> {
         let belief = self.belief()?;
         Some(match belief.safe_until() {
@@ -131,8 +133,8 @@ impl LeaseState {
         }
     }
 
-    /// Discards the result of a check that is under way: what it reads may be older than the call
-    /// that is sent now.
+    /// Discards the result of a pending check, because it may not reflect the call that is about to
+    /// be sent.
     fn discard_check(&mut self) {
         if self.is_checking() {
             self.cleanup = Cleanup::Idle;
@@ -226,11 +228,11 @@ impl Machine {
         parts(call).zip(names).filter_map(ttl).min()
     }
 
-    /// The shortest ttl of the grants that may still stand: those that the session believes in, and
-    /// those that a pending extend may save.
+    /// The shortest ttl among the grants that may still exist: grants that the session believes in,
+    /// and grants with a pending extend.
     ///
-    /// An expired grant can be saved after a long outage: the cluster has not counted that time,
-    /// and the first holder to reconnect keeps its grant.
+    /// A locally expired grant can survive a long outage, because the cluster does not count its
+    /// downtime. A holder that reconnects promptly keeps its grant.
     pub(super) fn ttl_at_stake(&self) -> Option<Duration> {
         let believed = self.leases.values().filter_map(|lease| lease.belief()).map(Belief::ttl);
         let extends = self.ops.values().filter(|op| op.call().is_some_and(has_extend));
@@ -281,8 +283,8 @@ impl Machine {
                     self.out.push(Effect::Over { token: old.token(), why: End::Replaced(grant.token) });
                 }
                 (lease.auto_extend, lease.extend_refusal) = (false, None);
-                // A lease has one grant at a time. A new one proves that the released one has
-                // ended.
+                // A lease has one grant at a time, so a new grant proves that the released grant
+                // has ended.
                 lease.release_unresolved = false;
             }
         }
@@ -361,15 +363,14 @@ impl Machine {
     /// Ends the belief in `token` and all lower ones, and reports why.
     pub(super) fn end_belief(&mut self, now: Instant, name: &LeaseName, token: u64, why: End) {
         let Some(lease) = self.leases.get_mut(name) else { return };
-        // An expired grant may still stand in the cluster, and a later claim may be answered with
-        // it.
+        // A locally expired grant may still exist in the cluster, and a later claim may return it.
         let ends_for_good = why != End::Expired && token > lease.last_ended_token;
         if ends_for_good {
             lease.last_ended_token = token;
         }
         let Some(belief) = lease.belief.take_if(|belief| belief.token() <= token) else {
-            // The belief had expired before. Only now is it certain that the grant does not come
-            // back.
+            // The belief has already expired locally. Report that the grant has now ended
+            // permanently.
             if ends_for_good {
                 self.out.push(Effect::Over { token, why });
             }
@@ -378,7 +379,8 @@ impl Machine {
         let extend_refusal = lease.extend_refusal.take();
         let why = if why == End::Expired { extend_refusal.unwrap_or(why) } else { why };
         lease.auto_extend = false;
-        // While this grant stood, an unanswered claim could win no other grant.
+        // An unanswered claim could not win another grant while this grant was valid. If all such
+        // claims timed out in that period, no check is needed.
         let stood_until = belief.safe_until().map_or(Instant::ZERO, |end| end.min(now));
         lease.check_at = lease.check_at.filter(|check_at| *check_at > stood_until);
         self.out.push(Effect::Over { token: belief.token(), why });
@@ -414,7 +416,7 @@ impl Machine {
     /// Refuses a frame that has too many steps, that names a lease twice, or that claims a lease
     /// which this session already claims or holds.
     ///
-    /// Two guards for one lease would share its grant: the release of one would end the other's.
+    /// Two guards for one lease would share its grant: releasing one would end both.
     fn validate(&self, now: Instant, call: &Call, names: &Names) -> Result<(), Problem> {
         let limit = api::rules::FRAME_OPERATIONS_MAX;
         if names.len() > limit {

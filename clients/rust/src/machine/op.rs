@@ -30,8 +30,8 @@ pub(super) struct Op {
     pub(super) ttl: Option<Duration>,
     /// The attempts that were sent and have no definite response.
     pub(super) attempts: Vec<Attempt>,
-    /// The number of further unanswered attempts that can no longer take effect. The next response
-    /// about the lease shows any grant that they won.
+    /// The number of unanswered attempts that were removed from `attempts` because they can no
+    /// longer take effect. The next response about the lease shows any grant that they won.
     pub(super) settled: usize,
     /// What the call is waiting for. A frame that is `InFlight` is also in `attempts`.
     pub(super) stage: Stage,

@@ -90,8 +90,9 @@ fn fits_whole(call: &Call, reply: &Reply) -> bool {
     }
 }
 
-// The refusal of a retry may be caused by an earlier attempt: `held` by the grant that it won, or
-// `lost` by its release. Such a refusal proves something only in the cases below.
+// Classifies the refusal of a retry. An earlier attempt may have caused it: a successful claim
+// leads to `held`, and a successful release to `lost`. The refusal is therefore conclusive only in
+// the cases below.
 fn refused_repeat(call: Part<'_>, problem: Problem, since: Instant, now: Instant) -> ReplyClass {
     // A malformed request was malformed in every attempt.
     if matches!(problem.code, Code::BadRequest | Code::BadName | Code::TooLarge | Code::NotFound) {

@@ -274,8 +274,8 @@ impl Machine {
         let Some(mut op) = self.ops.remove(&id) else { return };
         self.timers.set(Timer::Op(id), None);
         self.cancel_attempts(now, &mut op);
-        // Updating the leases borrows `result`, so it runs first. But its effects must follow the
-        // outcome.
+        // The leases are updated first, because reporting consumes `result`. The effects of that
+        // update must still come after the outcome, so they are collected separately.
         let before = std::mem::take(&mut self.out);
         self.settle_op(now, id, &op, &result);
         if result.is_err() {

@@ -68,7 +68,8 @@ struct LoadedConfig {
     last_error: Option<TlsError>,
 }
 
-/// The right to reload the files. Dropping it allows the next reload, even if this one never ran.
+/// A guard for the single running reload. Dropping it allows the next reload, even if this reload
+/// never ran.
 struct Reload {
     tls: Tls,
     since: Instant,

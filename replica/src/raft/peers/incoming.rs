@@ -52,7 +52,8 @@ impl<W: World> Peers<W> {
         Peers { group, receiver: Arc::new(SnapshotReceiver::new(snapshots)), shared, log }
     }
 
-    /// Why this member must not vote, if so: it cannot store a vote, or may have forgotten one.
+    /// Returns the reason if this member must not vote: it cannot store a vote, or may have
+    /// forgotten one.
     fn unfit(&self) -> Option<&'static str> {
         let stalled = self.log.oldest_unsynced().is_some_and(|unsynced| unsynced > STALLED);
         match () {
@@ -76,15 +77,16 @@ impl<W: World> Peers<W> {
     /// data.
     fn lost_to(&self, caller: u64) -> Option<String> {
         match self.shared.bootstrap_stage() {
-            // No voter begins before this member has the mark.
+            // No voter sends Raft traffic before this member has written its bootstrap mark, so the
+            // mark must have been lost.
             BootstrapStage::Forming => Some(bootstrap::lost_while_forming(self.me(), caller)),
             BootstrapStage::Begun if self.is_alone() => Some(bootstrap::another_cluster(self.me(), caller)),
             _ => None,
         }
     }
 
-    /// Whether this member has always been alone according to its log. All membership entries must
-    /// be applied, because only then are the removed members known.
+    /// Whether the log shows that this member has always been the cluster's only member. False
+    /// until all membership entries are applied, because only then are the removed members known.
     fn is_alone(&self) -> bool {
         let metrics = self.group.metrics();
         let metrics = metrics.borrow_watched();

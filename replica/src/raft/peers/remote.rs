@@ -153,7 +153,8 @@ impl<R: AsyncRuntime, L: Link> NetStreamAppend<Types<R>> for Remote<R, L> {
             Lane::Heartbeats => option.soft_ttl(),
         };
         let remote = &*self;
-        // Each is sent when it is taken from the input; the answers come in the same order.
+        // Each append is sent as soon as it is taken from the input. Replies are returned in the
+        // same order.
         let answers = input
             .map(move |append| {
                 let term = append.vote.leader_id.term;
