@@ -1,8 +1,9 @@
 //! The server's clock: the slower of `CLOCK_MONOTONIC` and `CLOCK_MONOTONIC_RAW`.
 //!
 //! Counting with the slower clock never shortens a lease; the crate `clock` explains the method and
-//! its error bounds. This module shares one [`Stopwatch`] between threads, and detects when the two
-//! clocks' rates differ by more than rho. Both are read through libc, so that tests can fake them.
+//! its error bounds. This module shares one [`Stopwatch`] between threads. It also detects when the
+//! two clocks' rates differ by more than *rho*, the largest rate error allowed. Both clocks are
+//! read through libc, so that tests can fake them.
 
 use std::sync::{Mutex, PoisonError};
 

@@ -19,11 +19,12 @@ use crate::service::{CallResult, CredentialChange, Service};
 const REFRESH_EVERY: Duration = Duration::from_millis(250);
 /// The initial delay between attempts to install the first token.
 const TRY_EVERY: Duration = Duration::from_millis(20);
-/// The longest delay after a rejected attempt. An attempt queries every member, and an older member
-/// responds by closing the connection.
+/// The longest delay after a rejected attempt. An attempt queries every member, and a member of an
+/// older version responds by closing the connection.
 const TRY_EVERY_MAX: Duration = Duration::from_secs(10);
 
-/// Spawns both tasks on `runtime`.
+/// Spawns the task that refreshes the cache and, if `first` is given, the task that installs that
+/// token.
 pub(crate) fn keep(runtime: &Runtime, protocols: &RouterState, first: Option<FirstToken>) {
     if let Some(first) = first {
         protocols.service.set_first_token_waits(true);

@@ -79,7 +79,8 @@ impl DataError {
             | DataError::Volatile { .. } => ExitKind::Usage,
             DataError::Io { error, .. } if error.kind() == io::ErrorKind::PermissionDenied => ExitKind::Usage,
             DataError::Io { .. } | DataError::Locked { .. } => ExitKind::Unavailable,
-            // The same code as when a member learns from the others that it has lost its folder.
+            // A member exits with the same code if it learns from the other members that it has
+            // lost its data folder.
             DataError::NeedsFirstStart { is_alone: false, .. } => ExitKind::Unavailable,
             _ => ExitKind::Refused,
         }

@@ -5,8 +5,8 @@
 //! without a new test. In builds with the feature `failpoints`, two variables control this:
 //!
 //! * `TENURE_TEST_KILLED_AT=N`: the process kills itself just before step N, counted from 1. Only
-//!   the first eight consecutive steps on one file count, because the log fills its files with
-//!   zeros.
+//!   the first eight consecutive steps on one file count, because the log takes many writes to fill
+//!   a new file with zeros.
 //! * `TENURE_TEST_STEPS=FILE`: each step's name and paths are appended to FILE, separated by tabs.
 
 #[cfg(feature = "failpoints")]

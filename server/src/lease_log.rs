@@ -44,7 +44,8 @@ pub(crate) struct LeaseLog {
     writer: Option<JoinHandle<()>>,
 }
 
-/// Reads the next events from the ledger.
+/// Reads the next events from the replica's *ledger*: the events of the changes that this member
+/// proposed as leader.
 type LedgerReader = Arc<dyn Fn() -> LedgerPage + Send + Sync>;
 
 /// A message to the writer. The channel stays short, because the ledger notifies only once between
@@ -153,7 +154,8 @@ impl Writer {
 
     fn write(&mut self, led: &LedgerPage, at: OffsetDateTime) {
         self.lost += led.missed;
-        // Count before formatting: a stop in between must not miss these lines.
+        // Publish the count before formatting, so that a shutdown in the meantime counts these
+        // lines as unwritten.
         let unwritten = self.lost + led.events.iter().filter(|event| has_line(event)).count() as u64;
         self.unwritten.store(unwritten, Ordering::Relaxed);
         let mut lines = Vec::with_capacity(led.events.len() + 1);

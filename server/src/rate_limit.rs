@@ -15,7 +15,7 @@ pub(crate) struct Rate {
 }
 
 impl Rate {
-    /// A refill rate of `tokens` per second, and at least one.
+    /// A refill rate of `tokens` per second. A rate of 0 is treated as 1.
     pub(crate) const fn per_second(tokens: u32, burst: u32) -> Rate {
         let tokens = if tokens == 0 { 1 } else { tokens as u64 };
         Rate { interval: Duration::from_nanos(1_000_000_000 / tokens), burst }

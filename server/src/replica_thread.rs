@@ -222,8 +222,8 @@ fn end_at_once(error: &io::Error) {
     std::process::exit(EXIT_BROKEN);
 }
 
-/// Exits the process, because a hung write or sync cannot be cancelled. Its entries were never
-/// acknowledged.
+/// Exits the process, because a hung write or sync cannot be cancelled. The log entries that it
+/// covers were never acknowledged.
 fn end_stuck(after: Duration) -> ! {
     eprintln!(
         "tenure: the log could not be closed within {after:?}: a write or sync hangs. Exiting without \

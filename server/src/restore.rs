@@ -9,9 +9,9 @@
 //! The folder is marked first, because reading can be slow. If the process is killed, no server
 //! starts from the folder, and the command can start over in it.
 //!
-//! This is the only place where the wall clock affects leases. The seconds since 2020 are the
-//! lowest epoch of the new tokens, so restoring a backup again gives higher tokens. An implausible
-//! clock is therefore rejected.
+//! This is the only place where the wall clock affects leases. The epoch (upper half) of the new
+//! tokens is at least the number of seconds since 2020, so restoring a backup again gives higher
+//! tokens. An implausible clock is therefore rejected.
 
 #![allow(
     clippy::disallowed_types,

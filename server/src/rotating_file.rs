@@ -101,7 +101,8 @@ impl RotatingFile {
         if self.bytes < self.bounds.bytes_max {
             return Ok(());
         }
-        // Shift files only up to the first gap, so that a retry moves none of them twice.
+        // Shift the rotated files only up to the first unused number, so that a retry moves no file
+        // twice.
         let free = (1..self.bounds.kept).find(|age| !rotated_path(&self.path, *age).exists());
         for age in (1..free.unwrap_or(self.bounds.kept)).rev() {
             rename(&rotated_path(&self.path, age), &rotated_path(&self.path, age + 1))?;
@@ -129,8 +130,8 @@ fn open(path: &Path) -> io::Result<(File, u64)> {
     Ok((file, bytes))
 }
 
-/// Renames a file if it exists. An external tool may have moved it, or an earlier rotation that
-/// failed to reopen it.
+/// Renames a file if it exists. The file may be missing because an external tool moved it, or
+/// because an earlier rotation renamed it and then failed to open a new one.
 fn rename(from: &Path, to: &Path) -> io::Result<()> {
     match std::fs::rename(from, to) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

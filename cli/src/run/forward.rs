@@ -20,7 +20,8 @@ use tenure_client::Instant;
 /// one at a time.
 const LATER: Duration = Duration::from_millis(100);
 
-/// How much earlier the guardian may have received it. On a busy machine, `tenure` reports late.
+/// How long before the report from `tenure` the guardian may have received the same signal. On a
+/// busy machine, `tenure` reports late.
 const EARLIER: Duration = Duration::from_secs(1);
 
 /// The recent signals.
@@ -59,8 +60,8 @@ impl Forwarder {
         self.pending.first().map(|(_, at)| at.after(LATER))
     }
 
-    /// Returns the signals to forward now. A command that has left the process group may have
-    /// missed a broadcast, so it gets all of them.
+    /// Returns the signals to forward now. If the command has left the process group, it may have
+    /// missed a broadcast, so no signal is dropped.
     pub(crate) fn due(&mut self, now: Instant, is_in_group: bool) -> Vec<i32> {
         let is_due = |(_, at): &(i32, Instant)| now >= at.after(LATER);
         let due: Vec<_> = self.pending.extract_if(.., |pending| is_due(pending)).collect();

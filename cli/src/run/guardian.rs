@@ -104,8 +104,8 @@ impl Guardian {
     fn start(tenure: Pid) -> io::Result<Guardian> {
         SigSet::all().thread_block()?;
         if tenure != OUTSIDE {
-            // Wake up when `tenure` dies, even if stopped. In a PID namespace, the death of
-            // `unshare` kills this process instead.
+            // Request SIGCONT when `tenure` dies, which wakes the guardian even if it is stopped.
+            // In a PID namespace, the death of `unshare` kills the guardian instead.
             prctl::set_pdeathsig(Signal::SIGCONT)?;
         }
         prctl::set_child_subreaper(true)?;
@@ -312,13 +312,14 @@ impl Guardian {
         if let Some(code) = self.command.as_ref().and_then(ReaperHandle::ended) {
             self.command = None;
             self.send(&Event::Exited(code));
-            // Its descendants must not outlive the lease either.
+            // The command's descendants must not outlive the lease either.
             self.end()?;
         }
         Ok(())
     }
 
-    /// Sends an event to `tenure`. Errors are ignored, because the guardian must work without it.
+    /// Sends an event to `tenure`. Errors are ignored, because the guardian must keep working after
+    /// `tenure` has died.
     fn send(&self, event: &Event) {
         if let Ok(line) = line(event) {
             let _ = (&self.socket).write_all(&line);

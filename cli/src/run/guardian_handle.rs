@@ -35,7 +35,7 @@ pub(crate) struct GuardianProcess {
 
 impl GuardianHandle {
     /// Starts a guardian, optionally as init of a new PID namespace. This process becomes a
-    /// subreaper, to adopt the guardian's children if it dies.
+    /// subreaper, so that it adopts the guardian's children if the guardian dies.
     pub(crate) fn start(is_isolated: bool) -> io::Result<GuardianProcess> {
         prctl::set_child_subreaper(true)?;
         let tree = Tree::of_this_process()?;
@@ -80,8 +80,8 @@ impl GuardianHandle {
         }
     }
 
-    /// Kills all processes of this run, including the guardian, and returns the survivors at
-    /// `until`. Children that predate the run are spared.
+    /// Kills all processes of this run, including the guardian. Returns the pids of the children
+    /// that still exist at `until`. Children that predate the run are spared.
     ///
     /// # Errors
     /// If `/proc` cannot be read. Any process may then still be running.

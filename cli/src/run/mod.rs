@@ -18,9 +18,9 @@
 //! ```
 //!
 //! Guarantees:
-//! * The tree is gone before `safe_until`. Without a successful extend, it gets SIGTERM a fifth of
-//!   the hold time earlier. It gets SIGKILL a twentieth (at least 100 ms) earlier, repeatedly until
-//!   it is empty.
+//! * The tree is gone before `safe_until`. Without a successful extend, the tree gets SIGTERM when
+//!   a fifth of the hold time (see `schedule`) remains. It gets SIGKILL when a twentieth remains,
+//!   or 100 ms if that is more. SIGKILL repeats until the tree is empty.
 //! * This also holds if either `tenure` or the guardian is killed or stopped: the other one acts.
 //! * If both are killed, the reaper kills the tree at once.
 //! * The lease is released only after the tree is empty.
@@ -190,7 +190,8 @@ pub(crate) fn run(args: &Run) -> Result<Exit, Failure> {
     })
 }
 
-/// The failure for a guardian that did not start. It or `unshare` has printed the cause.
+/// The failure for a guardian that did not start. The guardian or `unshare` has already printed the
+/// cause.
 fn guardian_failed(args: &Run) -> Failure {
     let remedy = if args.pid_namespace {
         ". This machine may not allow PID namespaces: run as root, or omit --pid-namespace"

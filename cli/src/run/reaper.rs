@@ -3,7 +3,7 @@
 //!
 //! PR_SET_PDEATHSIG kills the command when its parent dies, but not the command's descendants. The
 //! reaper is their nearest subreaper, so it adopts them. It sends the command's exit code to the
-//! guardian, and stays until the tree is empty. If the guardian dies, it kills the tree.
+//! guardian, and stays until the tree is empty. If the guardian dies, the reaper kills the tree.
 //!
 //! The reaper has its own process group, because `timeout -s KILL` and many supervisors signal the
 //! whole group of `tenure`.
@@ -43,8 +43,8 @@ pub(crate) struct ReaperHandle {
 }
 
 impl ReaperHandle {
-    /// Starts a reaper, which starts the program with this stdin. A variable without a value is
-    /// removed.
+    /// Starts a reaper, which starts the program with this stdin. A variable with the value `None`
+    /// is removed from the program's environment.
     pub(crate) fn start(
         program: &[OsString],
         environment: &[(String, Option<String>)],
@@ -138,11 +138,11 @@ fn send(mut socket: &UnixStream, code: u8) {
     let _ = socket.write_all(&[code]);
 }
 
-/// Leaves the process group of `tenure` and returns its id. The command joins it, to stay under the
-/// terminal's job control.
+/// Moves the reaper out of the process group of `tenure`, and returns that group's id. The command
+/// joins that group, to stay under the terminal's job control.
 ///
-/// Returns `None` and stays if the group is outside this PID namespace. The command could not
-/// rejoin it, and the kernel cleans up the namespace anyway.
+/// If the group is outside this PID namespace, does nothing and returns `None`. The command could
+/// not rejoin such a group, and the kernel cleans up the namespace anyway.
 fn leave_group() -> io::Result<Option<i32>> {
     let group = getpgid(None)?.as_raw();
     if group == 0 {

@@ -10,8 +10,8 @@ use crate::exit::{escaped, quoted};
 use crate::lease_commands::millis;
 use crate::output::{format_millis, say};
 
-/// Resolves when the watch reports the end of the grant. If the watch fails, it never resolves, and
-/// the next extend detects the end.
+/// Resolves when the watch reports the end of the grant. If the watch fails, this future never
+/// resolves, and the next extend detects the end.
 pub(crate) async fn ended(session: Session, grant: Grant) -> LossReason {
     if let Some(end) = watch_until_end(&session, &grant).await {
         let message = format!("token {} has ended", end.token);

@@ -17,7 +17,8 @@ const KILL_MARGIN_MIN: Duration = Duration::from_millis(100);
 /// The minimum ttl of `tenure run`. The SIGKILL margin would take up too much of a shorter one.
 pub(crate) const TTL_MIN: Duration = Duration::from_secs(1);
 
-/// The time until which the holder may act, and the hold time that each extend gives it.
+/// The holder may act until `safe_until`. `hold` is the *hold time*: how long the holder may act
+/// after it has sent a successful extend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Belief {
     pub(crate) safe_until: Instant,
@@ -35,8 +36,8 @@ impl Belief {
         before(self.safe_until, self.kill_margin())
     }
 
-    /// When to send SIGKILL after a SIGTERM at `now`: after the usual interval, but no later than
-    /// `kill_at`.
+    /// When to send SIGKILL after a SIGTERM at `now`. The command gets as much time as lies between
+    /// `term_at` and `kill_at`, but is killed no later than `kill_at`.
     pub(crate) fn kill_after_term(self, now: Instant) -> Instant {
         let grace = self.term_at().until(self.kill_at());
         now.after(grace).min(self.kill_at())

@@ -36,8 +36,8 @@ impl ReceivedSignal {
 pub(crate) struct Signals(UnboundedReceiver<ReceivedSignal>);
 
 impl Signals {
-    /// Blocks the signals in this thread and its future threads, and starts a thread that reads
-    /// them.
+    /// Blocks the signals in this thread and in the threads that it starts later. Then starts a
+    /// thread that reads the signals.
     pub(crate) fn block() -> io::Result<Signals> {
         let mut set = SigSet::empty();
         FORWARDED.iter().for_each(|signal| set.add(*signal));

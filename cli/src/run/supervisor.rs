@@ -15,7 +15,8 @@ use crate::credentials;
 use crate::exit::{Exit, Failure, quoted};
 use crate::output::say;
 
-/// The bounds of the poll interval for `safe_until`, which is a fraction of the hold time.
+/// The bounds of the interval at which `safe_until` is polled. The interval is a fraction of the
+/// hold time.
 const POLL_MIN: Duration = Duration::from_millis(10);
 const POLL_MAX: Duration = Duration::from_millis(250);
 
@@ -149,7 +150,8 @@ impl<'a> Supervisor<'a> {
         if self.is_ending() || self.sent == Some(belief) {
             return;
         }
-        // If the clock fails, the session's clock fails too and it reports the lease as lost.
+        // A clock error can be ignored here: the session's clock then fails too, and the session
+        // reports the lease as lost.
         if let Ok(remaining) = RemainingTime::of(belief, || self.session.now()) {
             self.guardian.send(&Order::Deadline(remaining));
             self.sent = Some(belief);

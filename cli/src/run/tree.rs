@@ -25,10 +25,11 @@ pub(crate) struct Stat {
     pub(crate) is_alive: bool,
 }
 
-/// The descendants of a process, except for its earlier children and their descendants.
+/// The descendants of the process `root`. Children that existed before the tree was created are
+/// excluded, with their descendants.
 pub(crate) struct Tree {
     root: i32,
-    /// The start time of each earlier child, by pid.
+    /// The start time of each excluded child, by pid.
     preexisting: BTreeMap<i32, u64>,
 }
 

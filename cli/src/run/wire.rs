@@ -33,7 +33,7 @@ pub(crate) enum Order {
     Signal(i32, Recipients),
     /// Run this health check in a shell, and report the result.
     Probe(String),
-    /// Send SIGTERM to the tree, and SIGKILL after the usual interval.
+    /// Send SIGTERM to the tree, and later SIGKILL (see `Belief::kill_after_term`).
     End,
     /// Kill the tree at once: another holder may already have the lease.
     Kill,

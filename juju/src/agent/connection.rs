@@ -1,5 +1,6 @@
-//! An agent's connection. A background task matches responses to requests, because they arrive in
-//! any order. It also pings every minute, because the server disconnects after three.
+//! An agent's connection. Responses arrive in any order, so a background task matches them to their
+//! requests. The task also pings every minute, because the server disconnects after three minutes
+//! without a ping.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -38,7 +39,7 @@ type Socket = WebSocketStream<Box<dyn Transport>>;
 /// A connection to a model's API. Dropping it closes it.
 pub struct Connection {
     requests: mpsc::Sender<PendingCall>,
-    /// Why the connection was lost. Empty until then.
+    /// Why the connection was lost. Empty while it is open.
     cause: Rc<RefCell<String>>,
 }
 

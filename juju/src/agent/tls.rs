@@ -1,8 +1,8 @@
 //! The agent's transport: plain TCP or TLS 1.3.
 //!
-//! With a CA, the server's certificate must be issued by it and match the host. Without one, any
-//! certificate is accepted, as in Juju's load tool. This can expose the password, and the command
-//! line warns about it. No other part of Tenure skips verification.
+//! If a CA is given, the server's certificate must come from that CA and match the host. Otherwise
+//! any certificate is accepted, as in Juju's load tool. That can expose the password, so the
+//! command line prints a warning. No other part of Tenure skips verification.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -62,7 +62,7 @@ fn ready(answer: &MethodResult, request: &Request) -> Response {
 
 fn pending(call: impl Future<Output = MethodResult> + Send + 'static, request: &Request) -> Response {
     let (id, spelling) = (request.id, request.spelling);
-    // An async block would store the call twice.
+    // Use `map`, because an async block would store the future `call` twice.
     Response::Pending(Box::pin(call.map(move |answer| write(id, spelling, &answer))))
 }
 

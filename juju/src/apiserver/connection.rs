@@ -48,7 +48,8 @@ pub struct Connection<S: Service> {
 
 struct State<S: Service> {
     login: LoginState<S>,
-    /// The time of the last connect, successful or throttled login, or ping.
+    /// When the ping timeout last started: at connect, at a successful or throttled login, or at a
+    /// ping.
     pinged: Instant,
 }
 
@@ -114,7 +115,8 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    /// Completes the login. After `None`, the client may try again.
+    /// Completes the login. If `identity` is `None`, the login has failed and the client may try
+    /// again.
     pub(super) fn end_login(&self, identity: Option<Identity<S>>) {
         let mut state = self.state();
         state.login = match identity {

@@ -64,7 +64,8 @@ impl Error {
         }
     }
 
-    /// The error as part of a result item, which includes the code even if it is empty.
+    /// The error's JSON form inside a result item. This form includes the code even if the code is
+    /// empty.
     pub(super) fn item(&self) -> Value {
         json!({"message": self.message, "code": self.code})
     }
@@ -92,7 +93,7 @@ pub(super) fn item(outcome: Result<(), Error>) -> Value {
     }
 }
 
-/// `uuid` must already be quoted.
+/// The error for an unknown model. `uuid` must already be quoted.
 pub(super) fn no_model(uuid: &str) -> Error {
     Error::new(format!("unknown model: {uuid}"), "model not found")
 }

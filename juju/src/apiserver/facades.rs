@@ -12,7 +12,7 @@ pub(super) struct Facade {
     pub(super) name: &'static str,
     version: u64,
     methods: &'static [(&'static str, Method)],
-    /// Whether it is also available on a connection to the controller.
+    /// Whether the facade is also available on a connection to the controller, without a model.
     pub(super) everywhere: bool,
 }
 

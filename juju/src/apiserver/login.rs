@@ -77,9 +77,9 @@ async fn identity<S: Service>(connection: &Connection<S>, params: LoginParams) -
     }
 }
 
-/// Whether any token exists for the connection's model. If not, the login fails with
-/// `model not found`, and a machine agent retries. After `unauthorized access`, it would assume
-/// that its machine was removed, and uninstall itself.
+/// Whether any token exists for the connection's model. If none does, the login fails with
+/// `model not found`, which a machine agent retries. The error `unauthorized access` would make the
+/// agent assume that its machine was removed, and uninstall itself.
 fn is_model_known<S: Service>(connection: &Connection<S>) -> bool {
     let namespaces = [LeaseKind::Leadership, LeaseKind::Singular].map(|kind| connection.namespace(kind));
     namespaces.iter().flatten().any(|namespace| connection.service.has_tokens(namespace))

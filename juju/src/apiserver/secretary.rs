@@ -18,7 +18,7 @@ use super::tags::{Tag, is_application, is_unit};
 pub(super) enum LeaseKind {
     /// Which unit leads its application.
     Leadership,
-    /// Which machine works for a model or the controller.
+    /// Which controller agent is responsible for a model or for the controller.
     Singular,
 }
 

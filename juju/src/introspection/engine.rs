@@ -25,9 +25,9 @@ const NOT_LEADING: &str = "\"raft-leader-flag\" not set: dependency not availabl
 pub struct Engine {
     /// The member's status.
     pub status: Status,
-    /// Whether it is stopping.
+    /// Whether the member is stopping.
     pub is_stopping: bool,
-    /// The members, as this one knows them.
+    /// This member's view of the cluster's members.
     pub members: Vec<MemberView>,
     /// The time since the last contact with the leader or, on the leader, with a quorum.
     pub heard_ago: Option<Ttl>,
@@ -39,7 +39,8 @@ pub struct Engine {
     pub api_server: Vec<(&'static str, String)>,
 }
 
-/// A member's leadership changes. Workers start either with the process or with its leadership.
+/// A member's leadership changes, which give the workers' start times. A worker starts either with
+/// the process or when the leadership changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
     /// When the process began.

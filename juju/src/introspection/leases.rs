@@ -78,7 +78,7 @@ impl LeasesPage {
     }
 
     /// Formats the leases that follow [`LeasesPage::after`]. `is_last` means that the table has no
-    /// more.
+    /// leases after `views`.
     pub fn take(&mut self, views: &[LeaseView], is_last: bool, now: Time) -> String {
         let mut text = String::new();
         let mut left = is_last;

@@ -15,9 +15,10 @@ use crc::{CRC_64_XZ, Crc};
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
-/// How far the new snapshot's index is ahead of the old one. It must cover the rest of the
-/// controller's log, which would otherwise be applied on top. Juju takes a snapshot after 8,192
-/// entries, but checks only every few minutes.
+/// How far the new snapshot's index is ahead of the old snapshot's. The new index must lie beyond
+/// the end of the controller's log, or Juju would apply the remaining entries on top of the new
+/// snapshot. Juju takes a snapshot after 8,192 entries, but checks that count only every few
+/// minutes.
 const AHEAD: u64 = 1_000_000;
 
 /// The contents of a `meta.json`.

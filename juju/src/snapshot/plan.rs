@@ -1,7 +1,7 @@
 //! Converts between a snapshot and Tenure's claims and pins.
 //!
-//! An imported lease keeps its remaining time, rounded up to a millisecond and to the default
-//! minimum TTL. An expired lease is skipped unless it is pinned, because Juju's next tick would
+//! An imported lease keeps its remaining time, rounded up to a millisecond, and gets at least the
+//! default minimum TTL. An expired lease without a pin is skipped, because Juju's next tick would
 //! have ended it.
 
 use std::collections::BTreeSet;

@@ -63,7 +63,7 @@ fn read_within(text: &str, events_max: usize) -> Result<Node, InvalidYaml> {
         if line.contains('\0') {
             return invalid(number, "unexpected NUL character");
         }
-        // The parser would report the previous line.
+        // Check for tabs here, because the parser would report the error on the previous line.
         if line.trim_start_matches(' ').starts_with('\t') {
             return invalid(number, "indented with a tab; use spaces");
         }
@@ -85,7 +85,8 @@ fn read_within(text: &str, events_max: usize) -> Result<Node, InvalidYaml> {
 }
 
 /// Converts a parser error. The parser notices a missing colon only at the next token, so that
-/// error is moved back to its line. The parser's errors have no kind other than their text.
+/// error is moved back to the line of the key. It is recognized by its text, because the parser's
+/// errors have no kind.
 fn syntax_error<T>(text: &str, error: &ScanError) -> Result<T, InvalidYaml> {
     let line = error.marker().line();
     if !error.info().starts_with("simple key") {

@@ -10,7 +10,7 @@ use crate::tls::{self, TlsError};
 /// Returns every mistake in a configuration file and in the certificates and keys that it names, in
 /// line order.
 ///
-/// Flags and the environment are ignored. A file that leaves the data folder to them gets
+/// Flags and the environment are ignored, so a file that does not set the data folder gets
 /// [`ConfigError::NoData`].
 pub fn check_file(path: &Path) -> Vec<Mistake> {
     let mut raws = RawSettings::thorough();

@@ -27,7 +27,7 @@ pub struct Juju {
 pub struct Throttle {
     /// The burst size of the token bucket, as in Juju 2.7. 0 means unlimited.
     pub ratelimit_max: u32,
-    /// The time in which the bucket gains one login.
+    /// The interval at which the token bucket admits one more login.
     pub ratelimit_rate: Duration,
     /// The maximum number of concurrent logins, as in Juju 2.5. 0 means unlimited.
     pub login_rate_limit: u32,

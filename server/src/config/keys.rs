@@ -149,9 +149,9 @@ const ENV_ELSE: [&str; 11] = [
     "TENURE_TOKEN_FILE",
 ];
 
-/// Returns the first of `names` that looks like a misspelling of a known variable, and that
-/// variable. Other `TENURE_` variables are ignored, because Kubernetes sets some for a service
-/// named `tenure`.
+/// Finds the first of `names` that looks like a misspelling of a known variable. Returns the
+/// misspelt name and the correct one. Other `TENURE_` variables are ignored, because Kubernetes
+/// sets some for a service named `tenure`.
 pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, String)> {
     let settings: Vec<String> = KEYS.iter().map(Setting::env).collect();
     let known = || {

@@ -80,8 +80,8 @@ impl RawSettings {
             return file.syntax(&error).noted_in(self);
         }
         let (table, errors) = DeTable::parse_recoverable(text);
-        // Keep only the first error of each line. It causes the others, and the value that the
-        // parser recovers for that line is a guess.
+        // Keep only the first error of each line, because the others follow from it. Ignore the
+        // value that the parser recovers for such a line: it is a guess.
         let mut broken = BTreeMap::new();
         for mistake in errors.iter().map(|error| file.syntax(error)) {
             broken.entry(mistake.line()).or_insert(mistake);

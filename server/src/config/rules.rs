@@ -9,7 +9,8 @@ use crate::tls::TlsFiles;
 
 type Rule = fn(&Config, &RawSettings) -> Result<(), ConfigError>;
 
-/// The rules and their settings. A violation is reported at the first of these that is set.
+/// Each rule, with the keys that it involves. A violation is reported at the location of the first
+/// key that has a value.
 const RULES: [(&[&str], Rule); 8] = [
     (&["session.dead_after", "session.ping_every"], pings),
     (&["audit.lease_log", "audit.file"], logs),

@@ -29,7 +29,7 @@ pub(crate) struct Identity {
     pub(crate) cluster: u128,
     /// The member's id in the cluster.
     pub(crate) member: u64,
-    /// Whether the member may have voted, and therefore must have a log.
+    /// The bootstrap mark: the member may have voted, and therefore must have a log.
     pub(crate) begun: bool,
     /// Whether the member was created to join an existing cluster. If so, it never bootstraps one.
     pub(crate) joined: bool,

@@ -1,8 +1,9 @@
-//! The exclusive lock on a data folder. The system releases it however the process ends.
+//! The exclusive lock on a data folder. The system releases the lock when the process ends, even in
+//! a crash.
 //!
 //! The folder itself is locked first, which changes nothing in it. Then the file `lock` is locked,
-//! and the pid is written to it. Older programs check only that file. On a file system that cannot
-//! lock folders, the file is the only lock.
+//! and the pid is written to it. Older versions of Tenure check only that file. On a file system
+//! that cannot lock folders, the file is the only lock.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, Write};
@@ -43,7 +44,8 @@ impl Lock {
         }
     }
 
-    /// Locks the file `lock` and writes the pid to it, which also excludes older programs.
+    /// Locks the file `lock` and writes the pid to it. This lock also keeps out older versions of
+    /// Tenure.
     pub(super) fn write_pid(&mut self, root: &Path) -> Result<(), DataError> {
         let path = root.join(FILE);
         let failed = |error| DataError::io("locking", &path, error);

@@ -15,7 +15,8 @@ use crate::files;
 pub(super) const FILE: &str = "unfinished";
 /// Its temporary name while it is written. This file also counts as a mark.
 pub(super) const TEMP_FILE: &str = "unfinished.tmp";
-/// Follows the command's name if the folder already had an unused identity from `tenure init`.
+/// The word that follows the command's name in the mark if the folder already had an unused
+/// identity from `tenure init`.
 const FOUNDER: &str = "founder";
 
 /// A command that fills a data folder.
@@ -32,9 +33,10 @@ pub(crate) enum Command {
 /// The contents of the mark.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Mark {
-    /// The command. Empty if it was interrupted before it wrote its name, and thus anything else.
+    /// The command's name. Empty if the command was interrupted before it wrote the name; it has
+    /// then written nothing else.
     pub(super) command: String,
-    /// Whether the folder had an identity before.
+    /// Whether the folder had an identity from `tenure init` before the command started.
     pub(super) had_founder: bool,
 }
 

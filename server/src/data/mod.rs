@@ -128,8 +128,8 @@ impl DataFolder {
         identity::write(&self.root, &Identity { joined: true, ..self.identity })
     }
 
-    /// Returns a callback that records that this member may vote, after which its log must exist.
-    /// Call it only while the folder is open.
+    /// Returns a callback that writes the bootstrap mark. From then on, this member may vote and
+    /// its log must exist. Call the callback only while the folder is open.
     pub(crate) fn on_begun(&self) -> WriteMark {
         let (root, identity) = (self.root.clone(), Identity { begun: true, ..self.identity });
         Arc::new(move || identity::write(&root, &identity).map_err(io::Error::other))

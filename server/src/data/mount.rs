@@ -6,7 +6,8 @@ use nix::sys::statfs::{FsType, NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, TMPFS_MAGIC, st
 
 use super::DataError;
 
-/// Rejects a folder on such a file system, or only warns if `allowed`. The folder need not exist.
+/// Rejects a folder on tmpfs, NFS or SMB. If `allowed` is true, only logs a warning. The folder
+/// need not exist.
 pub(super) fn check(folder: &Path, allowed: bool) -> Result<(), DataError> {
     let found = statfs(nearest(folder))
         .map_err(|errno| DataError::io("determining its file system", folder, errno.into()))?;

@@ -29,7 +29,7 @@ pub(crate) struct NewDataFolder {
     was_there: bool,
     /// The identity that `tenure init` wrote for the same member, if any.
     founder: Option<Identity>,
-    /// `None` once the folder must be kept.
+    /// The folder's lock. Setting it to `None` disables the cleanup on drop.
     lock: Option<Lock>,
 }
 

@@ -262,7 +262,8 @@ impl Drop for AccessControl {
     }
 }
 
-/// Whether the operation is audited even when it is permitted.
+/// Whether the audit log records the operation when it is permitted. Denials are audited for all
+/// operations.
 fn is_audited(operation: Operation) -> bool {
     operation.changes() && operation != Operation::Extend
 }

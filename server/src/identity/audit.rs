@@ -221,8 +221,8 @@ impl Audit {
 }
 
 impl WriterState {
-    /// Counts queued lines as dropped. Adding first ensures that they are always in at least one
-    /// counter.
+    /// Moves `lines` from `waiting` to `dropped`. `dropped` is raised first, so that the lines are
+    /// always in at least one of the counters.
     fn lose(&self, lines: u64) {
         self.dropped.fetch_add(lines, Ordering::Relaxed);
         self.waiting.fetch_sub(lines, Ordering::Relaxed);
@@ -253,8 +253,8 @@ fn write(waiting: &Receiver<Message>, mut file: RotatingFile, state: &WriterStat
         }
     }
     let dropped = state.dropped.load(Ordering::Relaxed);
-    // A failed write is already reported in the server log. While a write hangs, these lines still
-    // count as unwritten.
+    // `file` reports a failed write in the server log. Subtract only after the write, so that the
+    // dropped lines still count as unwritten if it hangs.
     if dropped > 0 && file.write(dropped_line(&tls::instant_now(), dropped)) {
         state.dropped.fetch_sub(dropped, Ordering::Relaxed);
     }

@@ -195,8 +195,9 @@ fn is_of_the_cluster(operation: Operation) -> bool {
     )
 }
 
-/// Cluster operations need the cluster scope, and other operations must not have it. A mismatch is
-/// a bug in the caller and fails closed.
+/// Whether the scope suits the operation. Cluster operations need the cluster scope, and other
+/// operations must not have it. A mismatch is a bug in the calling code, and the operation is
+/// denied.
 fn fits(operation: Operation, scope: Scope<'_>) -> bool {
     is_of_the_cluster(operation) == (scope == Scope::Cluster)
 }

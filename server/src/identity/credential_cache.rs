@@ -34,16 +34,16 @@ pub(crate) struct CredentialCache {
     generation: AtomicU64,
     changed: Notify,
     state: RwLock<CacheState>,
-    /// The earliest expiry of a certificate in use. It is lowered under the read lock and reset
-    /// under the write lock, so no update is lost. After a reset, valid certificates register again
-    /// in the next generation.
+    /// The earliest expiry of a certificate in use. It is lowered under the read lock of `state`
+    /// and reset under the write lock, so no update is lost. A reset starts a new generation, in
+    /// which each valid certificate is checked again and registers its expiry again.
     next_end: AtomicU64,
 }
 
 #[derive(Clone, Debug, Default)]
 struct CacheState {
     credentials: Arc<BTreeMap<CredentialId, Credential>>,
-    /// The version of the settings that they came from.
+    /// The version of the settings that `credentials` came from.
     version: u64,
     /// The time of the last refresh, in Unix seconds.
     now: u64,
@@ -69,7 +69,7 @@ pub(crate) enum AuthFailure {
     Revoked(CredentialId),
     /// The token has expired.
     Expired(CredentialId),
-    /// The token is valid, but not for the tag of the login.
+    /// The token is valid, but does not match the entity tag of a Juju login.
     AnotherTag(CredentialId),
     /// The certificate does not name a client of this cluster.
     Nameless,
@@ -166,8 +166,8 @@ impl CredentialCache {
         if self::principal(id, credential) == *principal { Ok(()) } else { Err(AuthFailure::NoSuch(id)) }
     }
 
-    /// Checks a certificate's expiry against the last refresh. Registers the expiry, so that the
-    /// first refresh after it starts a new generation.
+    /// Checks that a certificate had not expired at the time of the last refresh. Records its
+    /// expiry in `next_end`, so that the first refresh after the expiry starts a new generation.
     fn certified(&self, until: u64) -> Result<(), AuthFailure> {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         if state.now > until {

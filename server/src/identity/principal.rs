@@ -21,7 +21,8 @@ pub(crate) struct Principal {
     pub(crate) role: Role,
     /// The namespace that the principal is restricted to, if any.
     pub(crate) namespace: Option<Arc<str>>,
-    /// For a unit, the lease that it owns, including names under it. `None` for other roles.
+    /// For a unit, the lease that it owns. The unit also owns all names that start with this name
+    /// and a slash. `None` for other roles.
     pub(crate) lease: Option<Arc<str>>,
     /// The limit on claims per second at each member, if any.
     pub(crate) claims_per_second: Option<u32>,

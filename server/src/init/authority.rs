@@ -65,8 +65,8 @@ impl Authority {
         Ok(Authority { cluster, trusted: cert.clone(), cert, issuer: Issuer::new(params, key) })
     }
 
-    /// Opens `NAME.crt` and `NAME.key` in `from`, and checks the CA's role. If the file has several
-    /// certificates, the key selects the signer.
+    /// Opens `NAME.crt` and `NAME.key` in `from`, and checks the CA's role. If `NAME.crt` has
+    /// several certificates, the one that matches the key is used for signing.
     pub(super) fn open(from: &Path, name: &str, wanted: &Role) -> Result<Authority, InitError> {
         let (cert_path, key_path) = (from.join(format!("{name}.crt")), from.join(format!("{name}.key")));
         let wrong = |path: &Path, cause: String| InitError::Authority { path: path.to_owned(), cause };

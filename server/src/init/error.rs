@@ -52,7 +52,7 @@ pub enum InitError {
         /// The CA folder.
         folder: PathBuf,
     },
-    /// The requested member id is that of the CA folder's own member.
+    /// The requested member id already belongs to the member in the CA folder.
     DuplicateMember {
         /// The CA folder.
         folder: PathBuf,

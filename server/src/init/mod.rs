@@ -122,8 +122,8 @@ impl Init {
     /// Creates the folder of another member, with certificates from the CAs in `from`.
     ///
     /// # Errors
-    /// As [`Init::cluster`]. Also fails if `from` lacks two CAs of one cluster, is that member's
-    /// own folder, or does not list it as a voter.
+    /// As [`Init::cluster`]. Also fails if `from` lacks two CAs of one cluster, or is the folder of
+    /// `member` itself. An initial voter must be listed in the configuration in `from`.
     pub fn member(&self, member: u64, from: &Path, further: MemberKind) -> Result<MemberFolder, InitError> {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
@@ -272,8 +272,8 @@ fn voters_in(folder: &Path) -> Result<BTreeMap<u64, String>, InitError> {
     }
 }
 
-/// `auth.first_token` from a folder's configuration. Every initial voter needs it, because any of
-/// them may install it.
+/// `auth.first_token` from a folder's configuration. Every initial voter needs this setting,
+/// because any voter may be the one that installs the token.
 fn first_token_in(folder: &Path) -> Result<Option<String>, InitError> {
     let config = config_in(folder)?;
     let token = config.get("auth").and_then(|auth| auth.get("first_token"));

@@ -43,8 +43,8 @@ impl Renew {
         Ok(hosts)
     }
 
-    /// The hosts of the old certificate. After a recovery, it may still name the former cluster, as
-    /// the client CA does.
+    /// The hosts in the member's old certificate. After a recovery, that certificate may still name
+    /// the former cluster. `before` is that cluster's id, taken from the client CA.
     fn old_hosts(&self, from: &Path, owner: &Name, before: u128) -> Result<Vec<Host>, InitError> {
         let path = self.old.clone().unwrap_or_else(|| from.join("node/server.crt"));
         let unknown = |cause: String| InitError::OldHosts { member: self.member, path: path.clone(), cause };

@@ -76,8 +76,8 @@ pub(super) fn listed(voters: &BTreeMap<u64, String>) -> String {
     voters.iter().map(|(id, address)| format!("{id}={address}")).collect::<Vec<_>>().join(",")
 }
 
-/// The listen address for a voter that is advertised at `address`: the same for an IP address, and
-/// all interfaces for a DNS name other than `localhost`.
+/// The listen address for a voter that is advertised at `address`. An IP address is used unchanged,
+/// `localhost` becomes 127.0.0.1, and any other DNS name means all interfaces.
 fn peer_listen(address: &str) -> String {
     let Some((host, port)) = address.rsplit_once(':') else { return address.to_owned() };
     let bare = host.trim_start_matches('[').trim_end_matches(']');

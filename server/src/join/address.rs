@@ -1,7 +1,8 @@
 //! Checks that a joining member will listen at the address that it advertises.
 //!
-//! Only a certain mismatch is rejected: a local address without a listener. A DNS name or another
-//! machine's address may be forwarded by a port mapping or a proxy, which the operator must set up.
+//! An address is rejected only if it cannot work: it belongs to this machine, but the member will
+//! not listen there. A DNS name or another machine's address may be forwarded by a port mapping or
+//! a proxy, which the operator must set up.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
@@ -43,7 +44,8 @@ fn accepts(listen: IpAddr, ip: IpAddr) -> bool {
     listen == ip || (listen.is_unspecified() && (listen.is_ipv6() || ip.is_ipv4()))
 }
 
-/// Whether `ip` is local. Only local addresses can be bound; nothing is sent.
+/// Whether `ip` belongs to this machine. The test binds a socket, which works only for a local
+/// address, and sends nothing.
 fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }

@@ -8,8 +8,8 @@
 //!                               serve ◀──────── the log ────────── add an observer
 //! ```
 //!
-//! * The data folder is created first. If the response is lost, only that folder may retry. If the
-//!   cluster rejects the request, the folder is removed.
+//! * The data folder is created first. If the response is lost, the join can be retried only with
+//!   that folder. If the cluster rejects the request, the folder is removed.
 //! * A token works once, because it names the new member and the replicated log never accepts an id
 //!   twice. No other state has to survive a change of leader.
 //! * The request uses the peer port and its mutual TLS, so a token is useless without a

@@ -6,8 +6,8 @@ use juju::introspection::History;
 
 use crate::tls;
 
-/// The tracker is updated by polling. It misses a leadership that starts and ends between two
-/// polls.
+/// The history of this member's leadership. It is updated by polling, and so misses a period of
+/// leadership that starts and ends between two polls.
 #[derive(Debug)]
 pub(crate) struct LeadershipTracker(Mutex<History>);
 
@@ -31,7 +31,7 @@ impl LeadershipTracker {
     }
 }
 
-/// `2026-11-26 22:31:09`, in UTC.
+/// The current UTC time, formatted like `2026-11-26 22:31:09`.
 fn now() -> String {
     let instant = tls::instant_now();
     instant.get(..19).unwrap_or(&instant).replace('T', " ")

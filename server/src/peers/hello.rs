@@ -71,7 +71,7 @@ pub(super) enum HelloError {
     Cluster { theirs: u128, ours: u128 },
     /// The listener is not the member that the caller expected.
     Member { listens: u64, target: u64 },
-    /// A member called itself, or two have the same id.
+    /// A member connected to itself, or two members have the same id.
     SelfConnection(u64),
     /// The peer's certificate does not match its claimed or expected identity.
     Certificate { found: PeerIdentity, wanted: PeerIdentity },

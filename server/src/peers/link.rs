@@ -14,7 +14,8 @@ use super::dial::Dialer;
 use super::request::{QueuedRequest, Reservation};
 use super::{PeerIdentity, QUEUED_BYTES_MAX, Security};
 
-/// The fixed cost of a queued frame, so that the number of empty frames is bounded too.
+/// The bytes that each queued frame is charged in addition to its length, so that the byte limit
+/// also bounds the number of empty frames.
 const FRAME_COST: usize = 128;
 
 /// This member's links to the other members, each created on first use.

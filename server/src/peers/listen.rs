@@ -25,7 +25,8 @@ use super::{HELLO_WITHIN, INBOUND_MAX, PeerIdentity, Security, UNANSWERED_MAX};
 
 /// The delay after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// The maximum number of connections over the limit that are kept open to send them a rejection.
+/// The maximum number of rejections in progress. A connection over the limit stays open until its
+/// rejection is sent.
 const REJECTIONS_MAX: usize = 32;
 const BUFFER_BYTES: usize = 64 * 1024;
 

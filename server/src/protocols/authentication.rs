@@ -174,7 +174,8 @@ pub(super) async fn by_token(
             Err(AuthFailure::NoSuch(_)) => {}
             result => return result.map_err(AuthError::Unknown),
         }
-        // Read the flag first: a token installed by now is visible after the barrier.
+        // Read the flag before the barrier. If the flag says that the first token is installed, the
+        // barrier then makes that token visible here.
         let waits = service.waits_for_first_token();
         if service.barrier().await.is_ok() && !waits {
             return service.authenticate(token).map_err(AuthError::Unknown);
@@ -216,7 +217,8 @@ fn refused() -> Response {
     unknown(unauthenticated())
 }
 
-/// This error may name the cause, because the client can read the expiry of its own certificate.
+/// The response for an expired certificate. Unlike other authentication errors, it names the cause,
+/// because the client can read the expiry of its own certificate anyway.
 fn expired() -> Response {
     let message = "the client's certificate has expired by this member's clock, and no token was sent: use a new \
          certificate or a token (--token-file, TENURE_TOKEN, or Authorization: Bearer)";

@@ -69,7 +69,7 @@ pub(super) async fn backup(State(protocols): State<RouterState>, context: Reques
     let (pieces, taken) = mpsc::channel(1);
     let here = Handle::current();
     tokio::task::spawn_blocking(move || {
-        // Freezing holds the state's lock, so it must not run on a client thread.
+        // Freezing holds the state's lock, so it must not run on a thread that serves clients.
         let frozen = protocols.service.freeze();
         encode(&frozen, (cluster, member), |sent| {
             here.block_on(send(&protocols, &context.caller, &pieces, sent))

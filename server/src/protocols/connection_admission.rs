@@ -43,8 +43,8 @@ struct Keepalive {
     after: Duration,
     /// Interval between probes.
     every: Duration,
-    /// Lower bound of the TCP user timeout. That timeout also hits a client that does not read, so
-    /// it must exceed the session's own stall timeout.
+    /// Lower bound of `TCP_USER_TIMEOUT`. That timeout also disconnects a client that does not
+    /// read, so it must exceed the session's own stall timeout.
     at_least: Duration,
 }
 
@@ -77,8 +77,9 @@ impl ConnectionAdmission {
 }
 
 impl Keepalive {
-    /// These times are shorter than the session's idle timeout. That is safe because the kernel of
-    /// a slow client still answers probes.
+    /// Derives the keepalive times from the session timeouts. The results are shorter than the
+    /// session's idle timeout. That is safe because the kernel of a slow client still answers
+    /// probes.
     fn of(times: &SessionTimeouts) -> Keepalive {
         let (after, every) = ((times.ping_every / 2).max(SECOND), (times.ping_every / 10).max(SECOND));
         Keepalive { after, every, at_least: times.stall_after + every }

@@ -8,11 +8,11 @@
 //!         closed ◀────────────── 5 s for all steps ───────────── closed
 //! ```
 //!
-//! A *slot* limits the server's cryptographic work; none is done without one. A slow client loses
-//! its slot after 50 ms and continues its handshake without it. Occupying all slots therefore takes
-//! 1,280 abandoned hellos per second. One address may have 128 handshakes in progress, or 25
-//! abandoned hellos per second, so an attacker needs fifty addresses. Existing connections are
-//! served even then.
+//! A handshake needs a *slot* to start its key exchange, which limits the server's cryptographic
+//! work. A slow client loses its slot after 50 ms and continues its handshake without it. Occupying
+//! all slots therefore takes 1,280 abandoned hellos per second. One address may have 128 handshakes
+//! in progress, or 25 abandoned hellos per second, so an attacker needs fifty addresses. Existing
+//! connections are served even then.
 
 mod sources;
 #[cfg(test)]

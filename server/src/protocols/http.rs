@@ -215,8 +215,8 @@ pub(super) async fn acquire(
     answer_when_due(protocols.clone(), &context.caller, begin).await
 }
 
-/// Runs a wait or an acquire until it completes, it times out, the member stops or the credential
-/// ends.
+/// Runs a wait or an acquire until it completes or times out. The call ends early if the member
+/// stops or the caller's credential becomes invalid.
 async fn answer_when_due(
     protocols: RouterState,
     caller: &Caller,

@@ -88,8 +88,8 @@ pub(crate) async fn accept(
                 let (http, stop) = (Arc::clone(&http), stop.clone());
                 match connection_admission.handshakes.clone() {
                     None => drop(tokio::spawn(serve(http, stream, peer, service, stop))),
-                    // The handshake's future is large. A separate task frees it before the
-                    // connection is served.
+                    // The handshake's future is large. It runs in a task of its own, so that its
+                    // memory is freed once the connection is being served.
                     Some(handshakes) => drop(tokio::spawn(async move {
                         if let Some(stream) = handshakes.shake(stream, peer).await {
                             service.connection.presented = presented(&stream);

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use tokio::time::Sleep;
 
-/// Wakes the task no later than `wanted`. An earlier timer is left alone, because one spurious poll
-/// is cheaper than a reset for every frame.
+/// Wakes the task no later than `wanted`. If the timer is already set to an earlier time, it is not
+/// reset: one spurious poll is cheaper than a reset for every frame.
 pub(super) fn wake_at(wanted: Instant, mut timer: Pin<&mut Sleep>, cx: &mut Context<'_>) {
     loop {
         if timer.is_elapsed() || wanted < timer.deadline().into_std() {

@@ -9,7 +9,8 @@
 //!
 //! The `id` of an event is its revision, so a client can resume with `Last-Event-ID`. A comment
 //! every 15 s keeps proxies from closing the connection. The stream ends with an `error` event that
-//! carries a problem: `compacted`, `stopping`, or `unauthenticated` if the credential has ended.
+//! carries a problem: `compacted`, `stopping`, or `unauthenticated` if the credential has expired
+//! or was revoked.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

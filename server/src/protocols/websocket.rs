@@ -22,10 +22,11 @@ use super::timer::wake_at;
 const READ_BYTES: usize = 1024;
 /// Replies are batched up to this size. The buffer grows only as needed.
 const WRITE_BYTES: usize = 4 * 1024;
-/// Frames read per poll, so that a busy connection yields to others. With 64, an extend waits 80 ms
-/// behind 128 busy connections.
+/// The most frames read per poll, so that a busy connection yields to others. With a limit of 64,
+/// an extend would wait 80 ms behind 128 busy connections.
 const FRAMES_PER_POLL: usize = 16;
-/// Bytes read per poll, which limits large bulk frames in the same way.
+/// A connection also yields after reading this many bytes in one poll, because bulk frames can be
+/// large.
 const BYTES_PER_POLL: usize = 16 * 1024;
 /// How long to wait for the client to acknowledge a close frame.
 const LINGER: Duration = Duration::from_secs(1);
@@ -42,7 +43,7 @@ pub(super) trait Protocol: Send + 'static {
     fn socket(&mut self) -> &mut Socket;
     /// Registers the task to be woken by events from other threads.
     fn register(&self, waker: &Waker);
-    /// Handles those events and the protocol's own timeouts.
+    /// Handles events from other threads, and the protocol's own timeouts.
     fn update(&mut self, cx: &mut Context<'_>, now: Instant);
     /// When [`Protocol::update`] must next run.
     fn next_update(&self) -> Option<Instant> {
@@ -134,7 +135,8 @@ pub(super) fn serve<P: Protocol>(
                 full: false,
                 read_failed: false,
             });
-            // Use a new task, so that the larger one that ran the upgrade can end.
+            // Spawn a new task, so that the task that ran the upgrade can end. That task uses more
+            // memory.
             tokio::spawn(poll_fn(move |cx| match advance(&mut protocol, cx) {
                 Ok(()) => Poll::Pending,
                 Err(Hangup) => Poll::Ready(()),
@@ -187,8 +189,8 @@ fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) -> Res
             return Ok(socket.block(now));
         }
         if std::mem::take(&mut socket.full) {
-            // The client is reading, if slowly. This counts as activity, because its frames are not
-            // read while replies are blocked.
+            // The socket has room again, so the client is reading. This counts as activity, because
+            // the server reads no frames from the client while replies are blocked.
             socket.stall_deadline = None;
             socket.last_activity = now;
         }
@@ -262,7 +264,7 @@ fn sleep(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) {
     let (update, silence) = (protocol.next_update(), protocol.silence_deadline());
     let socket = protocol.socket();
     if socket.queue.is_empty() {
-        // A connection that was busy once must not stay large.
+        // Free the memory that the queue needed during a burst.
         socket.queue.shrink_to_fit();
     }
     let phase = match socket.phase {

@@ -73,8 +73,8 @@ pub(crate) enum Ticket {
 /// timeout, so the client learns the cause.
 const HELD_UP_MAX: Ttl = Ttl::from_millis(1_000);
 
-/// A read waits for earlier proposals, and thus for the disk. If the disk is full or stalled, this
-/// makes the read fail early and report that cause.
+/// Wraps a read so that it fails early, and reports the cause, if the disk is full or stalled. A
+/// read depends on the disk because it waits for earlier proposals.
 fn naming_the_disk(handle: &Handle, read: Read) -> Read {
     let trouble = |handle: &Handle| {
         handle.status().trouble.filter(|why| matches!(why, Unavailable::DiskFull | Unavailable::DiskStalled))

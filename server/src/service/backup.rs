@@ -10,7 +10,8 @@ use tokio::sync::oneshot;
 use super::{Service, responses, stopping, unanswered};
 use crate::admission::Permit;
 
-/// Maximum concurrent backups. Each keeps a whole table in memory, in addition to later changes.
+/// Maximum concurrent backups. Each backup keeps a frozen copy of the whole table in memory, while
+/// the live table continues to change.
 pub(crate) const BACKUPS_MAX: usize = 1;
 
 impl Service {

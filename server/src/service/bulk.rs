@@ -9,7 +9,7 @@ use super::responder::AuditedResponder;
 use super::{CallResult, Responder, Service, prepare, responses, rights};
 use crate::identity::{self, AuditOutcome, Caller, Scope};
 
-/// Starts all steps of a bulk call. An invalid step fails alone.
+/// Starts all steps of a bulk call. An invalid step fails without affecting the others.
 pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, responder: impl Responder) {
     if steps.len() > FRAME_OPERATIONS_MAX {
         let message = format!(
@@ -21,8 +21,8 @@ pub(super) fn begin(service: &Service, caller: &Arc<Caller>, steps: Vec<Step>, r
     if steps.is_empty() {
         return responder.respond(CallResult::Bulk(Vec::new()));
     }
-    // Under overload, reject a frame of only claims as a whole. Formatting an error for each claim
-    // would add to the load.
+    // Under overload, a bulk call that contains only claims gets a single rejection. Formatting an
+    // error for each claim would add to the load.
     if let Some(after) = service.backend.claims_retry_after()
         && steps.iter().all(|step| matches!(step, Step::Claim(_)))
     {

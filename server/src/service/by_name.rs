@@ -6,9 +6,9 @@
 //!                 otherwise ─▶ claim, with a seq above the holder's last one
 //! ```
 //!
-//! The local table may be stale. It only selects the command, and the leader decides the outcome.
-//! An extend of an ended grant fails as `lost`, and a claim with an old seq as `late`. Neither has
-//! an effect, so the caller can select again after a read barrier.
+//! The local table may be stale. It is used only to choose between claim and extend, and the leader
+//! decides the outcome. An extend of an ended grant fails as `lost`, and a claim with an old seq as
+//! `late`. Neither has an effect, so the caller can select again after a read barrier.
 
 use api::{Call, Claim, Extend};
 use lease::{Holder, LeaseView};
@@ -35,8 +35,8 @@ pub(crate) struct NamedClaim {
 }
 
 impl Service {
-    /// Translates the claim into a claim or extend call, based on local state. The caller must
-    /// submit it.
+    /// Translates the claim into a claim or extend call, based on local state. Does not submit that
+    /// call.
     pub(crate) fn by_name(&self, caller: &Caller, claim: &NamedClaim) -> Call {
         match self.own_grant(caller, claim) {
             Some(OwnGrant::Held { token }) => Call::Extend(Extend {

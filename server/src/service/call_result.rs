@@ -66,7 +66,8 @@ pub(crate) enum CallResult {
         /// The state that was read.
         at: Reading,
     },
-    /// The result of a stale read, with the member and age of the state.
+    /// The result of a stale read, with the member that served it and the age of that member's
+    /// state.
     Stale(Stale, Box<CallResult>),
     /// The members were listed or changed.
     Members(MembershipResult, ClusterInfo),

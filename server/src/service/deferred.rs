@@ -22,7 +22,7 @@ pub(super) enum Registration {
     Begun(Ticket),
     /// Deferred until the legacy keys are free.
     Deferred(Arc<DeferredWait>),
-    /// Nowhere: it completes without waiting.
+    /// Not registered, because the call completes without waiting.
     Answered,
 }
 
@@ -36,8 +36,8 @@ fn take_over(backend: &Arc<dyn Backend>, known: &LegacyKeys, key: &Key) {
     }
 }
 
-/// Converts the result of a claim that replaced an acquire. If the caller's own grant has just
-/// ended, the caller must retry.
+/// Converts the result of a claim that was proposed in place of an acquire. If the caller's own
+/// grant has just ended, the caller must retry.
 fn as_acquire_result(answer: Answer) -> Answer {
     match answer {
         Answer::Queued { .. }
@@ -73,7 +73,7 @@ enum Stage {
         waits: Option<Ticket>,
         begin: StartFn,
     },
-    /// Starting. Holds a cancellation that arrived in the meantime.
+    /// The call is being started at the replica. Holds any cancellation that arrives meanwhile.
     Beginning(Option<EndReason>),
     Begun(Ticket),
     Over,
@@ -138,8 +138,8 @@ impl Service {
                 claim.holder = legacy_keys::holder(table.get(&claim.key).as_ref(), &claim.holder);
             });
             if is_own {
-                // A plain claim extends the caller's own grant, or passes a cooldown that admits
-                // the caller.
+                // The caller holds the lease, or the lease is in a cooldown that admits the caller.
+                // An ordinary claim handles both cases without queuing.
                 self.send_proposals(vec![Proposal {
                     command: Command::Claim(claim),
                     named: None,

@@ -52,8 +52,8 @@ impl Service {
         Metrics { history: self.workers.observe(status.leads), status, logins }
     }
 
-    /// Records leadership changes, and refreshes the cache of names stored in older spellings.
-    /// Called periodically.
+    /// Periodic upkeep: loads the index of legacy keys, copies namespace settings to their
+    /// normalized names, and records leadership changes.
     pub(crate) fn look_at_lead(&self, status: &Status) {
         self.load_legacy_keys();
         self.copy_namespaces();

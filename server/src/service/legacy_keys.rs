@@ -17,8 +17,8 @@ use super::parse;
 use crate::spelling::{composed, is_odd_ascii, is_same, others};
 
 /// An index of the legacy keys. It is built once, after this member has caught up with the leader.
-/// After that, only a member of an earlier version can add a legacy key; the common spellings are
-/// always searched for that reason.
+/// Only a member of an earlier version can add a legacy key later. To find such keys, lookups
+/// always try the common spellings too.
 #[derive(Debug, Default)]
 pub(super) struct LegacyKeys(OnceLock<KeyIndex>);
 
@@ -67,7 +67,7 @@ impl LegacyKeys {
         others
     }
 
-    /// The lease under each legacy key at which it is in force, held ones first.
+    /// The leases that are in force under legacy keys of `key`. Held leases come first.
     pub(super) fn in_force(&self, table: &Table, key: &Key) -> Vec<LeaseView> {
         let stored = self.other_keys(key).into_iter().filter_map(|key| table.get(&key));
         let mut stored: Vec<_> = stored.filter(is_in_force).collect();
@@ -75,7 +75,8 @@ impl LegacyKeys {
         stored
     }
 
-    /// The lease under the spelling at which it is in force, preferring the normalized one.
+    /// Looks up a lease under all spellings of `key`. Prefers a lease that is in force, and among
+    /// those the one with the normalized key.
     pub(super) fn get(&self, table: &Table, key: &Key) -> Option<LeaseView> {
         let own = table.get(key);
         if own.as_ref().is_some_and(is_in_force) {
@@ -213,8 +214,8 @@ pub(super) fn key_of(table: &Table, key: &Key, token: Token) -> Option<Key> {
     Some(Key { namespace: grant.namespace.clone(), name })
 }
 
-/// Substitutes the stored key and holder of the grant of `token`, because the leader compares
-/// bytes.
+/// Replaces the key and holder in `named` with the spellings stored in the grant of `token`,
+/// because the leader compares names as bytes.
 pub(super) fn respell(table: &Table, named: &mut GrantIdentity, token: Token) {
     if let Some(key) = key_of(table, &named.key, token) {
         named.key = key;

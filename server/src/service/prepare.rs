@@ -171,7 +171,8 @@ pub(super) fn watched(watch: &api::Watch) -> Result<WatchTarget, Problem> {
     }
 }
 
-/// The leader fills in the successor's instance, its default ttl and its confirmation timeout.
+/// Parses the successor of a transfer or revocation. The leader fills in the successor's instance,
+/// default ttl and confirmation timeout.
 fn heir(field: &str, holder: &str, ttl_ms: Option<u64>) -> Result<Successor, Problem> {
     let holder = parse::holder_in(field, holder)?;
     let ttl = ttl_ms.map_or(Ok(Ttl::ZERO), parse::ttl)?;

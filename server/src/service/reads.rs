@@ -65,7 +65,7 @@ impl Service {
         }
     }
 
-    /// The member and age of the local state, for the reply to a stale read.
+    /// This member's id and the age of its local state, for the reply to a stale read.
     pub(super) fn stale(&self) -> Stale {
         let age = self.backend.age();
         Stale { member: age.member, heard_ago_ms: age.heard_ago.map(Ttl::as_millis) }

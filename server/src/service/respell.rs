@@ -16,7 +16,7 @@
 //! * A member claims the normalized key only if it has caught up with the leader and sees no grant
 //!   under a legacy key.
 //!
-//! This requires all members to normalize. The first release of version 0.1.0 does not.
+//! This requires all members to normalize names. The first release of version 0.1.0 does not.
 
 #[cfg(test)]
 mod tests;
@@ -136,8 +136,8 @@ fn is_plain(known: &LegacyKeys, proposal: &Proposal) -> bool {
         }
 }
 
-/// Substitutes the stored spellings in a proposal. Returns false if that is not enough, because the
-/// lease is in force under a legacy key.
+/// Replaces the names in a proposal with their stored spellings. Returns false if the lease is in
+/// force under a legacy key and the proposal must go through `decide`.
 fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
     let (token, has_heir) = match &mut proposal.command {
         Command::Claim(claim) => {
@@ -155,7 +155,8 @@ fn respell(known: &LegacyKeys, table: &Table, proposal: &mut Proposal) -> bool {
     };
     let Some(named) = &mut proposal.named else { return true };
     legacy_keys::respell(table, named, token);
-    // A successor queues under the normalized key.
+    // A successor queues under the normalized key, so it cannot receive a grant that has a legacy
+    // key.
     !has_heir || legacy_keys::is_composed(&named.key)
 }
 
@@ -212,8 +213,8 @@ fn decide_claim(known: &LegacyKeys, table: &Table, claim: &Claim) -> Result<Opti
         let holder = legacy_keys::holder(Some(lease), &claim.holder);
         Command::Claim(Claim { key: lease.key.clone(), holder, ..claim.clone() })
     };
-    // The caller keeps its grant, even if an earlier version granted another spelling to another
-    // holder.
+    // The caller keeps its grant, even if an earlier version also granted the lease to another
+    // holder under a different spelling.
     let own = stored.iter().find(is_own);
     for lease in own.map_or(&stored[..], std::slice::from_ref) {
         if let Some(refusal) = table.refusal(table.now(), &under(lease)) {
@@ -231,8 +232,8 @@ fn decide_claim(known: &LegacyKeys, table: &Table, claim: &Claim) -> Result<Opti
     }
 }
 
-/// Converts the result of an extend that replaced a claim. If the grant has ended, the client must
-/// retry the claim.
+/// Converts the result of an extend that was proposed in place of a claim. If the grant has ended,
+/// the client must retry the claim.
 fn as_claim_result(answer: Answer) -> Answer {
     match answer {
         Answer::Decided {

@@ -103,7 +103,8 @@ fn audit_outcome(done: &CallResult, is_acquire: bool) -> (AuditOutcome, Option<T
         Answer::Decided { outcome: Outcome::Ending { token, .. }, .. } => ("ending", Some(*token)),
         Answer::Decided { outcome: Outcome::Done | Outcome::Set { .. }, .. } => ("done", None),
         Answer::Unknown => ("unknown", None),
-        // An interrupted acquire may have a claim in flight, so its entry must not be sampled.
+        // An interrupted acquire may have a claim in flight. It counts as effective, so that
+        // sampling never omits its audit entry.
         Answer::Unavailable(why) if is_acquire && !matches!(why, Unavailable::Overloaded { .. }) => {
             ("unavailable", None)
         }

@@ -110,7 +110,8 @@ fn command_reply(request: LeaseRequest, answer: Answer, random: &mut dyn FnMut()
         Answer::NotYours { mismatch, held, at } => at_revision(not_yours(&request, mismatch, held), at),
         Answer::Queued { at } => at_revision(queued(&request, random()), at),
         Answer::NotWaiting { at } => at_revision(not_waiting(&request), at),
-        // `timeouts` normally handles this. It arrives here only if the service was dropped.
+        // `Service::respond_timed_out` normally handles this answer. It arrives here only if the
+        // service was dropped.
         Answer::NotItsTurn { .. } => Reply::Error(stopping(random())),
         Answer::Replaced { at } => at_revision(replaced(&request), at),
         Answer::Unavailable(why) | Answer::NotBegun(why) => Reply::Error(unavailable(why, random())),
@@ -243,7 +244,7 @@ fn lost(request: &LeaseRequest, end: Option<lease::End>, at: Reading) -> Problem
             "{grant} of {lease} has ended: {} ({} remained at its last extend); {}",
             end.why,
             Span(end.remained_ms),
-            // A check comes from a fencing resource, not from a holder.
+            // A check comes from the resource that the token protects, not from a holder.
             if matches!(action, LeaseAction::Check(_)) { "reject it" } else { "claim it again" }
         ),
         (None, LeaseAction::Check(token)) => format!(

@@ -84,8 +84,8 @@ impl<R: Responder> SettingsUpdate<R> {
         let reply = Box::new(move |answer| match answer {
             Answer::Decided { outcome: Outcome::Set { .. }, .. } => {
                 let (view, responder) = (self.view, self.responder);
-                // The change is applied, so a failed read must be reported as unknown, not as a
-                // failure.
+                // The change is already applied. If this read fails, report `unknown`, because any
+                // other error would tell the client that nothing was done.
                 let reply = Box::new(move |table: Result<(&lease::Table, _), _>| match table {
                     Ok((table, _)) => responder.respond(view(table.settings())),
                     Err(_) => responder.reject(responses::unknown()),

@@ -6,7 +6,8 @@
 //! | the lease is free, or there is no leader | `no_leader` or similar | unavailable |
 //! | this member is behind the requested revision | `behind` | unavailable |
 //!
-//! A refused caller leaves the work to the holder, so a free lease must never be reported as held.
+//! A client that gets `still_held` assumes that the holder is doing the work. A free lease must
+//! therefore never be reported as held.
 
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ use super::{CallResult, Responder, Service, retry_after_ms};
 /// The deadline for reading the lease after an acquire has timed out.
 const READ_WITHIN: Ttl = Ttl::from_millis(500);
 
-/// The error for a timed-out wait. `trouble` is the reason why this member is unavailable, if it
-/// is.
+/// The error for a timed-out wait. `trouble` is set if this member is unavailable, and gives the
+/// reason.
 pub(super) fn wait(
     key: &Key,
     after: Option<Revision>,
@@ -54,8 +55,9 @@ fn acquire(key: &Key, view: Option<LeaseView>, at: Reading) -> Problem {
 }
 
 impl Service {
-    /// Responds to an acquire that the leader gave up in state `at`. If the local state is older,
-    /// it may show the wrong holder, so the lease is read after a barrier.
+    /// Responds to a timed-out acquire, which the leader cancelled at the revision in `at`. Older
+    /// local state may show the wrong holder, so in that case the lease is read after a read
+    /// barrier.
     pub(super) fn respond_timed_out(&self, key: Key, at: Reading, responder: impl Responder) {
         let mut problem = None;
         self.backend.look(&mut |table, own| {

@@ -22,9 +22,9 @@ pub(crate) struct PendingWait {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WaitKind {
-    /// The lease is free, at revision `after` or later if that is set.
+    /// Completes when the lease is free. If `after` is set, the revision must be at least `after`.
     Wait { after: Option<Revision> },
-    /// The lease is granted to the caller.
+    /// Completes when the lease is granted to the caller.
     Acquire,
 }
 

@@ -98,7 +98,8 @@ impl TlsError {
         }
     }
 
-    /// Clears the current time, so that repeated errors compare equal and are logged once.
+    /// Sets the error's `now` field to 0, so that repeated errors compare equal and are logged
+    /// once.
     pub(super) fn timeless(mut self) -> TlsError {
         if let TlsError::Expired { now, .. } | TlsError::NotYetValid { now, .. } = &mut self {
             *now = 0;

@@ -1,5 +1,5 @@
-//! A client certificate verifier that logs rejected certificates. They are no longer available once
-//! the handshake has failed.
+//! A client certificate verifier that logs rejected certificates. The verifier has to do this,
+//! because the certificate is no longer available once the handshake has failed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,9 +51,9 @@ impl LoggingVerifier {
 }
 
 impl LoggingVerifier {
-    /// Whether the certificate has expired, but was valid until then. Only the end-entity
-    /// certificate may be the cause, because the protocols check only its expiry again before they
-    /// accept it as an identity.
+    /// Whether the client's own certificate has expired, but its chain was valid until then. An
+    /// expired issuer alone does not qualify: before the protocols accept a certificate as an
+    /// identity, they recheck only the expiry of the end-entity certificate.
     fn is_only_expired(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -1,8 +1,9 @@
 //! The rustls configurations for mutual TLS between members.
 //!
-//! Each side checks that a CA in `peer.tls.ca`, which issues only to members, signed the other's
-//! certificate. After the handshake, the caller checks that the certificate names the expected
-//! member, and the listener checks that it matches the caller's hello.
+//! Each side checks that a CA in `peer.tls.ca` signed the other side's certificate. These CAs issue
+//! certificates only to members. After the handshake, the caller checks that the listener's
+//! certificate names the expected member. The listener checks that the caller's certificate matches
+//! the caller's hello.
 //!
 //! Host names and addresses are not verified, because they do not identify a member.
 

@@ -258,7 +258,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         }
     }
 
-    /// Queues the alert after an error, as the final record. rustls requires the same input again.
+    /// After an error, queues the TLS alert as the final record. rustls must be given the same
+    /// input again to produce the alert.
     fn take_alert(&mut self, read: &mut [u8]) {
         if let Ok(ConnectionState::EncodeTlsData(data)) = self.tls.process_tls_records(read).state {
             // If this fails too, no alert is sent.

@@ -38,7 +38,8 @@ impl JujuService {
     pub(super) fn new(state: &RouterState, limiter: Arc<LoginLimiter>, peer: Option<SocketAddr>) -> Self {
         let (service, sessions) = (Arc::clone(&state.service), Arc::clone(&state.sessions));
         let close_signal = Arc::new(CloseSignal::default());
-        // Only the registry sees this caller. No operation is executed for it.
+        // A placeholder until login, used only to register the connection. No operation is executed
+        // for this caller.
         let anonymous = Arc::new(Caller::new(Principal::anyone(), peer));
         let registration = Mutex::new(sessions.join(Arc::clone(&close_signal) as _, &anonymous));
         JujuService { service, sessions, limiter, peer, close_signal, registration }
@@ -124,7 +125,8 @@ impl apiserver::Service for JujuService {
     ) -> Result<(), Problem> {
         let claim = NamedClaim { namespace, name: name.to_owned(), holder: holder.to_owned(), ttl_ms };
         for attempt in 0..CLAIM_ATTEMPTS {
-            // The change that overtook the previous attempt is visible only after a read barrier.
+            // The previous attempt was based on stale local state. A read barrier brings that state
+            // up to date.
             if attempt > 0 && self.service.barrier().await.is_err() {
                 break;
             }

@@ -18,7 +18,7 @@ use crate::protocols::websocket::{Phase, Protocol, Socket};
 pub(super) struct Task {
     pub(super) socket: Socket,
     pub(super) connection: Arc<Connection<JujuService>>,
-    /// At most [`lease::JUJU_CALLS_MAX`].
+    /// The calls in flight; at most [`lease::JUJU_CALLS_MAX`].
     pub(super) calls: FuturesUnordered<PendingResponse>,
     /// How long calls may take to complete after the close signal.
     pub(super) drain_for: Duration,

@@ -7,8 +7,8 @@
 //!                    └─▶ random pause ─▶ authenticate
 //! ```
 //!
-//! Juju 2.5 pauses before it counts a login. Here the pause counts too: authentication takes only
-//! microseconds, so the limit would otherwise have no effect.
+//! Juju 2.5 pauses before it counts a login. Here a login also counts during its pause.
+//! Authentication takes only microseconds, so the limit would otherwise have no effect.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -84,8 +84,8 @@ fn begin_call(
     Ok(Some(due))
 }
 
-/// The steps charged to the session's quota. They are capped so that an oversized bulk call fails
-/// as `too_large`, not as `overloaded`.
+/// The number of steps that a bulk call counts against the session's quota. The number is capped,
+/// so that an oversized bulk call fails as `too_large` and not as `overloaded`.
 fn countable(steps: &[Step]) -> usize {
     steps.len().min(lease::FRAME_OPERATIONS_MAX)
 }

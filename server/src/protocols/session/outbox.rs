@@ -45,8 +45,8 @@ pub(crate) struct Outbox(Mutex<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    /// In-flight calls, sorted by id. Clients count ids up, so insertions and removals are near the
-    /// ends.
+    /// In-flight calls, sorted by id. Clients use increasing ids, so insertions and removals happen
+    /// near the ends of the deque.
     flights: VecDeque<PendingCall>,
     /// Results that await sending, with their call ids.
     finished: VecDeque<(u64, CallResult)>,
@@ -60,7 +60,8 @@ struct Inner {
     watches: BTreeMap<u64, Watch>,
     /// Ids of watches with pending events, without duplicates.
     ready: VecDeque<u64>,
-    /// The last ticket issued.
+    /// The last ticket issued. Here, a ticket is a serial number that distinguishes calls with the
+    /// same id; it is unrelated to a waiter's ticket.
     tickets: u64,
     going: Option<GoAway>,
     waker: Option<Waker>,
@@ -270,8 +271,8 @@ impl Outbox {
         watches.into_keys().collect()
     }
 
-    /// Returns the handles of all acquires for cancellation. The calls stay registered until `due`,
-    /// because a claim may be in flight.
+    /// Returns the handles of all acquires, so that the session can cancel them. The calls stay
+    /// registered until `due`, because a claim may be in flight.
     pub(super) fn give_up_acquires(&self, due: Instant) -> Vec<PendingWait> {
         let mut inner = self.inner();
         let mut given_up = Vec::new();
@@ -286,7 +287,8 @@ impl Outbox {
         given_up
     }
 
-    /// Removes all waits when the session ends. Cancelled acquires that await their result stay.
+    /// Removes and returns all waits and acquires when the session ends. An acquire that is already
+    /// cancelled stays registered, because it still awaits its result.
     pub(super) fn cancel_all(&self) -> Vec<(u64, Box<PendingWait>)> {
         let mut inner = self.inner();
         let mut waits = Vec::new();

@@ -30,7 +30,7 @@ const RECONNECT_DELAY_SHORT: Ttl = Ttl::from_millis(100);
 /// Maximum watch events per frame.
 const EVENTS_PER_FRAME: usize = 256;
 
-/// The go-away reason when the session's token ends.
+/// The go-away reason when the session's bearer token expires or is revoked.
 const TOKEN_ENDED: &str = "the token of this session is no longer valid: it was revoked or has expired; use a valid one \
      (--token-file, TENURE_TOKEN), which an operator can create with `tenure token create`";
 const CERTIFICATE_ENDED: &str =
@@ -47,7 +47,7 @@ pub(super) struct Session {
     pinged: bool,
     /// The earliest deadline of an in-flight call.
     due: Option<Instant>,
-    /// False once the session's token has ended.
+    /// False once the session's bearer token has expired or was revoked.
     has_valid_token: bool,
     _guard: SessionGuard,
     _permit: Option<Arc<Permit>>,
@@ -59,7 +59,7 @@ enum Resumption {
     OtherMember,
     /// In a new session at any member.
     NewSession,
-    /// Nowhere, because its token has ended.
+    /// Nowhere, because the client's bearer token is no longer valid.
     Never,
 }
 
@@ -127,8 +127,8 @@ impl Session {
         }
     }
 
-    /// Ends the session because its credential has ended. A client can reconnect with a renewed
-    /// certificate, but a token cannot be renewed.
+    /// Ends the session because its credential has expired or was revoked. A client can reconnect
+    /// with a renewed certificate, but a token cannot be renewed.
     fn end(&mut self, now: Instant) {
         match self.caller.principal.source {
             Source::Certificate { .. } | Source::Unasked => {
@@ -153,8 +153,8 @@ impl Session {
             (self.due, self.has_valid_token) = (Some(now), false);
         }
         for (id, waiting) in self.outbox.cancel_all() {
-            // An acquire keeps its queue position, or a grant in flight, and resumes at another
-            // member.
+            // An acquire keeps its queue position, and any grant in flight, so that the client can
+            // resume it at another member.
             waiting.leave();
             self.send(&ServerFrame::reply(id, Reply::Error(resumption.error(why))));
         }
@@ -174,8 +174,9 @@ impl Session {
         }
     }
 
-    /// The next frame of watch events. Events are pulled only when the socket is ready, so a slow
-    /// client falls behind in the event ring and needs no buffer.
+    /// The next frame of watch events. Events are pulled only when the socket is ready. A slow
+    /// client therefore falls behind in the replica's ring buffer of events, and the session
+    /// buffers nothing.
     fn next_events(&mut self) -> Option<Message> {
         while let Some((id, watching)) = self.outbox.pop_ready() {
             match watching.pull(EVENTS_PER_FRAME) {
@@ -253,7 +254,8 @@ impl Protocol for Session {
             self.outbox.end_watch(id);
         }
         let reply = match done.reply(&mut rand::random) {
-            // The acquire ended because the token did, so a retry would fail too.
+            // The acquire was cancelled because the bearer token became invalid. Report that cause,
+            // because a retry would fail too.
             Reply::Error(problem)
                 if !self.has_valid_token && matches!(problem.code, Code::StillHeld | Code::NoLeader) =>
             {
