@@ -12,7 +12,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::write_out;
 use crate::shell::quoted_path;
 
-/// Run a node. Prints "listening on ADDRESS:PORT" on stdout once it accepts clients.
+/// Run a member. Prints "listening on ADDRESS:PORT" on stdout once it accepts clients.
 ///
 /// Flags override TENURE_… variables, which override the --config file.
 #[derive(Debug, Args)]

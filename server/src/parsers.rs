@@ -114,8 +114,7 @@ pub fn bearer_token(text: &str) -> bool {
             assert_eq!(format!("{secret:?}"), format!("Secret({}, …)", secret.id()));
             true
         }
-        Err(InvalidBearer::Start) => refused(InvalidBearer::Start),
-        Err(InvalidBearer::Damaged) => refused(InvalidBearer::Damaged),
+        Err(error) => refused(error),
     }
 }
 

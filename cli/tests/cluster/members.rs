@@ -111,7 +111,7 @@ fn a_member_is_reached_at_its_new_address() {
     until_caught_up(&cluster);
 
     let said = cluster.refused(&["members", "remove", "1"]);
-    assert!(said.contains("no voter would be left of 1,") && said.contains("stop its members"), "{said}");
+    assert!(said.contains("every voter (1)") && said.contains("stop its members"), "{said}");
 }
 
 #[test]

@@ -63,6 +63,13 @@ fn read_within(text: &str, events_max: usize) -> Result<Node, InvalidYaml> {
         if line.contains('\0') {
             return invalid(number, "unexpected NUL character");
         }
+        // The parser would report the next line.
+        if line
+            .split_once(':')
+            .is_some_and(|(key, rest)| !key.contains(['#', '"', '\'']) && rest.starts_with('\u{a0}'))
+        {
+            return invalid(number, "non-breaking space after the colon; use an ordinary space");
+        }
         // Check for tabs here, because the parser would report the error on the previous line.
         if line.trim_start_matches(' ').starts_with('\t') {
             return invalid(number, "indented with a tab; use spaces");

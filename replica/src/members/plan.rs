@@ -269,7 +269,7 @@ fn check_voters(
     }
     if after.is_empty() {
         return refused(format!(
-            "no voter would be left of {}, and a cluster needs at least one. To shut the cluster \
+            "this would remove every voter ({}), and a cluster needs at least one. To shut the cluster \
              down, stop its members",
             list(&before)
         ));

@@ -88,7 +88,7 @@ fn voter_count_stays_odd_and_keeps_a_majority() {
     let one_is_left = MemberChange::Remove(ids(&[2, 3]));
     let step = Step::Change { promote: ids(&[]), remove: ids(&[2, 3]) };
     assert_eq!(plan(&state(&[1, 2, 3], &[]), &one_is_left), Ok(step), "there is no smaller step");
-    refused(&[1], &[], &MemberChange::Remove(ids(&[1])), "no voter would be left of 1,");
+    refused(&[1], &[], &MemberChange::Remove(ids(&[1])), "every voter (1)");
     let step = Step::Change { promote: ids(&[]), remove: ids(&[4, 5]) };
     let back = MemberChange::Remove(ids(&[4, 5]));
     assert_eq!(plan(&state(&[1, 2, 3, 4, 5], &[]), &back), Ok(step));

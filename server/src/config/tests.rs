@@ -229,6 +229,7 @@ fn invalid_value_names_what_is_expected() {
         ("limits.connections = 0", "give a whole number from 1 to 18000"),
         ("limits.commands = 65537", "limits.commands is 65537; give a whole number from 1 to 65536"),
         ("limits.connections = 1.5", "limits.connections is 1.5; give a whole number"),
+        ("member = '1'", "without quotes"),
         ("member = -1", "member is -1; give a whole number from 1"),
         ("cluster = \"12\"", "give 32 hexadecimal digits"),
         ("snapshot.log_bytes = \"64MB\"", "give a size with its unit (KiB, MiB or GiB)"),

@@ -157,7 +157,9 @@ pub(super) fn cluster(raw: &RawValue) -> ParseResult<u128> {
 }
 
 pub(super) fn member(raw: &RawValue) -> ParseResult<u64> {
-    raw.number().filter(|member| *member > 0).ok_or_else(|| "a whole number from 1".to_owned())
+    raw.number()
+        .filter(|member| *member > 0)
+        .ok_or_else(|| "a whole number from 1, without quotes".to_owned())
 }
 
 pub(super) fn connections(raw: &RawValue) -> ParseResult<usize> {
@@ -172,7 +174,7 @@ fn up_to(most: usize, raw: &RawValue) -> ParseResult<usize> {
     let number = raw.number().and_then(|number| usize::try_from(number).ok());
     number
         .filter(|number| (1..=most).contains(number))
-        .ok_or_else(|| format!("a whole number from 1 to {most}"))
+        .ok_or_else(|| format!("a whole number from 1 to {most}, without quotes"))
 }
 
 /// A limit on logins; 0 means unlimited.
@@ -181,7 +183,7 @@ pub(super) fn logins(raw: &RawValue) -> ParseResult<u32> {
     let number = raw.number().and_then(|number| u32::try_from(number).ok());
     number
         .filter(|number| *number <= LOGINS_MAX)
-        .ok_or_else(|| format!("a whole number from 0 to {LOGINS_MAX}"))
+        .ok_or_else(|| format!("a whole number from 0 to {LOGINS_MAX}, without quotes"))
 }
 
 /// The refill interval of a rate limit: from 1 ms to 1 minute, as in Juju.

@@ -28,6 +28,8 @@ pub struct Secret {
 /// Why a text is not a token. The error never quotes the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidBearer {
+    /// The text is empty or only white space.
+    Empty,
     /// The prefix is missing.
     Start,
     /// The token is truncated or mistyped.
@@ -104,6 +106,9 @@ impl FromStr for Secret {
     type Err = InvalidBearer;
 
     fn from_str(text: &str) -> Result<Secret, InvalidBearer> {
+        if text.trim().is_empty() {
+            return Err(InvalidBearer::Empty);
+        }
         let rest = text.trim().strip_prefix(START).ok_or(InvalidBearer::Start)?;
         read(rest).ok_or(InvalidBearer::Damaged)
     }
@@ -130,6 +135,7 @@ impl fmt::Debug for Secret {
 impl fmt::Display for InvalidBearer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            InvalidBearer::Empty => f.write_str("it is not a token: it is empty"),
             InvalidBearer::Start => write!(f, "it is not a token: tokens begin with {START}"),
             InvalidBearer::Damaged => f.write_str("the token was cut or mistyped: copy all of it"),
         }
@@ -175,7 +181,7 @@ mod tests {
         }
         assert_eq!(text[..text.len() - 1].parse::<Secret>(), Err(InvalidBearer::Damaged));
         assert_eq!(text.to_uppercase().parse::<Secret>(), Err(InvalidBearer::Start));
-        assert_eq!("".parse::<Secret>(), Err(InvalidBearer::Start));
+        assert_eq!("".parse::<Secret>(), Err(InvalidBearer::Empty));
     }
 
     const WORDS: &[&str] = &[START, "tenure-join-", "-", "--", "00", "ff", "A", "0x", "+1", " ", "\u{202e}"];

@@ -168,7 +168,8 @@ impl fmt::Display for InitError {
             InitError::Authority { path, cause } => write!(
                 f,
                 "{} cannot be used to issue certificates: {cause}; set --from to the first folder \
-                 that `tenure init` created, which has the keys in ca/",
+                 that `tenure init` created, which has the keys in ca/. After a recovery or restore, \
+                 copy the CA's key from the old cluster's folder instead",
                 path.display()
             ),
             InitError::TwoClusters { folder } => write!(

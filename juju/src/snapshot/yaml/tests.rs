@@ -48,6 +48,7 @@ fn errors_name_the_line_and_cause() {
     let table = [
         ("a: b\n\tc: d", 2, "tab"),
         ("a: b\nc", 2, "colon"),
+        ("a:\u{a0}b\nc: d", 1, "non-breaking"),
         ("a: b\nc\n\n# d\ne: f", 2, "colon"),
         ("a: b\n  c: d", 2, "indentation"),
         ("a:\n    b: c\n  d: e", 3, "expected key"),
