@@ -121,6 +121,9 @@ impl Snapshot {
         if text.len() > SNAPSHOT_BYTES_MAX {
             return Err(InvalidSnapshot::TooLong(text.len()));
         }
+        if text.trim().is_empty() {
+            return Ok(invalid(1, "the file is empty")?);
+        }
         let document = yaml::read(text)?;
         let mut fields = Fields::of(&document, &["version", "entries", "pinned", "global-time"])?;
         // Check the version first, because it determines the meaning of the other fields.
