@@ -69,7 +69,8 @@ pub(super) struct Socket {
     /// Messages that are sent before any from [`Protocol::next_message`].
     pub(super) queue: VecDeque<Message>,
     pub(super) phase: Phase,
-    /// When the client last sent a frame, or made room in a full socket.
+    /// When the client last sent a frame, or made room in a full socket, plus the time that the
+    /// server has since spent sending.
     pub(super) last_activity: Instant,
     timer: Pin<Box<Sleep>>,
     /// How long writing may stay blocked.
@@ -106,8 +107,8 @@ impl Socket {
         matches!(self.phase, Phase::Closing { .. })
     }
 
-    fn block(&mut self, now: Instant) -> Poll<()> {
-        self.stall_deadline.get_or_insert(now + self.stall_after);
+    fn block(&mut self) -> Poll<()> {
+        self.stall_deadline.get_or_insert(Instant::now() + self.stall_after);
         Poll::Pending
     }
 }
@@ -149,10 +150,14 @@ fn advance(protocol: &mut impl Protocol, cx: &mut Context<'_>) -> Result<(), Han
     protocol.register(cx.waker());
     let mut bytes = 0;
     for _ in 0..FRAMES_PER_POLL {
+        let start = Instant::now();
+        protocol.update(cx, start);
+        check_timeouts(protocol, start)?;
+        let blocked = send(protocol, cx, start)?.is_pending();
         let now = Instant::now();
-        protocol.update(cx, now);
-        check_timeouts(protocol, now)?;
-        let blocked = send(protocol, cx, now)?.is_pending();
+        // The server reads nothing while it encodes replies, so that time is not the client's
+        // silence.
+        protocol.socket().last_activity += now - start;
         close_if_drained(protocol);
         // Backpressure: stop reading while replies are blocked, so that they do not pile up.
         if blocked
@@ -186,7 +191,7 @@ fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) -> Res
         let socket = protocol.socket();
         if socket.stream.poll_ready_unpin(cx).map_err(|_| Hangup)?.is_pending() {
             socket.full = true;
-            return Ok(socket.block(now));
+            return Ok(socket.block());
         }
         if std::mem::take(&mut socket.full) {
             // The socket has room again, so the client is reading. This counts as activity, because
@@ -204,7 +209,7 @@ fn send(protocol: &mut impl Protocol, cx: &mut Context<'_>, now: Instant) -> Res
     }
     let socket = protocol.socket();
     if socket.stream.poll_flush_unpin(cx).map_err(|_| Hangup)?.is_pending() {
-        return Ok(socket.block(now));
+        return Ok(socket.block());
     }
     socket.stall_deadline = None;
     Ok(Poll::Ready(()))
