@@ -139,8 +139,8 @@ fn put(from: &Path, to: &Path) {
 
 /// Waits until each lease was extended once more.
 async fn extended(guards: &[Guard]) {
-    for guard in guards {
-        let before = guard.safe_until().expect("it is held");
+    let before: Vec<_> = guards.iter().map(|guard| guard.safe_until().expect("it is held")).collect();
+    for (guard, before) in guards.iter().zip(before) {
         while guard.safe_until().expect("it is held") <= before {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
