@@ -18,7 +18,7 @@ use api::ClientFrame;
 
 use crate::config::Config;
 use crate::data::{parse_identity, text_of_identity};
-use crate::identity::{InvalidBearer, Secret};
+use crate::identity::Secret;
 use crate::join::JoinToken;
 pub use crate::peers::parsers::hello;
 use crate::protocols::json;

@@ -94,10 +94,10 @@ class Data(Released):
 
     def test_members_form_their_cluster_again(self) -> None:
         for version in FORMATS:
-            with self.subTest(version=version.name):
+            with self.subTest(version=version.name), contextlib.ExitStack() as stack:
                 expected = json.loads((version / "expected.json").read_text())["cluster"]
                 folder = self.unpack(version / "cluster.tar.gz")
-                for member in start_cluster(self.stack, folder):
+                for member in start_cluster(stack, folder):
                     self.assert_says(expected, reads(member), member.listen)
 
     def test_backups_are_restored(self) -> None:
