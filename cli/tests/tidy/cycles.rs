@@ -94,8 +94,11 @@ fn paths(code: &str) -> Vec<Segments> {
 #[test]
 fn cycle_through_a_child_and_a_re_export_is_found() {
     let with_b = |b: &str| {
-        let files = [("", "pub use a::A;"), ("a", ""), ("a x", "use crate::{b::B, c::C};"), ("b", b), ("c", "")];
-        let module = |(path, code): (&str, &str)| (path.split_whitespace().map(str::to_owned).collect(), code.to_owned());
+        let files =
+            [("", "pub use a::A;"), ("a", ""), ("a x", "use crate::{b::B, c::C};"), ("b", b), ("c", "")];
+        let module = |(path, code): (&str, &str)| {
+            (path.split_whitespace().map(str::to_owned).collect(), code.to_owned())
+        };
         cycles(&files.map(module).into())
     };
     assert_eq!(with_b("fn f(a: super::A) {}"), [r#"a -> b: {"B"}"#, r#"b -> a: {"A"}"#]);

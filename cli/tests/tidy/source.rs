@@ -30,7 +30,9 @@ pub(crate) fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
 /// The Rust files below `folder`, except for modules named `tests`.
 pub(crate) fn product_files(folder: &Path) -> Vec<PathBuf> {
     let mut files = files(folder, "rs");
-    files.retain(|file| !file.strip_prefix(folder).unwrap().with_extension("").iter().any(|part| part == "tests"));
+    files.retain(|file| {
+        !file.strip_prefix(folder).unwrap().with_extension("").iter().any(|part| part == "tests")
+    });
     assert!(!files.is_empty(), "{} has no code", folder.display());
     files
 }
