@@ -110,8 +110,11 @@ class Libjuju(unittest.IsolatedAsyncioTestCase):
     async def test_a_wrong_password_is_refused_with_its_code(self):
         with self.assertRaises(errors.JujuAPIError) as caught:
             await self.connect(agent("unit-mysql-0"), "password")
-        self.assertEqual(caught.exception.error_code, "unauthorized access")
+        self.assertEqual(caught.exception.error_code, "model not found", "it has no token yet")
         token = self.server.token("mysql/0", "unit", LEADERSHIP)
+        with self.assertRaises(errors.JujuAPIError) as caught:
+            await self.connect(agent("unit-mysql-0"), "password")
+        self.assertEqual(caught.exception.error_code, "unauthorized access")
         with self.assertRaises(errors.JujuAPIError):
             await self.connect(agent("unit-mysql-1"), token)
 
