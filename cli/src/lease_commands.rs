@@ -141,9 +141,12 @@ fn with_current_holder(mut failure: Failure, args: &Release) -> Failure {
         stale: false,
     });
     if let Ok(Reply::Lease(lease)) = args.cluster.call(get) {
-        let present = lease.held.map_or("it is not held now".to_owned(), |held| {
-            format!("{} holds it now, under token {}", crate::exit::quoted(&held.holder), held.token)
-        });
+        let present = match &lease.held {
+            Some(held) => {
+                format!("{} holds it now, under token {}", crate::exit::quoted(&held.holder), held.token)
+            }
+            None => format!("it is {}", crate::wait_notice::describe_holder(&lease)),
+        };
         let message = format!("{}; {present}", failure.message);
         failure = failure.with_message(message);
     }

@@ -79,7 +79,7 @@ pub(crate) fn describe_holder(lease: &Lease) -> String {
                 Some(holder) => format!("only {}", quoted(holder)),
                 None => "no holder".to_owned(),
             };
-            format!("expired; {admitted} may claim it for {}", seconds(cooldown.remaining_ms))
+            format!("in cooldown: {admitted} may claim it for {}", seconds(cooldown.remaining_ms))
         }
         (None, None) => "free".to_owned(),
     }

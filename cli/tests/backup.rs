@@ -96,6 +96,16 @@ fn restored_leases_are_unclaimable_for_their_ttl() {
 }
 
 #[test]
+fn release_after_a_restore_names_the_reservation() {
+    let (folder, home) = (TempDir::new().expect("a folder"), TempDir::new().expect("a folder"));
+    let (file, token) = create_backup(&folder, "3h");
+    restored(&file, &path(&home, "data"), &[]);
+    let stderr = Node::start_in(home).fails(&["release", "db/primary", "--token", &token.to_string()], 1);
+    assert!(stderr.contains("acquire") && stderr.contains("in cooldown"), "{stderr}");
+    assert!(!stderr.contains("claim it again"), "{stderr}");
+}
+
+#[test]
 fn later_restore_has_higher_tokens_and_can_discard_grants() {
     let folder = TempDir::new().expect("a temporary folder");
     let (file, _) = create_backup(&folder, "1h");

@@ -238,6 +238,11 @@ fn refused(
 
 fn lost(request: &LeaseRequest, end: Option<lease::End>, at: Reading) -> Problem {
     let (grant, lease) = (grant_label(request), lease_label(request));
+    let remedy = if end.as_ref().is_some_and(|end| matches!(end.why, lease::EndReason::Restored)) {
+        "a restore can reserve the lease for that grant's ttl, so use acquire to wait for it"
+    } else {
+        "claim it again"
+    };
     let end = end.map(|end| end_of(end, at));
     let message = match (&end, request.action) {
         (Some(end), action) => format!(
@@ -245,7 +250,7 @@ fn lost(request: &LeaseRequest, end: Option<lease::End>, at: Reading) -> Problem
             end.why,
             Span(end.remained_ms),
             // A check comes from the resource that the token protects, not from a holder.
-            if matches!(action, LeaseAction::Check(_)) { "reject it" } else { "claim it again" }
+            if matches!(action, LeaseAction::Check(_)) { "reject it" } else { remedy }
         ),
         (None, LeaseAction::Check(token)) => format!(
             "token {token} does not match a current grant of {lease}, and is not in the history: \
