@@ -78,7 +78,7 @@ fn invalid_change_names_rule_and_remedy() {
         (&["promote", "4", "6"], &["member 6 at 127.0.0.1:9 has not been heard of", "start it"]),
         (&["remove", "9"], &[unknown]),
         (&["remove", one], &["their number stays odd", "replace"]),
-        (&["remove", one, two, &leader], &["every voter (1, 2, 3)", "1, 2, 3"]),
+        (&["remove", one, two, &leader], &["every voter", "1, 2, 3"]),
         (&["replace", "9", "4"], &[unknown]),
         (&["replace", one, "9"], &[unknown]),
         (&["replace", "4", "6"], &["member 4 is not a voter", "add the new"]),

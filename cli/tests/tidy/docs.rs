@@ -101,6 +101,20 @@ fn links_between_pages_resolve() {
     assert!(checked > 50, "only {checked} links were found");
 }
 
+/// Two programs that copy one instance from an example would share a grant.
+#[test]
+fn examples_have_no_fixed_instance() {
+    let mut checked = 0;
+    for page in pages() {
+        for value in fs::read_to_string(&page).unwrap().split("\"instance\":").skip(1) {
+            let is_fixed = value.trim_start_matches([' ', '"']).starts_with(|c: char| c.is_ascii_digit());
+            assert!(!is_fixed, "{} shows a fixed instance", relative(&page));
+            checked += 1;
+        }
+    }
+    assert!(checked > 5, "only {checked} examples were found");
+}
+
 /// The generated sections of docs/format.md: heading and source file.
 const FORMAT: [(&str, &str); 5] = [
     ("The log", "replica/src/log/format.rs"),
