@@ -62,7 +62,7 @@ impl Fault {
     /// A word that the reason in `/readyz` must contain, if the member responds during this fault.
     fn reason(self) -> Option<&'static str> {
         match self {
-            Fault::Partition => Some("leader"),
+            Fault::Partition => Some("behind"),
             Fault::FullDisk => Some("disk"),
             Fault::Kill | Fault::Stop | Fault::Wiped => None,
         }
