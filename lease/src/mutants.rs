@@ -26,38 +26,36 @@ macro_rules! planted {
 }
 
 macro_rules! bugs {
-    ($($(#[$doc:meta])* $bug:ident = $text:literal in $seeds:literal,)* ;
-     $($(#[$wholedoc:meta])* $whole:ident = $wholetext:literal in $wholeseeds:literal,)*) => {
+    ($($(#[$group_doc:meta])* $group:ident:
+       $($(#[$doc:meta])* $bug:ident = $text:literal in $seeds:literal,)* ;)*) => {
         /// A bug that can be planted.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[repr(u8)]
         pub enum Bug {
             /// No bug.
             None,
-            $($(#[$doc])* $bug,)*
-            $($(#[$wholedoc])* $whole,)*
+            $($($(#[$doc])* $bug,)*)*
         }
 
         impl Bug {
-            /// The bugs that the leader simulation finds.
-            pub const LEADER_SIM: &[Bug] = &[$(Bug::$bug,)*];
-            /// The bugs that need the cluster simulation and its disks.
-            pub const CLUSTER_SIM: &[Bug] = &[$(Bug::$whole,)*];
+            $($(#[$group_doc])* pub const $group: &[Bug] = &[$(Bug::$bug,)*];)*
 
             /// A short description.
             pub const fn as_str(self) -> &'static str {
-                match self { Bug::None => "none", $(Bug::$bug => $text,)* $(Bug::$whole => $wholetext,)* }
+                match self { Bug::None => "none", $($(Bug::$bug => $text,)*)* }
             }
 
             /// The number of seeds, starting at 0, within which the bug must be caught.
             pub const fn seeds(self) -> u64 {
-                match self { Bug::None => 0, $(Bug::$bug => $seeds,)* $(Bug::$whole => $wholeseeds,)* }
+                match self { Bug::None => 0, $($(Bug::$bug => $seeds,)*)* }
             }
         }
     };
 }
 
 bugs! {
+    /// The bugs that the leader simulation finds.
+    LEADER_SIM:
     /// A batch is stamped with the arrival time of its first command.
     StampBeforeLastCommand = "stamp read before the last command joined" in 1_000,
     /// A batch is appended and applied in another term than the one that stamped it.
@@ -87,6 +85,9 @@ bugs! {
     /// A new leader's grace lasts a whole ttl.
     GraceOfWholeTtl = "a whole ttl more at a change of leader" in 500,
     ;
+
+    /// The bugs that need the cluster simulation and its disks.
+    CLUSTER_SIM:
     /// A wait checks the table on arrival but is registered only later, so it can miss a release.
     WaitAfterRead = "wait registered after the read" in 20,
     /// An entry counts as synced as soon as it is queued.
@@ -121,6 +122,31 @@ bugs! {
     OtherOrder = "commands of an entry applied out of order" in 20,
     /// A stamp is the leader's raw clock reading, regardless of earlier stamps.
     StampOfMachine = "new leader's stamp without an anchor" in 20,
+    ;
+
+    /// The bugs of the PostgreSQL store, which need the cluster simulation and its database.
+    POSTGRES_SIM:
+    /// A new term ignores the database's clock, so it can repeat a term that a failover lost.
+    TermWithoutClock = "term chosen without the database's clock" in 100,
+    /// A term's first entry leaves the next token unchanged.
+    TokensNotRaised = "tokens not raised in a new term" in 20,
+    /// A term's first entry does not report lost history after a failover.
+    IdentityIgnored = "database's identity not compared" in 40,
+    /// A read barrier passes although no entry has committed since its request.
+    BarrierWithoutEntry = "read barrier without an entry" in 40,
+    /// A commit counts as durable although its wait for the standby was cancelled.
+    WarningIgnored = "cancelled standby wait acknowledged" in 100,
+    /// The leader's own entry counts as durable as soon as a read finds it.
+    FoundEntryConfirmed = "entry acknowledged after a read found it" in 100,
+    /// A batch with an unknown outcome is reported as not appended.
+    UnknownAsNotAppended = "unknown append reported as not appended" in 100,
+    /// A follower does not check that the log still contains its last applied entry.
+    FirstRowNotCompared = "last applied entry not compared with the log" in 100,
+    /// The cleanup deletes entries that no snapshot covers.
+    CleanupBeyondSnapshot = "entries deleted beyond the snapshot" in 40,
+    /// A disconnected writer that holds the lock on the next index is not terminated.
+    WriterNotUnblocked = "blocking writer not terminated" in 40,
+    ;
 }
 
 /// Enables `bug` in this process, and disables the previous one.
