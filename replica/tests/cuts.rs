@@ -6,7 +6,7 @@ mod common;
 use std::time::{Duration, Instant};
 
 use common::cluster::Cluster;
-use common::{ask, claim, extend, token};
+use common::{ask, ask_named, claim, extend, token};
 use lease::Ttl;
 use replica::{Answer, Handle, MemberChange, MemberChangeError, MemberView, Unavailable};
 use tokio::sync::oneshot;
@@ -55,6 +55,17 @@ async fn isolated_leader_names_no_leader() {
     assert_eq!(leaders, [new]);
     cluster.switch.mend();
     until(|| cluster.status(old).leader == Some(new)).await;
+}
+
+#[tokio::test]
+async fn isolated_leader_gives_up_proposed_extends_before_their_deadline() {
+    let (cluster, old, _) = in_touch().await;
+    let handle = cluster.handle(old);
+    let held = token(&ask(&handle, claim("a", "h", 1, TTL)).await);
+    cluster.switch.cut(old);
+    let extended = ask_named(&handle, extend(held, TTL), None, 30_000);
+    let answer = tokio::time::timeout(Duration::from_secs(15), extended).await;
+    assert!(matches!(answer, Ok(Answer::Unknown)), "{answer:?}");
 }
 
 #[tokio::test]

@@ -22,7 +22,10 @@ const LEADER_FOR: Ttl = Ttl::from_millis(750);
 /// make them back off first.
 const REFUSE_AFTER: Ttl = Ttl::from_millis(400);
 /// A leader counts as heard for this long after a heartbeat. It sends one every 50 ms.
-const HEARD_FOR: Ttl = Ttl::from_millis(500);
+///
+/// A leader that receives nothing stops its heartbeats at least 200 ms before its followers find it
+/// silent. With a longer time here, they would blame themselves and send their sessions to it.
+const HEARD_FOR: Ttl = Ttl::from_millis(175);
 /// The interval between a leader's attempts to transfer leadership, for example because its disk is
 /// stalled.
 const TRANSFER_INTERVAL: Ttl = Ttl::from_millis(1_000);
@@ -155,10 +158,13 @@ impl<E: Engine> Driver<E> {
         self.behind_since.is_some_and(|since| since.after(REFUSE_AFTER) <= now) && !can_forward
     }
 
-    /// Rejects all commands that are not in flight.
+    /// Rejects all commands that are not in flight. Extends in flight are answered *unknown*, so
+    /// that their callers repeat them at another member.
     pub(super) fn refuse_stranded(&mut self) {
         let mut waiting = std::mem::take(&mut self.unchecked);
         waiting.extend(self.batcher.drain());
+        let proposed = self.in_flight.iter_mut().flat_map(|batch| &mut batch.pending);
+        waiting.extend(proposed.filter_map(|slot| slot.take_if(|pending| pending.may_repeat())));
         let (forwarded, own): (Vec<_>, Vec<_>) = waiting.into_iter().partition(PendingCommand::is_forwarded);
         // The forwarding member will retry with another leader.
         self.answer_all(forwarded, &Answer::Unavailable(Unavailable::NoLeader));

@@ -151,6 +151,14 @@ impl Machine {
         self.timers.set(Timer::Connect, Some(now.after(after)));
     }
 
+    /// Cancels the delay that a go-away notice asked for. That delay spreads the reconnects of
+    /// sessions that the member still serves, and must not hold up an extend that it has rejected.
+    pub(super) fn cancel_go_away_delay(&mut self) {
+        if self.connections.current.is_some() && self.connections.failures == 0 {
+            self.timers.set(Timer::Connect, None);
+        }
+    }
+
     pub(super) fn connect_due(&mut self, now: Instant) {
         if self.connections.candidate.is_none() {
             let (link, endpoint) = self.connections.open(now);

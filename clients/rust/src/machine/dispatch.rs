@@ -94,6 +94,9 @@ impl Machine {
             Some(link) => self.send(now, id, link),
             None => {
                 op.stage = Stage::Unsent;
+                if op.is_urgent() {
+                    self.cancel_go_away_delay();
+                }
                 self.schedule_connect(now);
             }
         }

@@ -51,6 +51,19 @@ fn unsent_call_is_unavailable_with_all_causes() {
 }
 
 #[test]
+fn rejected_extend_does_not_wait_for_the_go_away_delay() {
+    let mut rig = Rig::connected(2);
+    rig.won(5);
+    rig.ask(extend(5), 5_000);
+    let (link, frame, _) = rig.sent_one();
+    let going = Going { why: "no quorum".to_owned(), reconnect_after_ms: 1_400 };
+    rig.input(Input::Answer { link: LinkId(link), frame: ServerFrame::push(Push::Going(going)) });
+    rig.answer(link, frame, no_after(Code::Behind, 200));
+    assert!(rig.at(199).opens().is_empty());
+    assert_eq!(rig.at(200).opens().len(), 1);
+}
+
+#[test]
 fn going_moves_the_session_after_the_given_delay() {
     let mut rig = Rig::connected(2);
     rig.opens();
