@@ -1,0 +1,5 @@
+//! The engine that keeps the log in PostgreSQL.
+
+mod database;
+
+pub use database::*;
