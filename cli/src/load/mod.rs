@@ -8,14 +8,29 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use clap::ValueEnum;
+use clap::{Subcommand, ValueEnum};
 use loadtest::workload;
 use serde::Serialize;
 use tenure_client::Endpoint;
 
 use crate::credentials::CredentialArgs;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::output::{json_line, write_out};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    Claimer(Box<claimer::Claimer>),
+    Bench(Box<bench::Bench>),
+}
+
+impl Command {
+    pub(crate) fn run(&self) -> Result<Exit, Failure> {
+        match self {
+            Command::Claimer(args) => claimer::run(args),
+            Command::Bench(args) => bench::bench(args),
+        }
+    }
+}
 
 /// The protocol of a load test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
