@@ -132,6 +132,8 @@ bugs! {
     TokensNotRaised = "tokens not raised in a new term" in 20,
     /// A term's first entry does not report lost history after a failover.
     IdentityIgnored = "database's identity not compared" in 40,
+    /// A leader continues its term on a promoted standby.
+    TermOutlivesTimeline = "term continued after a failover" in 100,
     /// A read barrier passes although no entry has committed since its request.
     BarrierWithoutEntry = "read barrier without an entry" in 40,
     /// A commit counts as durable although its wait for the standby was cancelled.
