@@ -55,7 +55,7 @@ pub use workers::{CHILD_FLAG, child};
 use crate::embedded::{EmbeddedServer, Protocol};
 use crate::report::{Counters, Report};
 use crate::workers::Workers;
-use crate::workload::{InvalidWorkload, Workload};
+use crate::workload::Workload;
 
 /// The options of a load test.
 pub struct Run {
@@ -76,20 +76,21 @@ pub struct Run {
 }
 
 /// Why a run produced no report.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RunError {
     /// The options are invalid.
+    #[error("{0}")]
     Invalid(String),
     /// The machine, a process or a check failed.
+    #[error("{0}")]
     Broken(String),
     /// The reader closed the output. This is not a failure, but the partial run is not checked.
+    #[error("cannot print the results: the pipe is closed")]
     OutputClosed,
 }
 
-impl From<InvalidWorkload> for RunError {
-    fn from(invalid: InvalidWorkload) -> RunError {
-        RunError::Invalid(invalid.0)
-    }
+pub(crate) fn broken(error: impl std::fmt::Display) -> RunError {
+    RunError::Broken(error.to_string())
 }
 
 impl From<io::Error> for RunError {

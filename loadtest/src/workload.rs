@@ -16,6 +16,7 @@ use input::duration::GoDuration;
 use juju::agent::Login;
 use serde::{Deserialize, Serialize};
 
+use crate::RunError;
 use crate::credential::Credential;
 use crate::history::Nanos;
 use crate::target::Contender;
@@ -128,32 +129,20 @@ pub fn lease_of(holder: &str) -> &str {
     holder.rsplit_once('/').map_or(holder, |(lease, _)| lease)
 }
 
-/// Why a workload cannot be run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InvalidWorkload(pub String);
-
-impl std::fmt::Display for InvalidWorkload {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for InvalidWorkload {}
-
 /// Validates a holder name from the command line.
 ///
 /// # Errors
 /// The name does not have the form `app/N`.
-pub fn check_holder(holder: &str) -> Result<(), InvalidWorkload> {
+pub fn check_holder(holder: &str) -> Result<(), RunError> {
     let form = "a holder is written app/N, such as a0000/0, where app is the lease";
     let shown = api::rules::Quoted(holder);
     match holder.rsplit_once('/') {
         Some((lease, unit)) if !unit.is_empty() && unit.bytes().all(|byte| byte.is_ascii_digit()) => {
             api::rules::Name::parse(lease).and(api::rules::Holder::parse(holder).map(drop)).map_err(|error| {
-                InvalidWorkload(format!("the holder {shown} cannot be used: {error}; {form}"))
+                RunError::Invalid(format!("the holder {shown} cannot be used: {error}; {form}"))
             })
         }
-        _ => Err(InvalidWorkload(format!("{shown} is not a valid holder: {form}"))),
+        _ => Err(RunError::Invalid(format!("{shown} is not a valid holder: {form}"))),
     }
 }
 
@@ -161,12 +150,12 @@ pub fn check_holder(holder: &str) -> Result<(), InvalidWorkload> {
 ///
 /// # Errors
 /// A count is zero or over its limit, such as [`LEASES_MAX`].
-pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, InvalidWorkload> {
+pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, RunError> {
     if !(1..=LEASES_MAX).contains(&leases) {
-        return Err(InvalidWorkload(format!("--leases {leases} is out of bounds: 1 to {LEASES_MAX}")));
+        return Err(RunError::Invalid(format!("--leases {leases} is out of bounds: 1 to {LEASES_MAX}")));
     }
     if !(1..=100).contains(&units) {
-        return Err(InvalidWorkload(format!("--units {units} is out of bounds: 1 to 100")));
+        return Err(RunError::Invalid(format!("--units {units} is out of bounds: 1 to 100")));
     }
     let digits = (leases - 1).checked_ilog10().map_or(1, |log| log as usize + 1).max(4);
     // The first unit to connect wins its lease. Rotate the order so that unit 0 does not win them
@@ -198,9 +187,9 @@ impl Workload {
     ///
     /// # Errors
     /// A process would need more than [`DESCRIPTORS_MAX`] file descriptors.
-    pub fn split(&self, processes: usize, start: Nanos) -> Result<Vec<Share>, InvalidWorkload> {
+    pub fn split(&self, processes: usize, start: Nanos) -> Result<Vec<Share>, RunError> {
         if !(1..=PROCESSES_MAX).contains(&processes) {
-            return Err(InvalidWorkload(format!(
+            return Err(RunError::Invalid(format!(
                 "--processes {processes} is out of bounds: 1 to {PROCESSES_MAX}"
             )));
         }
@@ -221,7 +210,7 @@ impl Workload {
         }
         let most = shares.iter().map(|share| share.holders.len()).max().unwrap_or(0);
         if most > DESCRIPTORS_MAX - DESCRIPTORS_SPARE {
-            return Err(InvalidWorkload(format!(
+            return Err(RunError::Invalid(format!(
                 "one process would open {most} connections, but the limit is {} open files; use \
                  --processes {} or more",
                 DESCRIPTORS_MAX,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::credential::Credential;
-use loadtest::workload::{self, Pace, Workload, check_holder, make_holders};
+use loadtest::workload::{Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
@@ -133,10 +133,8 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         stop: stop_on_signal(),
     };
     let report = match loadtest::run(run) {
-        Ok(report) => report,
         Err(RunError::OutputClosed) => return Ok(Exit::Done),
-        Err(RunError::Invalid(why)) => return Err(Failure::usage(why)),
-        Err(RunError::Broken(why)) => return Err(Failure::unavailable(why)),
+        result => result?,
     };
     say(&report);
     json.write(&report)?;
@@ -164,13 +162,12 @@ impl Claimer {
 }
 
 fn workload(args: &Claimer) -> Result<Workload, Failure> {
-    let invalid = |error: workload::InvalidWorkload| Failure::usage(error.0);
     let holders = match (args.leases, args.holders.as_slice()) {
-        (Some(leases), _) => make_holders(leases, args.units).map_err(invalid)?,
+        (Some(leases), _) => make_holders(leases, args.units)?,
         (None, []) => vec![args.unit.clone()],
         (None, holders) => holders.to_vec(),
     };
-    holders.iter().try_for_each(|holder| check_holder(holder)).map_err(invalid)?;
+    holders.iter().try_for_each(|holder| check_holder(holder))?;
     let pace = Pace {
         claim_time: args.claimtime,
         renew_time: args.renewtime.unwrap_or(args.claimtime / 2),

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use clap::{Subcommand, ValueEnum};
-use loadtest::workload;
+use loadtest::{RunError, workload};
 use serde::Serialize;
 use tenure_client::Endpoint;
 
@@ -28,6 +28,15 @@ impl Command {
         match self {
             Command::Claimer(args) => claimer::run(args),
             Command::Bench(args) => bench::bench(args),
+        }
+    }
+}
+
+impl From<RunError> for Failure {
+    fn from(error: RunError) -> Failure {
+        match error {
+            RunError::Invalid(why) => Failure::usage(why),
+            other => Failure::unavailable(other.to_string()),
         }
     }
 }

@@ -21,9 +21,9 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout_at};
 
-use super::Figure;
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
+use super::{CONCURRENCY, Figure};
 use crate::RunError;
 use crate::latency::Latencies;
 
@@ -31,8 +31,6 @@ use crate::latency::Latencies;
 const WARM_UP: Duration = Duration::from_secs(1);
 /// Delay after a failed request.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Number of holders that connect, or claim their leases, concurrently.
-const CONCURRENCY: usize = 64;
 
 /// A service that can be measured.
 pub(super) trait Service {
@@ -40,42 +38,36 @@ pub(super) trait Service {
     type Holder: Holder;
 
     /// Opens the connection of holder `number`.
-    fn connect(&self, number: usize) -> impl Future<Output = Result<Self::Holder, RunError>>;
+    async fn connect(&self, number: usize) -> Result<Self::Holder, RunError>;
 
     /// Lists the held leases under `prefix`, with their tokens.
-    fn held(&self, prefix: &str) -> impl Future<Output = Result<BTreeMap<String, u64>, RunError>>;
+    async fn held(&self, prefix: &str) -> Result<BTreeMap<String, u64>, RunError>;
 }
 
 /// One connection to a service, and the leases claimed over it.
-pub(super) trait Holder: 'static {
+pub(super) trait Holder: Sized + 'static {
     /// Claims a free lease.
-    fn claim(&mut self, name: String) -> impl Future<Output = Result<(), RequestError>>;
+    async fn claim(&mut self, name: String) -> Result<(), RunError>;
 
     /// Claims many leases as fast as possible. This is setup, and is not measured.
-    fn claim_all(&mut self, names: Vec<String>) -> impl Future<Output = Result<(), RunError>>;
+    async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
+        for name in names {
+            self.claim(name).await?;
+        }
+        Ok(())
+    }
 
     /// Number of requests needed to extend each of its leases once.
     fn turns(&self) -> usize;
 
     /// Sends extend request number `turn`, and returns how many leases it extended.
-    fn extend(&mut self, turn: usize) -> impl Future<Output = Result<usize, RequestError>>;
+    async fn extend(&mut self, turn: usize) -> Result<usize, RunError>;
 
     /// The leases that this holder believes it holds, with their tokens.
     fn held_leases(&self) -> Vec<(String, u64)>;
 
     /// Cleans up and disconnects.
-    fn leave(self) -> impl Future<Output = ()>;
-}
-
-/// A request was refused, failed, or has an unknown outcome. The final check determines which
-/// leases were lost.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct RequestError(pub(super) String);
-
-impl From<RequestError> for RunError {
-    fn from(request_error: RequestError) -> RunError {
-        RunError::Broken(request_error.0)
-    }
+    async fn leave(self) {}
 }
 
 /// The operation that holders repeat.
@@ -134,15 +126,15 @@ struct Counters {
 }
 
 impl Counters {
-    fn take(&mut self, sent: Instant, answer: Result<usize, RequestError>) {
+    fn take(&mut self, sent: Instant, answer: Result<usize, RunError>) {
         let now = Instant::now();
         match answer {
             Ok(done) if now < self.from => self.warming.take(now - sent, done),
             Ok(done) if now <= self.until => self.answered.take(now - sent, done),
             Ok(_) => {}
-            Err(RequestError(why)) => {
+            Err(error) => {
                 self.errors += 1;
-                self.why.get_or_insert(why);
+                self.why.get_or_insert_with(|| error.to_string());
             }
         }
     }

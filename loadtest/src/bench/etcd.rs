@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use tonic::Status;
-
-use super::closed_loop::{Holder, RequestError, Service};
+use super::closed_loop::{Holder, Service};
 use super::{broken, tenure};
 use crate::RunError;
 use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
@@ -51,43 +49,30 @@ pub(super) struct EtcdHolder {
 }
 
 impl Holder for EtcdHolder {
-    async fn claim(&mut self, name: String) -> Result<(), RequestError> {
-        match self.client.claim(&name, &self.holder, TTL_S).await.map_err(failed)? {
+    async fn claim(&mut self, name: String) -> Result<(), RunError> {
+        match self.client.claim(&name, &self.holder, TTL_S).await.map_err(broken)? {
             ClaimOutcome::Created(id) => {
                 self.leases.push((name, id));
                 Ok(())
             }
-            ClaimOutcome::Held(_) => Err(RequestError(format!("{name} is already held"))),
+            ClaimOutcome::Held(_) => Err(broken(format!("{name} is already held"))),
         }
-    }
-
-    async fn claim_all(&mut self, names: Vec<String>) -> Result<(), RunError> {
-        for name in names {
-            self.claim(name).await?;
-        }
-        Ok(())
     }
 
     fn turns(&self) -> usize {
         self.leases.len()
     }
 
-    async fn extend(&mut self, turn: usize) -> Result<usize, RequestError> {
+    async fn extend(&mut self, turn: usize) -> Result<usize, RunError> {
         let (name, id) = &self.leases[turn];
-        if self.keep_alive.extend(*id).await.map_err(failed)? {
+        if self.keep_alive.extend(*id).await.map_err(broken)? {
             Ok(1)
         } else {
-            Err(RequestError(format!("{name} has lost lease {id}")))
+            Err(broken(format!("{name} has lost lease {id}")))
         }
     }
 
     fn held_leases(&self) -> Vec<(String, u64)> {
         self.leases.iter().map(|(name, id)| (name.clone(), id.cast_unsigned())).collect()
     }
-
-    async fn leave(self) {}
-}
-
-fn failed(status: Status) -> RequestError {
-    RequestError(status.to_string())
 }

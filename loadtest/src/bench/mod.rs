@@ -9,15 +9,13 @@
 //! services (`rounds`). Throughput benchmarks use `closed_loop`, with the adapters `tenure` and
 //! `etcd`.
 
-use std::fmt;
-
 use client::Endpoint;
 
-use crate::RunError;
 use crate::credential::Credential;
 pub use crate::embedded::Protocol;
 pub use crate::target::Contender;
 use crate::workload::Trust;
+use crate::{RunError, broken};
 use deployment::Deployment;
 pub use report::{Environment, Figure, Figures, Report};
 
@@ -99,8 +97,4 @@ fn raise_file_limit(holders: usize) -> Result<(), RunError> {
 fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(tokio::task::LocalSet::new().run_until(future))
-}
-
-pub(crate) fn broken(error: impl fmt::Display) -> RunError {
-    RunError::Broken(error.to_string())
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::{Held, List};
-use client::{Claim, Failure, Grant, Session, Step, Stepped};
+use client::{Claim, Grant, Session, Step, Stepped};
 
-use super::closed_loop::{Holder, RequestError, Service};
+use super::closed_loop::{Holder, Service};
 use super::connector::Connector;
 use super::requests::claim_all;
 use super::{Deployment, broken};
@@ -110,15 +110,15 @@ impl TenureHolder {
     }
 
     /// Extends up to `count` leases in one frame, starting at index `first`.
-    async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, RequestError> {
+    async fn extend_many(&mut self, first: usize, count: usize) -> Result<usize, RunError> {
         let grants = &self.grants[first..self.grants.len().min(first + count)];
         let steps = grants.iter().map(|grant| Step::Extend(grant.clone(), TTL)).collect();
-        let done = self.session.bulk(steps).await.map_err(request_error)?;
+        let done = self.session.bulk(steps).await.map_err(broken)?;
         for (grant, step) in grants.iter().zip(done) {
-            match step.into_result().map_err(request_error)? {
+            match step.into_result().map_err(broken)? {
                 Stepped::Granted(extended) => check_token(grant, &extended)?,
                 Stepped::Released => {
-                    return Err(RequestError("an extend was answered as a release".into()));
+                    return Err(broken("an extend was answered as a release"));
                 }
             }
         }
@@ -127,8 +127,8 @@ impl TenureHolder {
 }
 
 impl Holder for TenureHolder {
-    async fn claim(&mut self, name: String) -> Result<(), RequestError> {
-        let grant = self.session.claim(self.new_claim(name)).await.into_result().map_err(request_error)?;
+    async fn claim(&mut self, name: String) -> Result<(), RunError> {
+        let grant = self.session.claim(self.new_claim(name)).await.into_result().map_err(broken)?;
         self.grants.push(grant);
         Ok(())
     }
@@ -144,12 +144,12 @@ impl Holder for TenureHolder {
         self.grants.len().div_ceil(self.frame.unwrap_or(1))
     }
 
-    async fn extend(&mut self, turn: usize) -> Result<usize, RequestError> {
+    async fn extend(&mut self, turn: usize) -> Result<usize, RunError> {
         if let Some(frame) = self.frame {
             return self.extend_many(turn * frame, frame).await;
         }
         let grant = &self.grants[turn];
-        let extended = self.session.extend(grant, TTL).await.into_result().map_err(request_error)?;
+        let extended = self.session.extend(grant, TTL).await.into_result().map_err(broken)?;
         check_token(grant, &extended).map(|()| 1)
     }
 
@@ -169,14 +169,10 @@ impl Holder for TenureHolder {
 }
 
 /// Checks that an extend returned the requested grant.
-fn check_token(asked: &Grant, answered: &Grant) -> Result<(), RequestError> {
+fn check_token(asked: &Grant, answered: &Grant) -> Result<(), RunError> {
     if asked.token() == answered.token() && asked.name() == answered.name() {
         Ok(())
     } else {
-        Err(RequestError(format!("an extend of {asked:?} returned {answered:?}")))
+        Err(broken(format!("an extend of {asked:?} returned {answered:?}")))
     }
-}
-
-fn request_error(failure: Failure) -> RequestError {
-    RequestError(failure.to_string())
 }

@@ -37,10 +37,16 @@ fn generated_names_match_the_article() {
 
 #[test]
 fn counts_out_of_bounds_are_refused_with_the_bound() {
-    assert!(make_holders(0, 3).unwrap_err().0.contains("--leases 0 is out of bounds: 1 to 1000000"));
-    assert!(make_holders(5, 0).unwrap_err().0.contains("--units 0 is out of bounds"));
     assert!(
-        workload(make_holders(1, 1).unwrap()).split(0, Nanos(0)).unwrap_err().0.contains("--processes 0")
+        make_holders(0, 3).unwrap_err().to_string().contains("--leases 0 is out of bounds: 1 to 1000000")
+    );
+    assert!(make_holders(5, 0).unwrap_err().to_string().contains("--units 0 is out of bounds"));
+    assert!(
+        workload(make_holders(1, 1).unwrap())
+            .split(0, Nanos(0))
+            .unwrap_err()
+            .to_string()
+            .contains("--processes 0")
     );
 }
 
@@ -57,7 +63,10 @@ fn a_holder_needs_a_lease_and_a_number() {
     for bad in ["", "a", "a/", "/0", "a/b", "a/-1", "a\n/0", "../0"] {
         assert!(check_holder(bad).is_err(), "{bad:?}");
     }
-    assert!(check_holder("a\u{1b}[2Jb").unwrap_err().0.contains("\\u{1b}"), "control characters are escaped");
+    assert!(
+        check_holder("a\u{1b}[2Jb").unwrap_err().to_string().contains("\\u{1b}"),
+        "control characters are escaped"
+    );
 }
 
 #[test]
@@ -80,7 +89,7 @@ fn a_process_without_holders_is_not_started() {
 
 #[test]
 fn more_connections_than_descriptors_are_refused_with_the_remedy() {
-    let error = workload(make_holders(8_000, 3).unwrap()).split(1, Nanos(0)).unwrap_err().0;
+    let error = workload(make_holders(8_000, 3).unwrap()).split(1, Nanos(0)).unwrap_err().to_string();
     assert!(error.contains("24000") && error.contains("20000") && error.contains("--processes 3"), "{error}");
 }
 

@@ -222,7 +222,7 @@ impl OutputArgs {
         measure: impl FnOnce(&std::path::Path) -> Result<Report<P>, RunError>,
     ) -> Result<Exit, Failure> {
         let mut json = JsonOutput::open(self.json.as_deref())?;
-        let report = measure(&current_exe()?).map_err(failed)?;
+        let report = measure(&current_exe()?)?;
         json.write(&report)?;
         if json.is_stdout() {
             say(&report);
@@ -230,13 +230,5 @@ impl OutputArgs {
             write_out(format!("{report}\n").as_bytes())?;
         }
         Ok(Exit::Done)
-    }
-}
-
-fn failed(error: RunError) -> Failure {
-    match error {
-        RunError::Invalid(why) => Failure::usage(why),
-        RunError::Broken(why) => Failure::unavailable(why),
-        RunError::OutputClosed => Failure::unavailable("cannot print the results: the pipe is closed"),
     }
 }
