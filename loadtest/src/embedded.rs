@@ -3,9 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
-use std::os::unix::process::CommandExt;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -52,28 +50,21 @@ pub(crate) struct EmbeddedServer {
 }
 
 impl EmbeddedServer {
-    /// Starts `program serve --dev` and waits until it listens. With the Juju protocol, any agent
+    /// Starts `tenure serve --dev` and waits until it listens. With the Juju protocol, any agent
     /// may claim for any holder, and logins have no rate limit.
     ///
     /// # Errors
     /// The server cannot be started, or exits before it listens. The error includes the end of its
     /// log.
-    pub(crate) fn start(program: &Path, protocol: Protocol) -> io::Result<EmbeddedServer> {
+    pub(crate) fn start(protocol: Protocol) -> io::Result<EmbeddedServer> {
         let folder = TempDir::with_prefix("tenure-claimer-")?;
         let log = folder.path().join("log");
-        let mut child = Command::new(program)
+        let mut child = crate::process::tenure()?
             .args(["serve", "--dev", "--listen", "127.0.0.1:0", TIED_FLAG, "--data"])
             .arg(folder.path().join("data"))
             .args(protocol.flags())
             .envs(protocol.settings())
-            // Measure the default configuration, whatever file the environment names.
-            .env_remove("TENURE_CONFIG")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
-            // Ctrl-C must reach only this process, which stops the server after the last
-            // measurement.
-            .process_group(0)
             .spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the node has no stdout"))?;
         match BufReader::new(stdout).lines().map_while(Result::ok).find_map(|line| listening(&line)) {

@@ -21,7 +21,6 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -29,6 +28,7 @@ pub mod bench;
 pub mod chart;
 pub mod checker;
 mod clock;
+mod connector;
 pub mod credential;
 mod embedded;
 mod etcd;
@@ -42,7 +42,7 @@ mod recorder;
 pub mod report;
 mod runner;
 pub mod target;
-pub mod targets;
+mod targets;
 mod workers;
 pub mod workload;
 
@@ -69,8 +69,6 @@ pub struct Run {
     pub style: Style,
     /// The destination of the output lines.
     pub lines_to: OutputStream,
-    /// This binary, used to start workers and the embedded server.
-    pub program: PathBuf,
     /// Set this to stop the run gracefully.
     pub stop: Arc<AtomicBool>,
 }
@@ -107,14 +105,14 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     let processes = run.processes.unwrap_or_else(|| run.workload.processes_default());
     // Validate the number of processes before starting anything.
     run.workload.split(processes, history::Nanos(0))?;
-    let protocol = if run.workload.juju.is_some() { Protocol::Juju } else { Protocol::Session };
-    let node = if run.embedded { Some(EmbeddedServer::start(&run.program, protocol)?) } else { None };
+    let protocol = if run.workload.access.juju.is_some() { Protocol::Juju } else { Protocol::Session };
+    let node = if run.embedded { Some(EmbeddedServer::start(protocol)?) } else { None };
     if let Some(node) = &node {
-        run.workload.endpoints = vec![node.endpoint.clone()];
+        run.workload.access.endpoints = vec![node.endpoint.clone()];
     }
     let pace = run.workload.pace;
     let start = clock::now().plus(pace.real(pace.sleep));
-    let mut workers = Workers::start(run.workload.split(processes, start)?, &run.program)?;
+    let mut workers = Workers::start(run.workload.split(processes, start)?)?;
     let mut recorder = recorder::Recorder {
         checker: checker::Checker::new(&run.workload.holders, run.workload.tokens()),
         printer: printer::Printer::new(run.lines_to, run.workload.leases()),
@@ -128,4 +126,10 @@ pub fn run(mut run: Run) -> Result<Report, RunError> {
     let servers = node.iter().filter_map(|node| process::usage(node.pid())).collect();
     workers.stop();
     recorder.finish(&workers, end, servers)
+}
+
+/// Runs a future and the tasks that it spawns on the current thread.
+fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(tokio::task::LocalSet::new().run_until(future))
 }

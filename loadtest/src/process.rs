@@ -1,7 +1,10 @@
 //! Helpers for server processes: resource usage from `/proc`, shutdown and logs.
 
-use std::path::Path;
-use std::process::Child;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -41,6 +44,19 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
     let user: f64 = behind_name.next()?.parse().ok()?;
     let system: f64 = behind_name.next()?.parse().ok()?;
     Some((user + system) / TICKS_PER_SECOND)
+}
+
+/// A command that runs this binary, with pipes for stdin and stdout.
+pub(crate) fn tenure() -> io::Result<Command> {
+    // Read once: the path becomes invalid if a build replaces the binary during a run.
+    static PROGRAM: LazyLock<io::Result<PathBuf>> = LazyLock::new(std::env::current_exe);
+    let missing = |error| io::Error::other(format!("cannot locate the tenure executable: {error}"));
+    let mut command = Command::new(PROGRAM.as_ref().map_err(missing)?);
+    // Measure the default configuration, whatever file the environment names.
+    command.env_remove("TENURE_CONFIG");
+    // Ctrl-C must reach only this process, which stops its children after the last measurement.
+    command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped());
+    Ok(command)
 }
 
 /// Stops a server that exits when its stdin closes. Kills it after `timeout`, which is harmless

@@ -128,6 +128,6 @@ impl Recorder {
         let held = self.checker.held(at);
         let nominal = self.writer.pace.nominal(at.since(self.writer.start));
         self.held_over_time.push(((nominal.as_secs_f64() * 1_000.0).round() / 1_000.0, held));
-        self.printer.second(held, self.counters.lost, self.counters.errors + self.counters.timeouts);
+        self.printer.second(held, self.counters.lost, self.counters.failed());
     }
 }

@@ -33,6 +33,11 @@ pub struct Counters {
 }
 
 impl Counters {
+    /// Calls and connection attempts that failed or timed out.
+    pub(crate) fn failed(&self) -> u64 {
+        self.errors + self.timeouts
+    }
+
     /// Counts an event.
     pub fn observe(&mut self, event: &Event) {
         match &event.kind {

@@ -68,7 +68,7 @@ async fn start_holders<T: Target>(share: &Share, context: &Rc<Context<T>>) {
 }
 
 fn spec(share: &Share, number: u32, holder: &str) -> HolderSpec {
-    let endpoint = share.endpoints[number as usize % share.endpoints.len()].clone();
+    let endpoint = share.access.endpoints[number as usize % share.access.endpoints.len()].clone();
     HolderSpec {
         number,
         holder: holder.to_owned(),

@@ -4,12 +4,14 @@
 //! A [`Target`] opens a [`Session`] for each holder, and the session makes the three calls of the
 //! holder's loop. A target only reports outcomes. It does not time, count, print or retry calls.
 
-use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::history::Nanos;
+
+/// Timeout of a connection, a claim or an extend.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(5);
 
 /// A service under test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +31,6 @@ impl Contender {
             Contender::Tenure => "tenure",
             Contender::Etcd => "etcd",
         }
-    }
-}
-
-impl fmt::Display for Contender {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

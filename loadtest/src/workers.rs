@@ -11,9 +11,7 @@
 //! process group. Ctrl-C therefore reaches only the parent, which stops the children gracefully.
 
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
-use std::os::unix::process::CommandExt;
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -24,7 +22,9 @@ use crate::RunError;
 use crate::history::{Event, Nanos};
 use crate::runner::{Message, run_holders};
 use crate::target::Contender;
-use crate::targets;
+use crate::targets::etcd::EtcdTarget;
+use crate::targets::juju::Juju;
+use crate::targets::session::TenureTarget;
 use crate::workload::Share;
 
 /// The internal flag that runs `tenure claimer` as a worker.
@@ -44,11 +44,11 @@ enum Worker {
 
 impl Workers {
     /// Starts a worker for each share. A single share runs on a thread. Several shares run as
-    /// `program claimer --child`.
+    /// `tenure claimer --child`.
     ///
     /// # Errors
     /// A child cannot be started.
-    pub(crate) fn start(shares: Vec<Share>, program: &Path) -> io::Result<Workers> {
+    pub(crate) fn start(shares: Vec<Share>) -> io::Result<Workers> {
         let (out, inbox) = mpsc::channel();
         let mut workers = Workers { inbox, handles: Vec::new() };
         let alone = shares.len() == 1;
@@ -56,7 +56,7 @@ impl Workers {
             let worker = if alone {
                 Worker::on_thread(share, out.clone())
             } else {
-                Worker::in_child(&share, program, out.clone())?
+                Worker::in_child(&share, out.clone())?
             };
             workers.handles.push(worker);
         }
@@ -113,13 +113,8 @@ impl Worker {
         Worker::Thread { stop, thread }
     }
 
-    fn in_child(share: &Share, program: &Path, out: Sender<Message>) -> io::Result<Worker> {
-        let mut child = Command::new(program)
-            .args(["claimer", CHILD_FLAG])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .process_group(0)
-            .spawn()?;
+    fn in_child(share: &Share, out: Sender<Message>) -> io::Result<Worker> {
+        let mut child = crate::process::tenure()?.args(["claimer", CHILD_FLAG]).spawn()?;
         let stdout = child.stdout.take().ok_or_else(|| io::Error::other("the child has no stdout"))?;
         let mut stdin = child.stdin.take().ok_or_else(|| io::Error::other("the child has no stdin"))?;
         let reader = thread::spawn(move || {
@@ -149,14 +144,13 @@ impl Worker {
 
 /// Runs a share against its service.
 fn run_share(share: &Share, out: Sender<Message>, stop: oneshot::Receiver<()>) -> Result<(), String> {
-    let worked = match (share.service, &share.juju) {
+    let access = &share.access;
+    let worked = match (access.service, &access.juju) {
         (Contender::Tenure, None) => {
-            run_holders(share, targets::session::TenureTarget::new(share), out, stop)
+            run_holders(share, TenureTarget::new(access).map_err(|error| error.to_string())?, out, stop)
         }
-        (Contender::Tenure, Some(login)) => {
-            run_holders(share, targets::juju::Juju::new(share, login.clone()), out, stop)
-        }
-        (Contender::Etcd, _) => run_holders(share, targets::etcd::EtcdTarget::new(share), out, stop),
+        (Contender::Tenure, Some(login)) => run_holders(share, Juju::new(access, login.clone()), out, stop),
+        (Contender::Etcd, _) => run_holders(share, EtcdTarget, out, stop),
     };
     worked.map_err(|error| error.to_string())
 }

@@ -52,6 +52,12 @@ pub struct Pace {
 }
 
 impl Pace {
+    /// All holders start at once, and extend after half of `ttl`.
+    pub(crate) fn of_ttl(ttl: Duration) -> Pace {
+        let (sleep, ramp) = (Duration::ZERO, Duration::ZERO);
+        Pace { claim_time: ttl, renew_time: ttl / 2, sleep, ramp, duration: None, scale: 1.0 }
+    }
+
     /// Converts a nominal time to a real time.
     pub fn real(&self, time: Duration) -> Duration {
         time.div_f64(self.scale)
@@ -77,9 +83,11 @@ pub struct Trust {
     pub own: Option<(PathBuf, PathBuf)>,
 }
 
-/// The complete workload of a run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Workload {
+/// How holders reach the service under test.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Access {
+    /// The kind of service.
+    pub service: Contender,
     /// The servers. Holder N first tries endpoint `N mod len`.
     pub endpoints: Vec<String>,
     /// TLS files, if the servers use TLS.
@@ -90,6 +98,13 @@ pub struct Workload {
     pub juju: Option<Login>,
     /// The leases' namespace.
     pub namespace: String,
+}
+
+/// The complete workload of a run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Workload {
+    /// The service under test.
+    pub access: Access,
     /// Every holder, in the order in which they connect.
     pub holders: Vec<String>,
     /// The timing parameters.
@@ -100,20 +115,7 @@ pub struct Workload {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Share {
     /// The service under test.
-    #[serde(default)]
-    pub service: Contender,
-    /// As in the workload.
-    pub endpoints: Vec<String>,
-    /// As in the workload.
-    pub trust: Option<Trust>,
-    /// As in the workload.
-    #[serde(default)]
-    pub token: Option<Credential>,
-    /// As in the workload.
-    #[serde(default)]
-    pub juju: Option<Login>,
-    /// As in the workload.
-    pub namespace: String,
+    pub access: Access,
     /// Its holders, each with its number in the workload.
     pub holders: Vec<(u32, String)>,
     /// Number of holders in all shares, which the ramp covers.
@@ -169,7 +171,7 @@ pub fn make_holders(leases: usize, units: usize) -> Result<Vec<String>, RunError
 impl Workload {
     /// Whether the protocol in use reports tokens.
     pub fn tokens(&self) -> Tokens {
-        if self.juju.is_some() { Tokens::Absent } else { Tokens::Reported }
+        if self.access.juju.is_some() { Tokens::Absent } else { Tokens::Reported }
     }
 
     /// How many leases the holders compete for.
@@ -193,20 +195,12 @@ impl Workload {
                 "--processes {processes} is out of bounds: 1 to {PROCESSES_MAX}"
             )));
         }
-        let mut shares = vec![self.empty_share(start); processes];
-        for (turn, lease) in self
-            .holders
-            .chunk_by(|a, b| lease_of(a) == lease_of(b))
-            .scan(0, |number, lease| {
-                let first = *number;
-                *number += lease.len();
-                Some((first, lease))
-            })
-            .enumerate()
-        {
-            let (first, holders) = lease;
-            let numbered = holders.iter().enumerate().map(|(n, holder)| (number(first + n), holder.clone()));
-            shares[turn % processes].holders.extend(numbered);
+        let (access, of) = (self.access.clone(), number(self.holders.len()));
+        let mut shares = vec![Share { access, holders: Vec::new(), of, pace: self.pace, start }; processes];
+        let mut first = 0;
+        for (turn, holders) in self.holders.chunk_by(|a, b| lease_of(a) == lease_of(b)).enumerate() {
+            shares[turn % processes].holders.extend((first..).zip(holders.iter().cloned()));
+            first += number(holders.len());
         }
         let most = shares.iter().map(|share| share.holders.len()).max().unwrap_or(0);
         if most > DESCRIPTORS_MAX - DESCRIPTORS_SPARE {
@@ -219,21 +213,6 @@ impl Workload {
         }
         shares.retain(|share| !share.holders.is_empty());
         Ok(shares)
-    }
-
-    fn empty_share(&self, start: Nanos) -> Share {
-        Share {
-            service: Contender::default(),
-            endpoints: self.endpoints.clone(),
-            trust: self.trust.clone(),
-            token: self.token.clone(),
-            juju: self.juju.clone(),
-            namespace: self.namespace.clone(),
-            holders: Vec::new(),
-            of: number(self.holders.len()),
-            pace: self.pace,
-            start,
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::credential::Credential;
-use loadtest::workload::{Pace, Workload, check_holder, make_holders};
+use loadtest::workload::{Access, Pace, Workload, check_holder, make_holders};
 use loadtest::{OutputStream, Run, RunError, Style};
 use tenure_client::Endpoint;
 
@@ -19,7 +19,6 @@ use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure, exit_by_signal};
 use crate::output::say;
 use crate::parse::{self, Endpoints};
-use crate::shell::current_exe;
 use crate::signals::BlockedSignals;
 use crate::usage::is_given;
 
@@ -129,7 +128,6 @@ pub(crate) fn run(args: &Claimer) -> Result<Exit, Failure> {
         embedded: args.embedded,
         style: if args.quiet { Style::Quiet } else { Style::Verbose },
         lines_to: if json.is_stdout() { OutputStream::Stderr } else { OutputStream::Stdout },
-        program: current_exe()?,
         stop: stop_on_signal(),
     };
     let report = match loadtest::run(run) {
@@ -196,7 +194,9 @@ fn workload(args: &Claimer) -> Result<Workload, Failure> {
         }
     };
     let endpoints = endpoints.iter().map(ToString::to_string).collect();
-    Ok(Workload { endpoints, trust, token, juju, namespace: args.namespace.clone(), holders, pace })
+    let access =
+        Access { endpoints, trust, token, juju, namespace: args.namespace.clone(), ..Access::default() };
+    Ok(Workload { access, holders, pace })
 }
 
 fn endpoints(args: &Claimer) -> Result<Vec<Endpoint>, Failure> {

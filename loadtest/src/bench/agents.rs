@@ -6,9 +6,9 @@ use std::time::Duration;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use juju::agent::{Connection, Login, Request, TlsConnector};
 
-use super::connector::Connector;
 use super::{CONCURRENCY, broken};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::targets::juju::connect;
 
 /// The model that benchmarks log in to. Their servers accept any model.

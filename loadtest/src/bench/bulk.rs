@@ -10,15 +10,12 @@
 //! service lists each lease under that token.
 
 use std::fmt;
-use std::path::Path;
 
 use serde::Serialize;
 
-use super::comparison::Benchmark;
-use super::extend::Extend;
-use super::rounds::alternate;
-use super::tenure::Tenure;
-use super::{Contender, Deployment, Report, ServerOptions, on_one_thread, raise_file_limit};
+use super::closed_loop::{Load, Operation};
+use super::comparison::compare;
+use super::{Report, ServerOptions, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
@@ -49,16 +46,10 @@ impl fmt::Display for Bulk {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(bulk: Bulk, options: &ServerOptions, program: &Path) -> Result<Report<Bulk>, RunError> {
+pub fn measure(bulk: Bulk, options: &ServerOptions) -> Result<Report<Bulk>, RunError> {
     raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
-    let extend = Extend { leases, holders, seconds, runs, members, vs: None };
-    let mut setting = None;
-    let rounds = alternate(runs, &[Contender::Tenure], |_| {
-        let deployment = Deployment::find(options, program, members)?;
-        setting.get_or_insert_with(|| deployment.environment());
-        on_one_thread(extend.round(&Tenure::at(&deployment).with_frame(frame), &deployment.pids()))
-    })?;
-    let setting = setting.unwrap_or_else(super::Environment::unknown);
+    let load = Load { operation: Operation::Extend(leases), holders, seconds, frame: Some(frame) };
+    let (rounds, setting) = compare((runs, members, None), options, |servers| servers.closed_loop(load))?;
     Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
 }

@@ -8,14 +8,11 @@
 //! holder received.
 
 use std::fmt;
-use std::path::Path;
-use std::time::Duration;
 
 use serde::Serialize;
 
-use super::closed_loop::{self, Operation, Service};
-use super::comparison::{Benchmark, compare};
-use super::rounds::Round;
+use super::closed_loop::{Load, Operation};
+use super::comparison::compare;
 use super::{Contender, Report, ServerOptions, raise_file_limit};
 use crate::RunError;
 
@@ -47,20 +44,12 @@ impl fmt::Display for Claim {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(claim: Claim, options: &ServerOptions, program: &Path) -> Result<Report<Claim>, RunError> {
+pub fn measure(claim: Claim, options: &ServerOptions) -> Result<Report<Claim>, RunError> {
     raise_file_limit(claim.holders)?;
     let turns = (claim.runs, claim.members, claim.vs);
-    let (rounds, setting) = compare(claim, turns, options, program)?;
+    let operation = Operation::Claim(claim.leases.div_ceil(claim.holders));
+    let load = Load { operation, holders: claim.holders, seconds: claim.seconds, frame: None };
+    let (rounds, setting) = compare(turns, options, |servers| servers.closed_loop(load))?;
     let ratio = rounds.ratio(claim.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
-}
-
-impl Benchmark for Claim {
-    async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
-        let prefix = super::prefix("claim");
-        let holders = closed_loop::connect(service, self.holders).await?;
-        let each = self.leases.div_ceil(self.holders);
-        let lasts = Duration::from_secs(self.seconds);
-        closed_loop::round(service, holders, Operation::Claim(each), &prefix, lasts, pids).await
-    }
 }

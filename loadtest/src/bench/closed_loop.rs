@@ -73,31 +73,44 @@ pub(super) trait Holder: Sized + 'static {
 /// The operation that holders repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
-    /// Extend the leases that they have.
-    Extend,
+    /// Extend this many leases, spread evenly over the holders.
+    Extend(usize),
     /// Claim new leases, at most this many per holder.
     Claim(usize),
 }
 
-/// Opens a connection for each holder, in order and with bounded concurrency.
-pub(super) async fn connect<S: Service>(service: &S, holders: usize) -> Result<Vec<S::Holder>, RunError> {
-    stream::iter(0..holders).map(|number| service.connect(number)).buffered(CONCURRENCY).try_collect().await
+/// The parameters of a round.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Load {
+    pub(super) operation: Operation,
+    pub(super) holders: usize,
+    /// Length of the measured window.
+    pub(super) seconds: u64,
+    /// If set, each extend request to Tenure is a bulk frame of this many leases.
+    pub(super) frame: Option<usize>,
 }
 
-/// Claims `leases` leases, spread evenly over the holders.
-pub(super) async fn claim_all<H: Holder>(
-    holders: &mut [H],
-    leases: usize,
-    prefix: &str,
-) -> Result<(), RunError> {
-    let count = holders.len();
-    let takes = holders.iter_mut().enumerate().map(|(at, holder)| {
-        let names = (at..leases).step_by(count).map(|number| format!("{prefix}{number}"));
-        holder.claim_all(names.collect())
-    });
-    let takes: Vec<_> = takes.collect();
-    stream::iter(takes).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
-    Ok(())
+impl Load {
+    /// Runs one round: the setup, the loop, the final check against the service, and the cleanup.
+    pub(super) async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
+        let prefix = super::prefix(if let Operation::Claim(_) = self.operation { "claim" } else { "extend" });
+        let connecting = stream::iter(0..self.holders).map(|number| service.connect(number));
+        let mut holders: Vec<S::Holder> = connecting.buffered(CONCURRENCY).try_collect().await?;
+        if let Operation::Extend(leases) = self.operation {
+            let claims = holders.iter_mut().enumerate().map(|(at, holder)| {
+                let names = (at..leases).step_by(self.holders).map(|number| format!("{prefix}{number}"));
+                holder.claim_all(names.collect())
+            });
+            stream::iter(claims).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+        }
+        let lasts = Duration::from_secs(self.seconds);
+        let (holders, mut round) = run(holders, self.operation, &prefix, lasts, pids).await?;
+        check(service, &holders, &prefix, &mut round).await?;
+        for holder in holders {
+            holder.leave().await;
+        }
+        Ok(round)
+    }
 }
 
 /// Latencies of successful requests, and the number of operations in them.
@@ -138,23 +151,6 @@ impl Counters {
             }
         }
     }
-}
-
-/// Runs one round: the loop, the final check against the service, and the cleanup.
-pub(super) async fn round<S: Service>(
-    service: &S,
-    holders: Vec<S::Holder>,
-    operation: Operation,
-    prefix: &str,
-    lasts: Duration,
-    pids: &[u32],
-) -> Result<Round, RunError> {
-    let (holders, mut round) = run(holders, operation, prefix, lasts, pids).await?;
-    check(service, &holders, prefix, &mut round).await?;
-    for holder in holders {
-        holder.leave().await;
-    }
-    Ok(round)
 }
 
 /// Runs the warm-up and then the measured window. Must run in a `LocalSet`. `pids` are the server
@@ -242,8 +238,8 @@ async fn work<H: Holder>(
     let until = counters.borrow().until;
     let each = holder.turns();
     let turns = match operation {
-        Operation::Extend if each == 0 => 0,
-        Operation::Extend => usize::MAX,
+        Operation::Extend(_) if each == 0 => 0,
+        Operation::Extend(_) => usize::MAX,
         Operation::Claim(most) => most,
     };
     for turn in 0..turns {
@@ -252,7 +248,7 @@ async fn work<H: Holder>(
             break;
         }
         let answer = match operation {
-            Operation::Extend => holder.extend(turn % each).await,
+            Operation::Extend(_) => holder.extend(turn % each).await,
             Operation::Claim(_) => holder.claim(format!("{prefix}{turn}")).await.map(|()| 1),
         };
         let failed = answer.is_err();

@@ -4,9 +4,8 @@
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
@@ -17,8 +16,8 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use super::ServerOptions;
-use super::connector::Connector;
 use crate::RunError;
+use crate::connector::Connector;
 use crate::embedded::TIED_FLAG;
 use crate::workload::Trust;
 
@@ -63,26 +62,22 @@ struct Readiness {
 }
 
 impl Cluster {
-    /// Starts `members` voters and the requested observers from `program`, and waits until all are
+    /// Starts `members` voters and the requested observers, and waits until all are
     /// ready.
     ///
     /// # Errors
     /// A member cannot be started, or is not ready within a minute.
-    pub(crate) fn start(program: &Path, members: u64, options: &ServerOptions) -> Result<Cluster, RunError> {
+    pub(crate) fn start(members: u64, options: &ServerOptions) -> Result<Cluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-")?;
         let log = folder.path().join("log");
         let data = folder.path().join("cluster");
-        let mut child = Command::new(program)
+        let mut child = crate::process::tenure()?
             .args(["dev-cluster", "--restart", TIED_FLAG, "--members", &members.to_string()])
             .args(["--observers", &options.observers.to_string(), "--data"])
             .arg(&data)
             .args(options.tls.then_some("--tls"))
             .args(options.protocol.flags())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
             .stderr(File::create(&log)?)
-            // Ctrl-C must reach only this process.
-            .process_group(0)
             .spawn()?;
         let stdout = child.stdout.take();
         let (sender, started) = channel();

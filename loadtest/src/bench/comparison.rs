@@ -1,43 +1,28 @@
 //! Runs the same benchmark against Tenure and another service, in alternating rounds.
 
-use std::path::Path;
-
-use super::closed_loop::Service;
-use super::etcd::Etcd;
 use super::rounds::{Round, Rounds, alternate};
-use super::tenure::Tenure;
-use super::{Contender, Deployment, Environment, ServerOptions, compared_version, on_one_thread, services};
+use super::servers::Servers;
+use super::{Contender, Environment, ServerOptions};
 use crate::RunError;
-use crate::etcd::servers::Servers;
-
-/// A benchmark that can run against any service.
-pub(super) trait Benchmark: Copy {
-    /// Runs one round with all clients on this thread. `pids` are the server processes.
-    async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError>;
-}
 
 /// The number of rounds, the number of members to start, and the service to compare with.
 pub(super) type Schedule = (u32, u64, Option<Contender>);
 
-/// Runs all rounds. Returns their results and the environment.
-pub(super) fn compare<B: Benchmark>(
-    bench: B,
+/// Runs all rounds, each on fresh servers. Returns their results and the environment.
+pub(super) fn compare(
     (runs, members, vs): Schedule,
     options: &ServerOptions,
-    program: &Path,
+    round: impl Fn(&Servers) -> Result<Round, RunError>,
 ) -> Result<(Rounds, Environment), RunError> {
-    let other = compared_version(vs)?;
+    let other = vs.map(|_| crate::etcd::servers::version()).transpose()?;
+    let services: Vec<_> = std::iter::once(Contender::Tenure).chain(vs).collect();
     let mut setting = None;
-    let rounds = alternate(runs, &services(vs), |service| match service {
-        Contender::Tenure => {
-            let deployment = Deployment::find(options, program, members)?;
+    let rounds = alternate(runs, &services, |service| {
+        let servers = Servers::start(service, options, members)?;
+        if let Servers::Tenure(deployment) = &servers {
             setting.get_or_insert_with(|| deployment.environment());
-            on_one_thread(bench.round(&Tenure::at(&deployment), &deployment.pids()))
         }
-        Contender::Etcd => {
-            let servers = Servers::start()?;
-            on_one_thread(bench.round(&Etcd::at(&servers), &servers.pids()))
-        }
+        round(&servers)
     })?;
     Ok((rounds, setting.unwrap_or_else(Environment::unknown).beside(other)))
 }

@@ -1,11 +1,9 @@
 //! The servers of a benchmark: external, or started for the run.
 
-use std::path::Path;
-
 use super::cluster::Cluster;
-use super::connector::Connector;
 use super::{Environment, ServerOptions, broken};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::embedded::{EmbeddedServer, Protocol};
 
 /// The running servers of a benchmark.
@@ -24,22 +22,18 @@ enum Processes {
 }
 
 impl Deployment {
-    /// Uses the given endpoints. If there are none, starts a server or cluster from `program`.
-    pub(crate) fn find(
-        options: &ServerOptions,
-        program: &Path,
-        members: u64,
-    ) -> Result<Deployment, RunError> {
+    /// Uses the given endpoints. If there are none, starts a server or cluster.
+    pub(crate) fn find(options: &ServerOptions, members: u64) -> Result<Deployment, RunError> {
         if !options.endpoints.is_empty() {
             let connector =
                 Connector::new(options.endpoints.clone(), options.trust.clone(), options.token.clone())?;
             return Ok(Deployment { connector, protocol: options.protocol, processes: Processes::Nothing });
         }
         let (connector, processes) = if members > 1 || options.tls || options.observers > 0 {
-            let cluster = Cluster::start(program, members, options)?;
+            let cluster = Cluster::start(members, options)?;
             (cluster.connector().clone(), Processes::Cluster(Box::new(cluster)))
         } else {
-            let node = EmbeddedServer::start(program, options.protocol)?;
+            let node = EmbeddedServer::start(options.protocol)?;
             let endpoint = node.endpoint.parse().map_err(|_| broken("the node has no address"))?;
             (Connector::new(vec![endpoint], None, None)?, Processes::Node(node))
         };

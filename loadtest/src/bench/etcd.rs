@@ -7,23 +7,12 @@ use super::closed_loop::{Holder, Service};
 use super::{broken, tenure};
 use crate::RunError;
 use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
-use crate::etcd::servers::Servers;
+use crate::etcd::servers::EtcdCluster;
 
 /// The same ttl as for Tenure.
 const TTL_S: i64 = tenure::TTL.as_secs().cast_signed();
 
-/// The client URLs of an etcd cluster.
-pub(super) struct Etcd {
-    urls: Vec<String>,
-}
-
-impl Etcd {
-    pub(super) fn at(servers: &Servers) -> Etcd {
-        Etcd { urls: servers.urls.clone() }
-    }
-}
-
-impl Service for Etcd {
+impl Service for EtcdCluster {
     type Holder = EtcdHolder;
 
     async fn connect(&self, number: usize) -> Result<EtcdHolder, RunError> {

@@ -20,7 +20,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::path::Path;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -31,10 +30,10 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::connector::Connector;
 use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
-use super::{Deployment, Figure, Report, ServerOptions, broken};
+use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread, on_two_threads};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::latency::Latencies;
 
 /// Leases per holder session, and waits per waiter session.
@@ -73,12 +72,11 @@ impl fmt::Display for Expiry {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(expiry: Expiry, options: &ServerOptions, program: &Path) -> Result<Report<Expiry>, RunError> {
-    let deployment = Deployment::find(options, program, expiry.members)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+pub fn measure(expiry: Expiry, options: &ServerOptions) -> Result<Report<Expiry>, RunError> {
+    let deployment = Deployment::find(options, expiry.members)?;
     let (mut first_to_last, mut last_told, mut lateness) =
         (Latencies::default(), Latencies::default(), Latencies::default());
-    runtime.block_on(async {
+    on_two_threads(async {
         let sessions = SessionPairs::start(expiry.leases, &deployment.connector).await?;
         for run in 0..expiry.runs {
             let end = sessions.expire_together(run).await?;
@@ -89,7 +87,7 @@ pub fn measure(expiry: Expiry, options: &ServerOptions, program: &Path) -> Resul
             }
         }
         sessions.close().await;
-        Ok::<_, RunError>(())
+        Ok(())
     })?;
     let figures = BTreeMap::from([
         ("first_to_last_ms", Figure::percentiles(&first_to_last)),
@@ -194,8 +192,7 @@ impl ExpiryWatch {
     async fn watch(connector: Connector, prefix: String, count: usize) -> Result<ExpiryWatch, RunError> {
         let (begun, begins) = oneshot::channel();
         let thread = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(async {
+            on_one_thread(async {
                 let session = connector.session(0, TIMEOUT).await?;
                 let watch = api::Watch {
                     namespace: api::NAMESPACE_DEFAULT.to_owned(),

@@ -9,14 +9,11 @@
 //! lists each lease under that token.
 
 use std::fmt;
-use std::path::Path;
-use std::time::Duration;
 
 use serde::Serialize;
 
-use super::closed_loop::{self, Operation, Service};
-use super::comparison::{Benchmark, compare};
-use super::rounds::Round;
+use super::closed_loop::{Load, Operation};
+use super::comparison::compare;
 use super::{Contender, Report, ServerOptions, raise_file_limit};
 use crate::RunError;
 
@@ -48,26 +45,12 @@ impl fmt::Display for Extend {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(extend: Extend, options: &ServerOptions, program: &Path) -> Result<Report<Extend>, RunError> {
+pub fn measure(extend: Extend, options: &ServerOptions) -> Result<Report<Extend>, RunError> {
     raise_file_limit(extend.holders)?;
-    if extend.leases < extend.holders {
-        return Err(RunError::Invalid(format!(
-            "{} leases are too few for {} holders: use --leases {} or more, or fewer --holders",
-            extend.leases, extend.holders, extend.holders
-        )));
-    }
     let turns = (extend.runs, extend.members, extend.vs);
-    let (rounds, setting) = compare(extend, turns, options, program)?;
+    let operation = Operation::Extend(extend.leases);
+    let load = Load { operation, holders: extend.holders, seconds: extend.seconds, frame: None };
+    let (rounds, setting) = compare(turns, options, |servers| servers.closed_loop(load))?;
     let ratio = rounds.ratio(extend.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
-}
-
-impl Benchmark for Extend {
-    async fn round<S: Service>(self, service: &S, pids: &[u32]) -> Result<Round, RunError> {
-        let prefix = super::prefix("extend");
-        let mut holders = closed_loop::connect(service, self.holders).await?;
-        closed_loop::claim_all(&mut holders, self.leases, &prefix).await?;
-        let lasts = Duration::from_secs(self.seconds);
-        closed_loop::round(service, holders, Operation::Extend, &prefix, lasts, pids).await
-    }
 }

@@ -25,7 +25,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -36,11 +35,11 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
-use super::connector::Connector;
 use super::requests::{expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
-use super::{Environment, Figure, Report, ServerOptions, broken};
+use super::{Environment, Figure, Report, ServerOptions, broken, on_two_threads};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::latency::Latencies;
 
 /// Leases per session.
@@ -101,11 +100,7 @@ impl fmt::Display for Failover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(
-    failover: Failover,
-    options: &ServerOptions,
-    program: &Path,
-) -> Result<Report<Failover>, RunError> {
+pub fn measure(failover: Failover, options: &ServerOptions) -> Result<Report<Failover>, RunError> {
     if failover.members == 1 {
         return Err(RunError::Invalid("a single member cannot fail over: use --members 3, 5 or 7".into()));
     }
@@ -114,11 +109,10 @@ pub fn measure(
             "there are no waiters to reconnect: use --holders 3 for two waiters per lease".into(),
         ));
     }
-    let mut cluster = Cluster::start(program, failover.members, options)?;
+    let mut cluster = Cluster::start(failover.members, options)?;
     let connector = cluster.connector().clone();
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let (mut gap, mut late) = (Latencies::default(), Latencies::default());
-    let (lost, granted, connections, elections) = runtime.block_on(async {
+    let (lost, granted, connections, elections) = on_two_threads(async {
         let fleet = Fleet::claim(failover.leases, &connector).await?;
         let mut pool =
             WaiterPool::start(0..failover.leases, failover.holders - 1, lease, &connector, TIMEOUT).await?;

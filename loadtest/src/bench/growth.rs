@@ -12,7 +12,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 
 use serde::Serialize;
 
@@ -60,12 +59,12 @@ impl fmt::Display for Growth {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunError> {
+pub fn measure(growth: Growth) -> Result<Report<Growth>, RunError> {
     let mut table = Table::default();
     let mut setting = Environment::unknown();
     let mut checked = Vec::new();
     for leases in sizes(growth.leases, LEASES_TIMES) {
-        let extends = measure_extends(growth, leases, program)?;
+        let extends = measure_extends(growth, leases)?;
         table.add("leases", leases as f64);
         let names = ["p99_ms", "p50_ms", "server_cpu_us_per_op", "ops_per_s"];
         for (name, of_extend) in EXTEND.into_iter().zip(names) {
@@ -73,7 +72,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         }
         checked.extend(extends.checked.into_iter().skip(1));
         setting = extends.setting;
-        let filled = measure_memory(leases, UNMEASURED, &ServerOptions::default(), program)?;
+        let filled = measure_memory(leases, UNMEASURED, &ServerOptions::default())?;
         table.add("rss_bytes_per_lease", figure(&filled, "rss_bytes_per_lease")?);
     }
     let tls = ServerOptions { tls: true, ..ServerOptions::default() };
@@ -82,7 +81,7 @@ pub fn measure(growth: Growth, program: &Path) -> Result<Report<Growth>, RunErro
         for (name, options) in
             [("rss_bytes_per_connection", &ServerOptions::default()), ("rss_bytes_per_connection_tls", &tls)]
         {
-            let filled = measure_memory(UNMEASURED, connections, options, program)?;
+            let filled = measure_memory(UNMEASURED, connections, options)?;
             table.add(name, figure(&filled, "rss_bytes_per_connection")?);
         }
     }
@@ -97,11 +96,7 @@ fn sizes(most: usize, times: usize) -> Vec<usize> {
 }
 
 /// Runs the `extend` benchmark at one size.
-fn measure_extends(
-    growth: Growth,
-    leases: usize,
-    program: &Path,
-) -> Result<Report<extend::Extend>, RunError> {
+fn measure_extends(growth: Growth, leases: usize) -> Result<Report<extend::Extend>, RunError> {
     let extend = extend::Extend {
         leases,
         holders: growth.holders.min(leases),
@@ -110,7 +105,7 @@ fn measure_extends(
         members: 3,
         vs: None,
     };
-    let report = extend::measure(extend, &ServerOptions::default(), program)?;
+    let report = extend::measure(extend, &ServerOptions::default())?;
     let failed = ["lost", "errors"].into_iter().find(|name| figure(&report, name).is_ok_and(|it| it > 0.0));
     match failed {
         None => Ok(report),
@@ -126,9 +121,8 @@ fn measure_memory(
     leases: usize,
     holders: usize,
     options: &ServerOptions,
-    program: &Path,
 ) -> Result<Report<memory::Memory>, RunError> {
-    memory::measure(memory::Memory { leases, holders, members: 1 }, options, program)
+    memory::measure(memory::Memory { leases, holders, members: 1 }, options)
 }
 
 fn figure<P>(report: &Report<P>, name: &str) -> Result<f64, RunError> {

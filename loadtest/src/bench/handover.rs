@@ -22,7 +22,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use api::{Call, Reply};
@@ -32,9 +31,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::connector::Connector;
-use super::{Deployment, Figure, Report, ServerOptions, broken};
+use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::latency::Latencies;
 
 /// Waiters per session.
@@ -75,18 +74,13 @@ impl fmt::Display for Handover {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(
-    handover: Handover,
-    options: &ServerOptions,
-    program: &Path,
-) -> Result<Report<Handover>, RunError> {
-    let deployment = Deployment::find(options, program, handover.members)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (grant, confirmed) = runtime.block_on(async {
+pub fn measure(handover: Handover, options: &ServerOptions) -> Result<Report<Handover>, RunError> {
+    let deployment = Deployment::find(options, handover.members)?;
+    let (grant, confirmed) = on_one_thread(async {
         let mut queue = Queue::form(handover, &deployment.connector).await?;
         let times = queue.measure(handover).await?;
         queue.close().await?;
-        Ok::<_, RunError>(times)
+        Ok(times)
     })?;
     let figures = [("release_to_grant_ms", &grant), ("release_to_confirmed_ms", &confirmed)];
     let figures = figures.into_iter().map(|(name, times)| (name, Figure::percentiles(times))).collect();

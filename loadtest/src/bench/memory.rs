@@ -17,7 +17,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::time::Duration;
 
 use client::{Claim, Session};
@@ -27,7 +26,6 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::agents::Agents;
-use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{
@@ -35,6 +33,7 @@ use super::{
     raise_file_limit,
 };
 use crate::RunError;
+use crate::connector::Connector;
 
 /// Number of connections and of leases created before the first sample.
 const WARM_UP: usize = 200;
@@ -70,9 +69,9 @@ impl fmt::Display for Memory {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(memory: Memory, options: &ServerOptions, program: &Path) -> Result<Report<Memory>, RunError> {
+pub fn measure(memory: Memory, options: &ServerOptions) -> Result<Report<Memory>, RunError> {
     raise_file_limit(memory.holders)?;
-    let deployment = Deployment::find(options, program, memory.members)?;
+    let deployment = Deployment::find(options, memory.members)?;
     let figures = on_one_thread(sample(memory, &deployment))?;
     let connections = memory.holders + WARM_UP;
     let stood = match options.protocol {

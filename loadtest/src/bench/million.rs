@@ -32,11 +32,11 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::cluster::Cluster;
-use super::connector::Connector;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{Environment, Figure, Figures, Report, ServerOptions, broken};
+use super::{Environment, Figure, Figures, Report, ServerOptions, broken, on_two_threads};
 use crate::RunError;
+use crate::connector::Connector;
 use crate::latency::Latencies;
 
 /// Number of sessions that hold the bulk of the leases, and steps per frame.
@@ -81,15 +81,10 @@ impl fmt::Display for Million {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(
-    million: Million,
-    options: &ServerOptions,
-    program: &Path,
-) -> Result<Report<Million>, RunError> {
-    let mut cluster = Cluster::start(program, million.members, options)?;
+pub fn measure(million: Million, options: &ServerOptions) -> Result<Report<Million>, RunError> {
+    let mut cluster = Cluster::start(million.members, options)?;
     let setting = Environment::of(&cluster.connector().endpoints);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let figures = runtime.block_on(run(million, &mut cluster))?;
+    let figures = on_two_threads(run(million, &mut cluster))?;
     let checked = vec![
         format!("each member took at least {SNAPSHOTS_EACH} snapshot while the probes extended"),
         "no extend of a probe was refused".to_owned(),

@@ -15,7 +15,7 @@ use crate::credential::Credential;
 pub use crate::embedded::Protocol;
 pub use crate::target::Contender;
 use crate::workload::Trust;
-use crate::{RunError, broken};
+use crate::{RunError, broken, on_one_thread};
 use deployment::Deployment;
 pub use report::{Environment, Figure, Figures, Report};
 
@@ -25,7 +25,6 @@ pub mod claim;
 mod closed_loop;
 mod cluster;
 mod comparison;
-mod connector;
 mod cost;
 mod deployment;
 mod etcd;
@@ -40,6 +39,7 @@ pub mod overload;
 mod report;
 mod requests;
 mod rounds;
+pub(crate) mod servers;
 pub mod storm;
 mod tenure;
 mod waiters;
@@ -64,22 +64,6 @@ pub struct ServerOptions {
     pub protocol: Protocol,
 }
 
-/// The services to measure.
-fn services(vs: Option<Contender>) -> Vec<Contender> {
-    std::iter::once(Contender::Tenure).chain(vs).collect()
-}
-
-/// Returns the version of the compared service, if there is one.
-///
-/// # Errors
-/// The service is not installed.
-fn compared_version(vs: Option<Contender>) -> Result<Option<String>, RunError> {
-    match vs {
-        Some(Contender::Etcd) => crate::etcd::servers::version().map(Some),
-        Some(Contender::Tenure) | None => Ok(None),
-    }
-}
-
 /// Returns a prefix for lease names that is unique to this run.
 fn prefix(bench: &str) -> String {
     format!("bench/{bench}/{:x}/", crate::clock::now().0)
@@ -93,8 +77,7 @@ fn raise_file_limit(holders: usize) -> Result<(), RunError> {
     crate::runner::raise_descriptors(holders).map_err(|error| RunError::Invalid(error.to_string()))
 }
 
-/// Runs a future and the tasks that it spawns on the current thread.
-fn on_one_thread<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(tokio::task::LocalSet::new().run_until(future))
+/// Runs a future on a runtime with two worker threads.
+fn on_two_threads<T>(future: impl Future<Output = Result<T, RunError>>) -> Result<T, RunError> {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(future)
 }

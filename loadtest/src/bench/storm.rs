@@ -15,32 +15,26 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::time::Duration;
 
 use api::JujuNamespace;
 use juju::agent::{CLAIM_SECONDS, Login};
 use serde::Serialize;
 
-use super::agents;
-use super::closed_loop::Service;
+use super::comparison::compare;
 use super::cost::Cost;
-use super::etcd::Etcd;
-use super::rounds::{Round, alternate, percentile_names};
+use super::rounds::{Round, percentile_names};
+use super::servers::Servers;
 use super::tenure::Tenure;
-use super::{
-    Contender, Deployment, Figure, Protocol, Report, ServerOptions, broken, compared_version, on_one_thread,
-    services,
-};
+use super::{Contender, Figure, Protocol, Report, ServerOptions, broken, on_one_thread};
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
-use crate::credential::Credential;
-use crate::etcd::servers::Servers;
 use crate::history::{Event, EventKind, Nanos};
 use crate::latency::Latencies;
+use crate::report::Counters;
 use crate::workers::Workers;
-use crate::workload::{Pace, Tokens, Trust, Workload, lease_of, make_holders};
+use crate::workload::{Pace, Tokens, Workload, lease_of, make_holders};
 
 /// How long the processes have to start before the first holder connects.
 const START_IN: Duration = Duration::from_secs(1);
@@ -85,7 +79,7 @@ impl fmt::Display for Storm {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<Report<Storm>, RunError> {
+pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, RunError> {
     if storm.seconds * 2 < storm.ttl_s {
         return Err(RunError::Invalid(format!(
             "{} s is too short to extend every lease with a ttl of {} s: use --seconds {} or more, or \
@@ -103,35 +97,9 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
             CLAIM_SECONDS.end()
         )));
     }
-    let other = compared_version(storm.vs)?;
-    let mut setting = None;
-    let rounds = alternate(storm.runs, &services(storm.vs), |service| match service {
-        Contender::Tenure => {
-            let options = ServerOptions { observers: storm.observers, ..options.clone() };
-            let deployment = Deployment::find(&options, program, storm.members)?;
-            setting.get_or_insert_with(|| deployment.environment());
-            let juju = (deployment.protocol == Protocol::Juju).then(agents::login);
-            let target = RoundTarget {
-                endpoints: deployment.connector.endpoints.iter().map(ToString::to_string).collect(),
-                trust: deployment.connector.trust.clone(),
-                token: deployment.connector.token.clone(),
-                juju: juju.clone(),
-                pids: deployment.pids(),
-            };
-            let held = || on_one_thread(held(&Tenure::at(&deployment), juju.as_ref()));
-            let round = round(storm, service, target, held, program)?;
-            deployment.wait_until_ready()?;
-            Ok(round)
-        }
-        Contender::Etcd => {
-            let servers = Servers::start()?;
-            let (endpoints, pids) = (servers.urls.clone(), servers.pids());
-            let target = RoundTarget { endpoints, trust: None, token: None, juju: None, pids };
-            let held = || on_one_thread(Etcd::at(&servers).held(PREFIX)).map(by_token);
-            round(storm, service, target, held, program)
-        }
-    })?;
-    let setting = setting.unwrap_or_else(super::Environment::unknown).beside(other);
+    let options = ServerOptions { observers: storm.observers, ..options.clone() };
+    let (rounds, setting) =
+        compare((storm.runs, storm.members, storm.vs), &options, |servers| round(storm, servers))?;
     let check = match options.protocol {
         Protocol::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
@@ -146,17 +114,6 @@ pub fn measure(storm: Storm, options: &ServerOptions, program: &Path) -> Result<
     Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 
-/// The servers of one round.
-struct RoundTarget {
-    endpoints: Vec<String>,
-    trust: Option<Trust>,
-    token: Option<Credential>,
-    /// If set, holders use the Juju protocol with this login.
-    juju: Option<Login>,
-    /// The servers' processes.
-    pids: Vec<u32>,
-}
-
 /// Identifies a grant by its token, or by its holder if the protocol has no tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum GrantId {
@@ -168,71 +125,60 @@ fn by_token(held: BTreeMap<String, u64>) -> BTreeMap<String, GrantId> {
     held.into_iter().map(|(lease, token)| (lease, GrantId::Token(token))).collect()
 }
 
-/// Asks Tenure for the current grant of each lease.
-async fn held(tenure: &Tenure, juju: Option<&Login>) -> Result<BTreeMap<String, GrantId>, RunError> {
-    let Some(login) = juju else { return tenure.held(PREFIX).await.map(by_token) };
+/// Asks the service for the current grant of each lease.
+async fn held(servers: &Servers, juju: Option<&Login>) -> Result<BTreeMap<String, GrantId>, RunError> {
+    let (Servers::Tenure(deployment), Some(login)) = (servers, juju) else {
+        return servers.held(PREFIX).await.map(by_token);
+    };
     let namespace = JujuNamespace::ApplicationLeadership.of_model(&login.model);
-    let held = tenure.list(&namespace, PREFIX).await?;
+    let held = Tenure::at(deployment).list(&namespace, PREFIX).await?;
     Ok(held.into_iter().map(|(lease, held)| (lease, GrantId::Holder(held.holder))).collect())
 }
 
-fn round(
-    storm: Storm,
-    contender: Contender,
-    target: RoundTarget,
-    held: impl FnOnce() -> Result<BTreeMap<String, GrantId>, RunError>,
-    program: &Path,
-) -> Result<Round, RunError> {
-    let ttl = Duration::from_secs(storm.ttl_s);
-    let pace = Pace {
-        claim_time: ttl,
-        renew_time: ttl / 2,
-        sleep: Duration::ZERO,
-        ramp: Duration::ZERO,
-        duration: None,
-        scale: 1.0,
-    };
+fn round(storm: Storm, servers: &Servers) -> Result<Round, RunError> {
+    let (ttl, pids) = (Duration::from_secs(storm.ttl_s), servers.pids());
     let holders = make_holders(storm.leases, storm.holders)?;
-    let namespace = api::NAMESPACE_DEFAULT.to_owned();
-    let RoundTarget { endpoints, trust, token, juju, pids } = target;
-    let workload = Workload { endpoints, trust, token, juju, namespace, holders, pace };
+    let workload = Workload { access: servers.access(), holders, pace: Pace::of_ttl(ttl) };
     let start = clock::now().plus(START_IN);
-    let mut shares = workload.split(workload.processes_default(), start)?;
-    shares.iter_mut().for_each(|share| share.service = contender);
+    let shares = workload.split(workload.processes_default(), start)?;
     let mut observations = Observations::new(&workload);
     let before = Cost::of(&pids);
-    let mut workers = Workers::start(shares, program)?;
+    let mut workers = Workers::start(shares)?;
     let deadline = start.plus(TIMEOUT);
     observations.until(&workers, deadline, |observations| observations.all_held.is_some())?;
     let Some(all_held) = observations.all_held else {
         return Err(RunError::Broken(format!(
             "{} of {} leases were held after {TIMEOUT:?}, with {} errors{}",
-            observations.first_claims,
+            observations.grants.len(),
             storm.leases,
-            observations.errors,
+            observations.counters.failed(),
             observations.why.as_ref().map_or_else(String::new, |why| format!(": {why}"))
         )));
     };
     let stormed = Cost::of(&pids);
     let settled = all_held.plus(ttl / SETTLES_IN);
     observations.until(&workers, settled, |_| false)?;
-    observations.steady = true;
+    // Only the extends of the steady state are reported.
+    observations.counters.extend = Latencies::default();
     let ends = settled.plus(Duration::from_secs(storm.seconds));
     observations.until(&workers, ends, |_| false)?;
     let steady = Cost::of(&pids);
     // Read while the holders still extend, so that their beliefs and the list describe the same
     // moment.
-    let held = held()?;
+    let held = on_one_thread(held(servers, workload.access.juju.as_ref()))?;
     let end = clock::now();
     workers.stop();
     for event in workers.remaining_events(end) {
         observations.observe(&event);
     }
-    let mut round = observations.round(contender, all_held, start, &held, end)?;
+    let mut round = observations.round(workload.access.service, all_held, start, &held, end)?;
     if let (Some(before), Some(stormed), Some(steady)) = (before, stormed, steady) {
         round.add("storm_server_cpu_s", Figure::Number(stormed.cpu_since(&before).as_secs_f64()));
         round.add("steady_server_cpu_s", Figure::Number(steady.cpu_since(&stormed).as_secs_f64()));
         round.add_memory(&steady);
+    }
+    if let Servers::Tenure(deployment) = servers {
+        deployment.wait_until_ready()?;
     }
     Ok(round)
 }
@@ -246,16 +192,10 @@ struct Observations {
     tokens: Tokens,
     /// The latest grant of each claimed lease.
     grants: BTreeMap<String, (Nanos, GrantId)>,
-    first_claims: usize,
     /// The latest time at which a lease was claimed for the first time.
     last_claim: Nanos,
     all_held: Option<Nanos>,
-    steady: bool,
-    connections: u64,
-    claims: Latencies,
-    extends: Latencies,
-    lost: u64,
-    errors: u64,
+    counters: Counters,
     why: Option<String>,
 }
 
@@ -267,15 +207,9 @@ impl Observations {
             leases: workload.leases(),
             tokens: workload.tokens(),
             grants: BTreeMap::new(),
-            first_claims: 0,
             last_claim: Nanos(0),
             all_held: None,
-            steady: false,
-            connections: 0,
-            claims: Latencies::default(),
-            extends: Latencies::default(),
-            lost: 0,
-            errors: 0,
+            counters: Counters::default(),
             why: None,
         }
     }
@@ -297,12 +231,10 @@ impl Observations {
 
     fn observe(&mut self, event: &Event) {
         self.checker.observe(event);
+        self.counters.observe(event);
         let lease = lease_of(&self.holders[event.holder as usize]);
         match &event.kind {
-            EventKind::Connected { .. } => self.connections += 1,
-            EventKind::Disconnected => self.connections = self.connections.saturating_sub(1),
-            EventKind::Claimed { token, took, .. } => {
-                self.claims.record(*took);
+            EventKind::Claimed { token, .. } => {
                 let grant_id = match self.tokens {
                     Tokens::Reported => GrantId::Token(*token),
                     Tokens::Absent => GrantId::Holder(self.holders[event.holder as usize].clone()),
@@ -313,27 +245,22 @@ impl Observations {
                     self.grants.insert(lease.to_owned(), (event.at, grant_id));
                 }
                 if before.is_none() {
-                    self.first_claims += 1;
                     self.last_claim = self.last_claim.max(event.at);
-                    if self.first_claims == self.leases {
+                    if self.grants.len() == self.leases {
                         self.all_held = Some(self.last_claim);
                     }
                 }
             }
-            EventKind::Denied { took } => self.claims.record(*took),
-            EventKind::Extended { took, .. } if self.steady => self.extends.record(*took),
-            EventKind::Extended { .. } | EventKind::Waited { .. } => {}
             EventKind::Lost { .. } => {
-                self.lost += 1;
                 self.why.get_or_insert_with(|| format!("{lease} was lost"));
             }
             EventKind::ConnectFailed { why, .. }
             | EventKind::Failed { why, .. }
             | EventKind::TimedOut { why, .. }
             | EventKind::Invalid { why } => {
-                self.errors += 1;
                 self.why.get_or_insert_with(|| why.clone());
             }
+            _ => {}
         }
     }
 
@@ -349,8 +276,8 @@ impl Observations {
         let wrong =
             self.grants.iter().filter(|(lease, (_, grant))| held.get(*lease) != Some(grant)).count() as u64;
         let mut round = Round {
-            lost: self.lost.max(wrong),
-            errors: self.errors,
+            lost: self.counters.lost.max(wrong),
+            errors: self.counters.failed(),
             why: self.why,
             leases_checked: self.grants.len() as u64,
             ..Round::default()
@@ -364,9 +291,9 @@ impl Observations {
             (false, Contender::Etcd) => round.why = Some(verdict.to_string()),
         }
         round.add("all_held_s", Figure::Number(all_held.since(start).as_secs_f64()));
-        round.add("connections", Figure::Count(self.connections));
-        round.add_percentiles(percentile_names!("claim_"), &self.claims);
-        round.add_percentiles(percentile_names!("extend_"), &self.extends);
+        round.add("connections", Figure::Count(self.counters.connections));
+        round.add_percentiles(percentile_names!("claim_"), &self.counters.claim);
+        round.add_percentiles(percentile_names!("extend_"), &self.counters.extend);
         Ok(round)
     }
 }
@@ -377,18 +304,8 @@ mod tests {
 
     #[test]
     fn all_held_time_ignores_event_order() {
-        let pace = Pace {
-            claim_time: Duration::from_secs(60),
-            renew_time: Duration::from_secs(30),
-            sleep: Duration::ZERO,
-            ramp: Duration::ZERO,
-            duration: None,
-            scale: 1.0,
-        };
-        let holders = make_holders(2, 2).unwrap();
-        let namespace = api::NAMESPACE_DEFAULT.to_owned();
-        let endpoints = Vec::new();
-        let workload = Workload { endpoints, trust: None, token: None, juju: None, namespace, holders, pace };
+        let pace = Pace::of_ttl(Duration::from_secs(60));
+        let workload = Workload { access: Default::default(), holders: make_holders(2, 2).unwrap(), pace };
         let mut observations = Observations::new(&workload);
         let claimed = |holder, at, token| Event {
             at: Nanos(at),

@@ -7,10 +7,10 @@ use api::{Held, List};
 use client::{Claim, Grant, Session, Step, Stepped};
 
 use super::closed_loop::{Holder, Service};
-use super::connector::Connector;
 use super::requests::claim_all;
 use super::{Deployment, broken};
 use crate::RunError;
+use crate::connector::Connector;
 
 /// The ttl of every lease. It is long enough that none expires between two extends.
 pub(super) const TTL: Duration = Duration::from_secs(3_600);
@@ -40,8 +40,8 @@ impl Tenure {
         }
     }
 
-    pub(super) fn with_frame(self, frame: usize) -> Tenure {
-        Tenure { frame: Some(frame), ..self }
+    pub(super) fn with_frame(self, frame: Option<usize>) -> Tenure {
+        Tenure { frame, ..self }
     }
 
     /// Lists the held leases under `prefix` in a namespace.

@@ -11,8 +11,8 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::task::JoinHandle;
 
 use super::broken;
-use super::connector::Connector;
 use crate::RunError;
+use crate::connector::Connector;
 
 /// A session returns to its preferred member one to two times this long after that member is back.
 pub(super) const HOME_AFTER: Duration = Duration::from_secs(1);

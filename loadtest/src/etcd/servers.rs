@@ -40,26 +40,26 @@ pub(crate) fn version() -> Result<String, RunError> {
 }
 
 /// The etcd processes. Dropping this kills them.
-pub(crate) struct Servers {
+pub(crate) struct EtcdCluster {
     children: Vec<Child>,
     /// Where clients connect.
     pub(crate) urls: Vec<String>,
     folder: TempDir,
 }
 
-impl Servers {
+impl EtcdCluster {
     /// Starts three members and waits until each serves. They are killed when the calling thread
     /// exits.
     ///
     /// # Errors
     /// A member cannot be started, or does not serve within a minute.
-    pub(crate) fn start() -> Result<Servers, RunError> {
+    pub(crate) fn start() -> Result<EtcdCluster, RunError> {
         let folder = TempDir::with_prefix("tenure-bench-etcd-")?;
         let ports = (0..6).map(|_| reserve()).collect::<io::Result<Vec<_>>>()?;
         let url = |at: usize| format!("http://127.0.0.1:{}", ports[at].1);
         let cluster: Vec<String> = (0..3).map(|at| format!("m{at}={}", url(3 + at))).collect();
         let urls = (0..3).map(url).collect();
-        let mut servers = Servers { children: Vec::new(), urls, folder };
+        let mut servers = EtcdCluster { children: Vec::new(), urls, folder };
         for at in 0..3 {
             let log = File::create(servers.log(at))?;
             let (name, data) = (format!("m{at}"), servers.folder.path().join(at.to_string()));
@@ -116,7 +116,7 @@ impl Servers {
     }
 }
 
-impl Drop for Servers {
+impl Drop for EtcdCluster {
     fn drop(&mut self) {
         // The data is temporary, so a kill is harmless.
         for child in &mut self.children {

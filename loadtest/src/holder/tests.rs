@@ -95,14 +95,7 @@ fn run(steps: Vec<Step>) -> (Vec<String>, Vec<(u64, EventKind)>) {
     let log = seen.clone();
     let context = Rc::new(Context {
         target: Scripted { script, calls: calls.clone() },
-        pace: Pace {
-            claim_time: Duration::from_secs(60),
-            renew_time: Duration::from_secs(30),
-            sleep: Duration::ZERO,
-            ramp: Duration::ZERO,
-            duration: None,
-            scale: 1.0,
-        },
+        pace: Pace::of_ttl(Duration::from_secs(60)),
         connecting: Semaphore::new(1),
         now,
         sink: Box::new(move |event: Event| log.borrow_mut().push((event.at.0 / 1_000_000, event.kind))),

@@ -13,29 +13,16 @@ use tonic::{Code, Status};
 use crate::clock;
 use crate::etcd::client::{ClaimOutcome, Client, KeepAlive};
 use crate::history::Nanos;
-use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
-use crate::workload::Share;
+use crate::target::{Attempt, CallError, DEADLINE, GrantInfo, HolderSpec, Session, Target};
 
-/// Timeout for a connection, a claim or an extend. Tenure's holders use the same.
-const DEADLINE: Duration = Duration::from_secs(5);
-
-/// Connections to the members of a share.
-pub(crate) struct EtcdTarget {
-    urls: Vec<String>,
-}
-
-impl EtcdTarget {
-    pub(crate) fn new(share: &Share) -> EtcdTarget {
-        EtcdTarget { urls: share.endpoints.clone() }
-    }
-}
+/// Connects each holder to its endpoint.
+pub(crate) struct EtcdTarget;
 
 impl Target for EtcdTarget {
     type Session = EtcdSession;
 
     async fn connect(&self, spec: &HolderSpec) -> Result<EtcdSession, String> {
-        let url = &self.urls[spec.number as usize % self.urls.len()];
-        let client = timeout(DEADLINE, Client::connect(url)).await;
+        let client = timeout(DEADLINE, Client::connect(&spec.endpoint)).await;
         let client = client.map_err(|_| format!("timed out after {DEADLINE:?}"))??;
         Ok(EtcdSession { client, keep_alive: None, spec: spec.clone() })
     }

@@ -17,7 +17,7 @@ use juju::agent::{Connection, Failure, Login, Request, TlsConnector, connector};
 use crate::clock;
 use crate::history::Nanos;
 use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
-use crate::workload::Share;
+use crate::workload::Access;
 
 /// The placeholder for a grant's token.
 pub(crate) const NO_TOKEN: u64 = 0;
@@ -38,10 +38,10 @@ pub(crate) struct Juju {
 
 impl Juju {
     /// The endpoints have already been validated.
-    pub(crate) fn new(share: &Share, login: Login) -> Juju {
-        let ca: Option<PathBuf> = share.trust.clone().map(|trust| trust.ca);
+    pub(crate) fn new(access: &Access, login: Login) -> Juju {
+        let ca: Option<PathBuf> = access.trust.clone().map(|trust| trust.ca);
         Juju {
-            endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
+            endpoints: access.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
             login,
             connector: connector(ca.as_deref()),
         }

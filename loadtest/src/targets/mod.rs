@@ -2,4 +2,4 @@
 
 pub(crate) mod etcd;
 pub(crate) mod juju;
-pub mod session;
+pub(crate) mod session;

@@ -1,72 +1,36 @@
 //! The target for Tenure's session protocol. Each holder has its own client session.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use api::{Code, Kind, Problem};
-use client::{
-    Bearer, Claim, Clock, Endpoint, Failure, Grant, HolderClock, Options, OwnFiles, Tls, TlsFiles,
-    Unavailable,
-};
+use client::{Claim, Failure, Grant, Unavailable};
 
-use crate::clock;
+use crate::connector::Connector;
 use crate::history::Nanos;
-use crate::target::{Attempt, CallError, GrantInfo, HolderSpec, Session, Target};
-use crate::workload::{Share, Trust};
-
-/// How long a holder waits for an answer to a claim or an extend.
-const DEADLINE: Duration = Duration::from_secs(5);
+use crate::target::{Attempt, CallError, DEADLINE, GrantInfo, HolderSpec, Session, Target};
+use crate::workload::Access;
+use crate::{RunError, clock};
 
 /// Sessions at the endpoints of a share.
-pub struct TenureTarget {
-    endpoints: Vec<Endpoint>,
-    /// Shared by all sessions. A load error is reported when a holder connects.
-    tls: Result<Option<Tls>, String>,
-    /// A parse error is reported when a holder connects.
-    token: Result<Option<Bearer>, String>,
+pub(crate) struct TenureTarget {
+    connector: Connector,
     namespace: String,
-    /// Shared by all sessions. If the clock is unavailable, opening a session reports it.
-    clock: Option<Arc<dyn Clock>>,
 }
 
 impl TenureTarget {
-    /// Creates the target for a share. The endpoints have already been validated.
-    pub fn new(share: &Share) -> TenureTarget {
-        TenureTarget {
-            endpoints: share.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect(),
-            tls: share.trust.clone().map(load_tls).transpose(),
-            token: share
-                .token
-                .as_ref()
-                .map(|token| token.bearer().map_err(|why| why.to_string()))
-                .transpose(),
-            namespace: share.namespace.clone(),
-            clock: HolderClock::start().ok().map(|clock| Arc::new(clock) as Arc<dyn Clock>),
-        }
+    /// The endpoints have already been validated.
+    pub(crate) fn new(access: &Access) -> Result<TenureTarget, RunError> {
+        let endpoints = access.endpoints.iter().filter_map(|endpoint| endpoint.parse().ok()).collect();
+        let connector = Connector::new(endpoints, access.trust.clone(), access.token.clone())?;
+        Ok(TenureTarget { connector, namespace: access.namespace.clone() })
     }
-}
-
-/// Loads the TLS files.
-pub(crate) fn load_tls(trust: Trust) -> Result<Tls, String> {
-    let own = trust.own.map(|(cert, key)| OwnFiles { cert, key });
-    Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
 }
 
 impl Target for TenureTarget {
     type Session = TenureSession;
 
     async fn connect(&self, spec: &HolderSpec) -> Result<TenureSession, String> {
-        let mut endpoints = self.endpoints.clone();
-        let first = spec.number as usize % endpoints.len().max(1);
-        endpoints.rotate_left(first);
-        let options = Options {
-            agent: None,
-            deadline: DEADLINE,
-            clock: self.clock.clone(),
-            tls: self.tls.clone()?,
-            token: self.token.clone()?,
-            ..Options::new(endpoints)
-        };
+        let options = self.connector.options(spec.number as usize, DEADLINE);
         let session = client::Session::connect(options).await.map_err(|failure| failure.to_string())?;
         let claim = Claim {
             namespace: self.namespace.clone(),
@@ -78,7 +42,7 @@ impl Target for TenureTarget {
 }
 
 /// One holder's session, and the grant that it has.
-pub struct TenureSession {
+pub(crate) struct TenureSession {
     session: client::Session,
     claim: Claim,
     grant: Option<Grant>,

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use super::{Pace, Workload, backoff, check_holder, lease_of, make_holders};
+use super::{Access, Pace, Workload, backoff, check_holder, lease_of, make_holders};
 use crate::history::Nanos;
 
 fn pace(scale: f64) -> Pace {
@@ -15,15 +15,7 @@ fn pace(scale: f64) -> Pace {
 }
 
 fn workload(holders: Vec<String>) -> Workload {
-    Workload {
-        trust: None,
-        token: None,
-        juju: None,
-        endpoints: vec!["127.0.0.1:7400".into()],
-        namespace: "default".into(),
-        holders,
-        pace: pace(1.0),
-    }
+    Workload { access: Access::default(), holders, pace: pace(1.0) }
 }
 
 #[test]

@@ -76,7 +76,7 @@ impl Extend {
             members: self.comparison.members,
             vs: self.comparison.vs(),
         };
-        self.output.run(|program| extend::measure(extend, &at, program))
+        self.output.run(|| extend::measure(extend, &at))
     }
 }
 
@@ -113,7 +113,7 @@ impl Claim {
             members: self.comparison.members,
             vs: self.comparison.vs(),
         };
-        self.output.run(|program| claim::measure(claim, &at, program))
+        self.output.run(|| claim::measure(claim, &at))
     }
 }
 
@@ -168,6 +168,6 @@ impl Storm {
             observers: self.observers,
             vs: self.comparison.vs(),
         };
-        self.output.run(|program| storm::measure(storm, &at, program))
+        self.output.run(|| storm::measure(storm, &at))
     }
 }

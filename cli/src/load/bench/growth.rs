@@ -53,8 +53,8 @@ impl Growth {
             seconds: self.seconds,
             runs: self.runs,
         };
-        self.output.run(|program| {
-            let report = growth::measure(growth, program)?;
+        self.output.run(|| {
+            let report = growth::measure(growth)?;
             if let Some(folder) = &self.charts {
                 draw(&report, folder)?;
             }

@@ -21,7 +21,6 @@ use crate::credentials::CredentialArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::parse::{self, Endpoints};
-use crate::shell::current_exe;
 
 /// The default number of handovers. It is lower for long queues, which take long to fill.
 const RUNS: u32 = 1_000;
@@ -192,7 +191,7 @@ fn handover(args: &HandoverArgs) -> Result<Exit, Failure> {
     let runs = args.runs.unwrap_or(if waiters < MANY { RUNS } else { RUNS_OF_MANY });
     let handover = Handover { waiters, runs, members: args.members };
     let at = args.servers.resolve()?;
-    args.output.run(|program| handover::measure(handover, &at, program))
+    args.output.run(|| handover::measure(handover, &at))
 }
 
 fn failover(args: &FailoverArgs) -> Result<Exit, Failure> {
@@ -207,22 +206,22 @@ fn failover(args: &FailoverArgs) -> Result<Exit, Failure> {
         members: args.members,
     };
     let at = ServerOptions { tls: args.tls, ..ServerOptions::default() };
-    args.output.run(|program| failover::measure(failover, &at, program))
+    args.output.run(|| failover::measure(failover, &at))
 }
 
 fn expiry(args: &ExpiryArgs) -> Result<Exit, Failure> {
     let expiry = Expiry { leases: args.leases as usize, runs: args.runs, members: args.members };
     let at = args.servers.resolve()?;
-    args.output.run(|program| expiry::measure(expiry, &at, program))
+    args.output.run(|| expiry::measure(expiry, &at))
 }
 
 impl OutputArgs {
     fn run<P: Display + Serialize>(
         &self,
-        measure: impl FnOnce(&std::path::Path) -> Result<Report<P>, RunError>,
+        measure: impl FnOnce() -> Result<Report<P>, RunError>,
     ) -> Result<Exit, Failure> {
         let mut json = JsonOutput::open(self.json.as_deref())?;
-        let report = measure(&current_exe()?)?;
+        let report = measure()?;
         json.write(&report)?;
         if json.is_stdout() {
             say(&report);

@@ -45,7 +45,7 @@ impl Bulk {
             runs: self.runs,
             members: self.members,
         };
-        self.output.run(|program| bulk::measure(bulk, &at, program))
+        self.output.run(|| bulk::measure(bulk, &at))
     }
 }
 
@@ -81,7 +81,7 @@ impl Memory {
         };
         let at =
             ServerOptions { tls: self.tls, protocol: self.target.protocol(), ..ServerOptions::default() };
-        self.output.run(|program| memory::measure(memory, &at, program))
+        self.output.run(|| memory::measure(memory, &at))
     }
 }
 
@@ -133,7 +133,7 @@ impl Overload {
             settle_s: self.settle,
             members: self.members,
         };
-        self.output.run(|program| overload::measure(overload, &at, program))
+        self.output.run(|| overload::measure(overload, &at))
     }
 }
 
@@ -160,6 +160,6 @@ impl Million {
     pub(super) fn run(&self) -> Result<Exit, Failure> {
         let million = million::Million { leases: self.leases as usize, members: self.members };
         let at = ServerOptions { tls: self.tls, ..ServerOptions::default() };
-        self.output.run(|program| million::measure(million, &at, program))
+        self.output.run(|| million::measure(million, &at))
     }
 }

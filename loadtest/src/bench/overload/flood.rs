@@ -19,8 +19,8 @@ use tokio::time::{Instant as Tick, sleep, sleep_until};
 
 use self::connection::{Connection, FrameOutcome};
 use crate::RunError;
-use crate::bench::connector::Connector;
 use crate::bench::{broken, on_one_thread};
+use crate::connector::Connector;
 use crate::latency::Latencies;
 
 /// Two threads, so that one core does not limit the offered load.

@@ -14,9 +14,9 @@ use tokio::time::timeout_at;
 
 use super::Overload;
 use crate::RunError;
-use crate::bench::connector::Connector;
 use crate::bench::requests::claim_all;
 use crate::bench::{broken, on_one_thread};
+use crate::connector::Connector;
 
 /// Steps per frame for the initial claims.
 const FRAME_STEPS: usize = 1_000;

@@ -22,7 +22,6 @@ mod flood;
 mod holders;
 
 use std::fmt;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -81,13 +80,9 @@ impl fmt::Display for Overload {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(
-    overload: Overload,
-    options: &ServerOptions,
-    program: &Path,
-) -> Result<Report<Overload>, RunError> {
+pub fn measure(overload: Overload, options: &ServerOptions) -> Result<Report<Overload>, RunError> {
     raise_file_limit(overload.holders + overload.claimers)?;
-    let deployment = Deployment::find(options, program, overload.members)?;
+    let deployment = Deployment::find(options, overload.members)?;
     if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
         return Err(RunError::Invalid(
             "the overload benchmark needs plain connections: omit --tls and https://".into(),

@@ -1,15 +1,13 @@
-//! Opens client sessions to the servers of a benchmark.
+//! Opens client sessions to the servers under test.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Bearer, Clock, Endpoint, HolderClock, Options, Session, Tls};
+use client::{Bearer, Clock, Endpoint, HolderClock, Options, OwnFiles, Session, Tls, TlsFiles};
 
-use super::broken;
-use crate::RunError;
 use crate::credential::Credential;
-use crate::targets::session::load_tls;
 use crate::workload::Trust;
+use crate::{RunError, broken};
 
 /// Endpoints and credentials, for this process and its children.
 #[derive(Clone)]
@@ -69,4 +67,9 @@ impl Connector {
     pub(crate) async fn session(&self, number: usize, deadline: Duration) -> Result<Session, RunError> {
         Session::connect(self.options(number, deadline)).await.map_err(broken)
     }
+}
+
+fn load_tls(trust: Trust) -> Result<Tls, String> {
+    let own = trust.own.map(|(cert, key)| OwnFiles { cert, key });
+    Tls::load(TlsFiles { ca: trust.ca, own }).map_err(|error| error.to_string())
 }
