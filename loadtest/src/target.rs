@@ -14,13 +14,14 @@ use crate::history::Nanos;
 pub(crate) const DEADLINE: Duration = Duration::from_secs(5);
 
 /// A service under test.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Contender {
     /// Tenure.
     #[default]
+    #[value(skip)]
     Tenure,
-    /// etcd, for comparison.
+    /// The etcd in PATH, such as the one from Debian's etcd-server.
     Etcd,
 }
 

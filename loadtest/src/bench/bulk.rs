@@ -11,27 +11,34 @@
 
 use std::fmt;
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::compare;
-use super::{Report, ServerOptions, raise_file_limit};
+use super::comparison::{Schedule, compare};
+use super::{Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Bulk {
-    /// How many leases are held.
+    /// Number of leases.
+    #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1..=2_000_000))]
     pub leases: usize,
-    /// Number of holders. Each has its own session and one frame in flight.
+    /// Number of holders, each with its own session and one frame in flight.
+    #[arg(long, value_name = "N", default_value = "10", value_parser = count(1..=1_000))]
     pub holders: usize,
-    /// How many leases a frame extends.
+    /// Number of leases that one frame extends.
+    #[arg(long, value_name = "N", default_value = "1000", value_parser = count(1..=5_000))]
     pub frame: usize,
-    /// How long each round is measured, in seconds.
+    /// Length of each round in seconds, after one second of warm-up.
+    #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Number of rounds.
+    /// Number of rounds, each on fresh servers; medians are reported.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = value_parser!(u32).range(1..=1_000))]
     pub runs: u32,
-    /// Number of members to start.
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
 }
 
@@ -46,10 +53,12 @@ impl fmt::Display for Bulk {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(bulk: Bulk, options: &ServerOptions) -> Result<Report<Bulk>, RunError> {
+pub fn measure(mut bulk: Bulk, options: &ServerOptions) -> Result<Report<Bulk>, RunError> {
+    bulk.holders = bulk.holders.min(bulk.leases);
     raise_file_limit(bulk.holders)?;
     let Bulk { leases, holders, frame, seconds, runs, members } = bulk;
     let load = Load { operation: Operation::Extend(leases), holders, seconds, frame: Some(frame) };
-    let (rounds, setting) = compare((runs, members, None), options, |servers| servers.closed_loop(load))?;
+    let (rounds, setting) =
+        compare(Schedule { runs, members, vs: None }, options, |servers| servers.closed_loop(load))?;
     Ok(rounds.report("bulk", bulk, setting, "each extend returned its own token"))
 }

@@ -9,33 +9,35 @@
 
 use std::fmt;
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::compare;
-use super::{Contender, Report, ServerOptions, raise_file_limit};
+use super::comparison::{Schedule, compare};
+use super::{Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Claim {
-    /// Maximum number of claims in a round.
+    /// Maximum number of leases claimed in a round.
+    #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1..=2_000_000))]
     pub leases: usize,
-    /// Number of holders. Each has its own connection and one claim in flight.
+    /// Number of holders, each with its own connection.
+    #[arg(long, value_name = "N", default_value = "512", value_parser = count(1..=15_000))]
     pub holders: usize,
-    /// How long each round is measured, in seconds.
+    /// Length of each round in seconds, after one second of warm-up.
+    #[arg(long, value_name = "N", default_value = "5", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Number of rounds.
-    pub runs: u32,
-    /// Number of members to start.
-    pub members: u64,
-    /// The service to compare with.
-    pub vs: Option<Contender>,
+    /// The rounds, and the service to compare with.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub schedule: Schedule,
 }
 
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Claim { holders, seconds, runs, .. } = self;
+        let Claim { holders, seconds, schedule: Schedule { runs, .. }, .. } = self;
         write!(f, "new leases, claimed by {holders} holders in a closed loop; {runs} x {seconds} s")
     }
 }
@@ -44,12 +46,13 @@ impl fmt::Display for Claim {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(claim: Claim, options: &ServerOptions) -> Result<Report<Claim>, RunError> {
+pub fn measure(mut claim: Claim, options: &ServerOptions) -> Result<Report<Claim>, RunError> {
+    claim.holders = claim.holders.min(claim.leases);
     raise_file_limit(claim.holders)?;
-    let turns = (claim.runs, claim.members, claim.vs);
+
     let operation = Operation::Claim(claim.leases.div_ceil(claim.holders));
     let load = Load { operation, holders: claim.holders, seconds: claim.seconds, frame: None };
-    let (rounds, setting) = compare(turns, options, |servers| servers.closed_loop(load))?;
-    let ratio = rounds.ratio(claim.vs, "ops_per_s");
+    let (rounds, setting) = compare(claim.schedule, options, |servers| servers.closed_loop(load))?;
+    let ratio = rounds.ratio(claim.schedule.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("claim", claim, setting, "each claim was granted") })
 }

@@ -1,16 +1,37 @@
 //! Runs the same benchmark against Tenure and another service, in alternating rounds.
 
+use clap::builder::ArgPredicate;
+use clap::{Args, value_parser};
+use serde::Serialize;
+
 use super::rounds::{Round, Rounds, alternate};
 use super::servers::Servers;
 use super::{Contender, Environment, ServerOptions};
 use crate::RunError;
 
-/// The number of rounds, the number of members to start, and the service to compare with.
-pub(super) type Schedule = (u32, u64, Option<Contender>);
+/// The rounds of a benchmark.
+#[derive(Clone, Copy, Debug, Args, Serialize)]
+pub struct Schedule {
+    /// Also measure this service, in alternating rounds. It must be installed. It runs with three
+    /// members, real disk syncs and no TLS.
+    #[arg(long, value_name = "SERVICE", conflicts_with = "tls")]
+    pub vs: Option<Contender>,
+    /// Number of rounds, each on fresh servers; medians are reported [default: 1, or 3 with --vs].
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000))]
+    #[arg(
+        default_value = "1",
+        default_value_if("vs", ArgPredicate::IsPresent, "3"),
+        hide_default_value = true
+    )]
+    pub runs: u32,
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "3")]
+    pub members: u64,
+}
 
 /// Runs all rounds, each on fresh servers. Returns their results and the environment.
 pub(super) fn compare(
-    (runs, members, vs): Schedule,
+    Schedule { runs, members, vs }: Schedule,
     options: &ServerOptions,
     round: impl Fn(&Servers) -> Result<Round, RunError>,
 ) -> Result<(Rounds, Environment), RunError> {

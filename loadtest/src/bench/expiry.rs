@@ -24,6 +24,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use api::What;
+use clap::{Args, value_parser};
 use client::{Claim, Session, Step};
 use serde::Serialize;
 use tokio::sync::oneshot;
@@ -31,7 +32,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::requests::{expiry_lateness, granted, lateness, wait_until_free};
-use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread, on_two_threads};
+use super::{Deployment, Figure, Report, ServerOptions, broken, count, on_one_thread, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -51,13 +52,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const GRACE_OVER: Duration = Duration::from_secs(1);
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Expiry {
-    /// How many leases end at once.
+    /// Number of leases that expire at once.
+    #[arg(long, value_name = "N", default_value = "16000", value_parser = count(1..=100_000))]
     pub leases: usize,
-    /// Number of runs.
+    /// Number of rounds.
+    #[arg(long, value_name = "N", default_value = "3", value_parser = value_parser!(u32).range(1..=1_000))]
     pub runs: u32,
-    /// Number of members to start.
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
 }
 

@@ -10,33 +10,36 @@
 
 use std::fmt;
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::closed_loop::{Load, Operation};
-use super::comparison::compare;
-use super::{Contender, Report, ServerOptions, raise_file_limit};
+use super::comparison::{Schedule, compare};
+use super::{Report, ServerOptions, count, raise_file_limit};
 use crate::RunError;
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Extend {
-    /// How many leases are held.
-    pub leases: usize,
-    /// Number of holders. Each has its own connection and one extend in flight.
+    /// Number of leases [default: one per holder].
+    #[arg(long, value_name = "N", value_parser = count(1..=2_000_000))]
+    pub leases: Option<usize>,
+    /// Number of holders, each with its own connection.
+    #[arg(long, value_name = "N", default_value = "512", value_parser = count(1..=15_000))]
     pub holders: usize,
-    /// How long each round is measured, in seconds.
+    /// Length of each round in seconds, after one second of warm-up.
+    #[arg(long, value_name = "N", default_value = "5", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Number of rounds.
-    pub runs: u32,
-    /// Number of members to start.
-    pub members: u64,
-    /// The service to compare with.
-    pub vs: Option<Contender>,
+    /// The rounds, and the service to compare with.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub schedule: Schedule,
 }
 
 impl fmt::Display for Extend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extend { leases, holders, seconds, runs, .. } = self;
+        let Extend { leases, holders, seconds, schedule: Schedule { runs, .. }, .. } = self;
+        let leases = leases.unwrap_or(*holders);
         write!(f, "{leases} leases, extended by {holders} holders in a closed loop; {runs} x {seconds} s")
     }
 }
@@ -45,12 +48,15 @@ impl fmt::Display for Extend {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(extend: Extend, options: &ServerOptions) -> Result<Report<Extend>, RunError> {
+pub fn measure(mut extend: Extend, options: &ServerOptions) -> Result<Report<Extend>, RunError> {
+    let leases = *extend.leases.get_or_insert(extend.holders);
+    // Every holder needs at least one lease.
+    extend.holders = extend.holders.min(leases);
     raise_file_limit(extend.holders)?;
-    let turns = (extend.runs, extend.members, extend.vs);
-    let operation = Operation::Extend(extend.leases);
+
+    let operation = Operation::Extend(leases);
     let load = Load { operation, holders: extend.holders, seconds: extend.seconds, frame: None };
-    let (rounds, setting) = compare(turns, options, |servers| servers.closed_loop(load))?;
-    let ratio = rounds.ratio(extend.vs, "ops_per_s");
+    let (rounds, setting) = compare(extend.schedule, options, |servers| servers.closed_loop(load))?;
+    let ratio = rounds.ratio(extend.schedule.vs, "ops_per_s");
     Ok(Report { ratio, ..rounds.report("extend", extend, setting, "each extend returned its own token") })
 }

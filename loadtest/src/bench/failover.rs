@@ -29,6 +29,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use clap::{Args, ValueEnum, value_parser};
 use client::{Claim, Grant, Options, Outcome, Session, Step};
 use serde::Serialize;
 use tokio::task::JoinHandle;
@@ -37,7 +38,7 @@ use tokio::time::{sleep, timeout};
 use super::cluster::Cluster;
 use super::requests::{expiry_lateness, granted};
 use super::waiters::{HOME_AFTER, WaiterPool};
-use super::{Environment, Figure, Report, ServerOptions, broken, on_two_threads};
+use super::{Environment, Figure, Report, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -58,27 +59,32 @@ const QUIET: Duration = Duration::from_secs(3);
 const BETWEEN_WAVES: Duration = Duration::from_secs(5);
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Failover {
-    /// The fault to inject.
-    pub fault: Fault,
-    /// How many leases are held.
+    /// Number of leases.
+    #[arg(long, value_name = "N", default_value = "4000", value_parser = count(200..=100_000))]
     pub leases: usize,
-    /// Clients per lease: one holder, and the rest are waiters.
+    /// Clients per lease, each with its own connection: one holds it and the rest wait.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = count(1..=10))]
     pub holders: usize,
-    /// How often the fault is injected.
+    /// The fault to inject.
+    #[arg(long, default_value = "kill")]
+    pub fault: Fault,
+    /// Number of faults to inject. Each takes about six seconds, or as long as the reconnects need.
+    #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u32).range(1..=10_000))]
     pub runs: u32,
-    /// How many members there are.
+    /// Number of members in the temporary cluster: 3, 5 or 7.
+    #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
 }
 
 /// A fault to inject into the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Fault {
-    /// The leader is killed and restarted.
+    /// Kill the leader and restart it.
     Kill,
-    /// A third of the waiters lose their connections and reconnect immediately.
+    /// Disconnect a third of the waiters, which then reconnect.
     Reconnect,
 }
 

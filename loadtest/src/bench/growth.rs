@@ -13,9 +13,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
-use super::{Environment, Figure, Figures, Report, ServerOptions, extend, memory};
+use super::comparison::Schedule;
+use super::{Environment, Figure, Figures, Report, ServerOptions, count, extend, memory};
 use crate::RunError;
 use crate::chart::{Chart, Series};
 
@@ -30,17 +32,22 @@ const UNMEASURED: usize = 1;
 const EXTEND: [&str; 4] = ["extend_p99_ms", "extend_p50_ms", "server_cpu_us_per_op", "extends_per_s"];
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Growth {
-    /// The largest number of leases.
+    /// Number of leases in the largest step.
+    #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1..=2_000_000))]
     pub leases: usize,
-    /// Maximum number of holders that extend them.
+    /// Number of holders that extend the leases, each with its own connection.
+    #[arg(long, value_name = "N", default_value = "512", value_parser = count(1..=15_000))]
     pub holders: usize,
-    /// The largest number of connections.
+    /// Number of connections in the largest step, each with a pending wait.
+    #[arg(long, value_name = "N", default_value = "15000", value_parser = count(1..=17_000))]
     pub connections: usize,
-    /// How long extends are measured at each size, in seconds.
+    /// Length of each round of extends in seconds, after one second of warm-up.
+    #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// How many rounds of extends at each size.
+    /// Number of rounds at each size, each on fresh servers; medians are reported.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = value_parser!(u32).range(1..=1_000))]
     pub runs: u32,
 }
 
@@ -98,12 +105,10 @@ fn sizes(most: usize, times: usize) -> Vec<usize> {
 /// Runs the `extend` benchmark at one size.
 fn measure_extends(growth: Growth, leases: usize) -> Result<Report<extend::Extend>, RunError> {
     let extend = extend::Extend {
-        leases,
-        holders: growth.holders.min(leases),
+        leases: Some(leases),
+        holders: growth.holders,
         seconds: growth.seconds,
-        runs: growth.runs,
-        members: 3,
-        vs: None,
+        schedule: Schedule { runs: growth.runs, members: 3, vs: None },
     };
     let report = extend::measure(extend, &ServerOptions::default())?;
     let failed = ["lost", "errors"].into_iter().find(|name| figure(&report, name).is_ok_and(|it| it > 0.0));

@@ -25,13 +25,14 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use api::{Call, Reply};
+use clap::{Args, value_parser};
 use client::{Failure, Session};
 use serde::Serialize;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread};
+use super::{Deployment, Figure, Report, ServerOptions, broken, count, on_one_thread};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -53,20 +54,30 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const TTL_MS: u64 = 60_000;
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Handover {
-    /// Length of the queue at each release.
+    /// Number of waiters in the queue at each release.
+    #[arg(long, value_name = "N", default_value = "1", value_parser = count(1..=100_000))]
     pub waiters: usize,
-    /// Number of handovers.
-    pub runs: u32,
-    /// Number of members to start.
+    /// Number of handovers [default: 1000, or 200 with 1000 or more waiters].
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    pub runs: Option<u32>,
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "1")]
     pub members: u64,
+}
+
+impl Handover {
+    /// The default is lower for long queues, which take long to fill.
+    fn runs(&self) -> u32 {
+        self.runs.unwrap_or(if self.waiters < 1_000 { 1_000 } else { 200 })
+    }
 }
 
 impl fmt::Display for Handover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let s = if self.waiters == 1 { "" } else { "s" };
-        write!(f, "{} releases with {} waiter{s}", self.runs, self.waiters)
+        write!(f, "{} releases with {} waiter{s}", self.runs(), self.waiters)
     }
 }
 
@@ -75,6 +86,7 @@ impl fmt::Display for Handover {
 /// # Errors
 /// A check failed, or the benchmark could not run.
 pub fn measure(handover: Handover, options: &ServerOptions) -> Result<Report<Handover>, RunError> {
+    let handover = Handover { runs: Some(handover.runs()), ..handover };
     let deployment = Deployment::find(options, handover.members)?;
     let (grant, confirmed) = on_one_thread(async {
         let mut queue = Queue::form(handover, &deployment.connector).await?;
@@ -85,7 +97,7 @@ pub fn measure(handover: Handover, options: &ServerOptions) -> Result<Report<Han
     let figures = [("release_to_grant_ms", &grant), ("release_to_confirmed_ms", &confirmed)];
     let figures = figures.into_iter().map(|(name, times)| (name, Figure::percentiles(times))).collect();
     let checked = vec![
-        format!("each of {} releases woke exactly one waiter", handover.runs + WARM_UP),
+        format!("each of {} releases woke exactly one waiter", handover.runs() + WARM_UP),
         "each grant came from the queue".to_owned(),
         "tokens rose".to_owned(),
     ];
@@ -157,7 +169,7 @@ impl Queue {
 
     async fn measure(&mut self, handover: Handover) -> Result<(Latencies, Latencies), RunError> {
         let (mut grant, mut confirmed) = (Latencies::default(), Latencies::default());
-        for run in 0..handover.runs + WARM_UP {
+        for run in 0..handover.runs() + WARM_UP {
             tokio::time::sleep(PAUSE).await;
             let (granted_after, confirmed_after) = self.hand_over().await?;
             if run >= WARM_UP {

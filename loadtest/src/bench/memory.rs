@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use clap::Args;
 use client::{Claim, Session};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::Serialize;
@@ -29,7 +30,7 @@ use super::agents::Agents;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, padded_claims, wait};
 use super::{
-    CONCURRENCY, Deployment, Figure, Figures, Protocol, Report, ServerOptions, broken, on_one_thread,
+    CONCURRENCY, Deployment, Figure, Figures, Protocol, Report, ServerOptions, broken, count, on_one_thread,
     raise_file_limit,
 };
 use crate::RunError;
@@ -48,13 +49,18 @@ const WITHIN: Duration = Duration::from_secs(60);
 const TTL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Memory {
-    /// Number of leases. With zero, memory per lease is not reported.
+    /// Number of leases, with 32-byte names and holders; 0 skips the figure per lease.
+    #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(0..=2_000_000))]
     pub leases: usize,
-    /// Number of connections. Each has a pending wait, or is an idle Juju agent.
+    /// Number of connections, each with a pending wait. With --target juju, each is an idle,
+    /// logged-in agent.
+    #[arg(long, visible_alias = "connections", value_name = "N", default_value = "15000",
+          value_parser = count(1..=17_000))]
     pub holders: usize,
-    /// How many members there are.
+    /// Number of members. Each has all leases and a share of the connections.
+    #[arg(long, value_name = "N", default_value = "1")]
     pub members: u64,
 }
 

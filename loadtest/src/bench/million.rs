@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use clap::Args;
 use client::{Claim, Grant, Session, Step};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::Serialize;
@@ -34,7 +35,7 @@ use tokio::time::sleep;
 use super::cluster::Cluster;
 use super::cost::Cost;
 use super::requests::{claim_all, count_held, granted, padded_claims};
-use super::{Environment, Figure, Figures, Report, ServerOptions, broken, on_two_threads};
+use super::{Environment, Figure, Figures, Report, ServerOptions, broken, count, on_two_threads};
 use crate::RunError;
 use crate::connector::Connector;
 use crate::latency::Latencies;
@@ -63,11 +64,13 @@ const ALL_WITHIN: Duration = Duration::from_secs(60);
 const EACH_WITHIN: Duration = Duration::from_micros(60);
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Million {
-    /// How many leases there are.
+    /// Number of leases, with 32-byte names and holders.
+    #[arg(long, value_name = "N", default_value = "1000000", value_parser = count(1_000..=2_000_000))]
     pub leases: usize,
-    /// How many members there are.
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
 }
 

@@ -5,10 +5,13 @@
 //!   options ──▶ deployment ──▶ measure, check ──▶ report: text or JSON
 //! ```
 //!
-//! Each public module is one benchmark with a function `measure`. Comparisons alternate between
-//! services (`rounds`). Throughput benchmarks use `closed_loop`, with the adapters `tenure` and
-//! `etcd`.
+//! Each public module is one benchmark: a struct of parameters, which are also its flags, and a
+//! function `measure`. Comparisons alternate between services (`rounds`). Throughput benchmarks use
+//! `closed_loop`, with an adapter for each service.
 
+use std::ops::RangeInclusive;
+
+use clap::builder::RangedI64ValueParser;
 use client::Endpoint;
 
 use crate::credential::Credential;
@@ -16,6 +19,7 @@ pub use crate::embedded::Protocol;
 pub use crate::target::Contender;
 use crate::workload::Trust;
 use crate::{RunError, broken, on_one_thread};
+pub use comparison::Schedule;
 use deployment::Deployment;
 pub use report::{Environment, Figure, Figures, Report};
 
@@ -62,6 +66,11 @@ pub struct ServerOptions {
     pub observers: u64,
     /// The protocol that clients use with temporary servers.
     pub protocol: Protocol,
+}
+
+/// Parses the value of a flag that counts something.
+pub(crate) fn count(range: RangeInclusive<i64>) -> RangedI64ValueParser<usize> {
+    RangedI64ValueParser::new().range(range)
 }
 
 /// Returns a prefix for lease names that is unique to this run.

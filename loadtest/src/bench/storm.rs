@@ -18,15 +18,16 @@ use std::fmt;
 use std::time::Duration;
 
 use api::JujuNamespace;
+use clap::{Args, value_parser};
 use juju::agent::{CLAIM_SECONDS, Login};
 use serde::Serialize;
 
-use super::comparison::compare;
+use super::comparison::{Schedule, compare};
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
 use super::servers::Servers;
 use super::tenure::Tenure;
-use super::{Contender, Figure, Protocol, Report, ServerOptions, broken, on_one_thread};
+use super::{Contender, Figure, Protocol, Report, ServerOptions, broken, count, on_one_thread};
 use crate::RunError;
 use crate::checker::Checker;
 use crate::clock;
@@ -48,29 +49,32 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const SETTLES_IN: u32 = 12;
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Storm {
     /// Number of leases.
+    #[arg(long, value_name = "N", default_value = "16000", value_parser = count(1..=100_000))]
     pub leases: usize,
-    /// Holders per lease. Each has its own connection.
+    /// Number of competitors for each lease, each with its own connection.
+    #[arg(long, value_name = "N", default_value = "3", value_parser = count(1..=10))]
     pub holders: usize,
-    /// The leases' ttl in seconds. Each is extended after half of it.
+    /// The ttl in seconds. Leases are extended after half of it.
+    #[arg(long = "ttl", value_name = "N", default_value = "60", value_parser = value_parser!(u64).range(2..=3_600))]
     pub ttl_s: u64,
-    /// How long the steady state after the storm is measured, in seconds.
+    /// Seconds of steady state to measure after the storm; at least half of the ttl.
+    #[arg(long, value_name = "N", default_value = "60", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Number of rounds.
-    pub runs: u32,
-    /// Number of voters to start.
-    pub members: u64,
-    /// Number of observers to start.
+    /// Number of observers (non-voting members) to add to the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "0", value_parser = value_parser!(u64).range(..=9), conflicts_with = "endpoints")]
     pub observers: u64,
-    /// The service to compare with.
-    pub vs: Option<Contender>,
+    /// The rounds, and the service to compare with.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub schedule: Schedule,
 }
 
 impl fmt::Display for Storm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Storm { leases, holders, seconds, runs, .. } = self;
+        let Storm { leases, holders, seconds, schedule: Schedule { runs, .. }, .. } = self;
         write!(f, "{leases} leases x {holders} holders at once, and {seconds} s of steady state; {runs} x")
     }
 }
@@ -98,8 +102,7 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
         )));
     }
     let options = ServerOptions { observers: storm.observers, ..options.clone() };
-    let (rounds, setting) =
-        compare((storm.runs, storm.members, storm.vs), &options, |servers| round(storm, servers))?;
+    let (rounds, setting) = compare(storm.schedule, &options, |servers| round(storm, servers))?;
     let check = match options.protocol {
         Protocol::Session => {
             "no two holders believed in one lease at once, tokens increased, and every Tenure member \
@@ -110,7 +113,7 @@ pub fn measure(storm: Storm, options: &ServerOptions) -> Result<Report<Storm>, R
              Juju protocol has no tokens"
         }
     };
-    let ratio = rounds.inverse_ratio(storm.vs, "all_held_s");
+    let ratio = rounds.inverse_ratio(storm.schedule.vs, "all_held_s");
     Ok(Report { ratio, ..rounds.report("storm", storm, setting, check) })
 }
 

@@ -24,6 +24,7 @@ mod holders;
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use clap::{Args, value_parser};
 use serde::Serialize;
 
 use self::flood::{Flood, FloodResults};
@@ -32,7 +33,7 @@ use super::closed_loop::Service;
 use super::cost::Cost;
 use super::rounds::{Round, percentile_names};
 use super::tenure::Tenure;
-use super::{Deployment, Figure, Report, ServerOptions, broken, on_one_thread, raise_file_limit};
+use super::{Deployment, Figure, Report, ServerOptions, broken, count, on_one_thread, raise_file_limit};
 use crate::RunError;
 use crate::latency::Latencies;
 use crate::target::Contender;
@@ -45,23 +46,31 @@ const SATURATES_IN: Duration = Duration::from_secs(5);
 const QUIET: Duration = Duration::from_secs(5);
 
 /// The parameters of the benchmark.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Args, Serialize)]
 pub struct Overload {
-    /// How many leases are held.
+    /// Number of held leases.
+    #[arg(long, value_name = "N", default_value = "4000", value_parser = count(1..=1_000_000))]
     pub leases: usize,
-    /// Number of holders. Each has its own connection.
+    /// Number of holders, each with its own connection.
+    #[arg(long, value_name = "N", default_value = "200", value_parser = count(1..=15_000))]
     pub holders: usize,
-    /// The leases' ttl in seconds. Each is extended after about a third of it.
+    /// The ttl in seconds. Leases are extended after about a third of it.
+    #[arg(long = "ttl", value_name = "N", default_value = "15", value_parser = value_parser!(u64).range(1..=3_600))]
     pub ttl_s: u64,
-    /// Number of connections of the flood.
+    /// Number of connections that send claims.
+    #[arg(long, value_name = "N", default_value = "128", value_parser = count(1..=1_000))]
     pub claimers: usize,
-    /// How many claims share a frame.
+    /// Number of claims per frame.
+    #[arg(long, value_name = "N", default_value = "50", value_parser = count(1..=1_000))]
     pub frame: usize,
-    /// Duration of the overload, in seconds.
+    /// Length of the overload in seconds.
+    #[arg(long, value_name = "N", default_value = "120", value_parser = value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Delay between the overload and the final measurement, in seconds.
+    /// Seconds to wait after the overload before measuring extends again.
+    #[arg(long = "settle", value_name = "N", default_value = "30", value_parser = value_parser!(u64).range(..=3_600))]
     pub settle_s: u64,
-    /// Number of members to start.
+    /// Number of members in the temporary cluster.
+    #[arg(long, value_name = "N", default_value = "3")]
     pub members: u64,
 }
 
@@ -80,7 +89,8 @@ impl fmt::Display for Overload {
 ///
 /// # Errors
 /// A check failed, or the benchmark could not run.
-pub fn measure(overload: Overload, options: &ServerOptions) -> Result<Report<Overload>, RunError> {
+pub fn measure(mut overload: Overload, options: &ServerOptions) -> Result<Report<Overload>, RunError> {
+    overload.holders = overload.holders.min(overload.leases);
     raise_file_limit(overload.holders + overload.claimers)?;
     let deployment = Deployment::find(options, overload.members)?;
     if deployment.connector.endpoints.iter().any(client::Endpoint::is_tls) {
