@@ -71,7 +71,6 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::exit::{Exit, Failure, quoted};
-use crate::load::{bench, claimer};
 use crate::output::{say, write_out};
 use crate::usage::ParseOutcome;
 
@@ -118,8 +117,8 @@ enum Command {
     Recover(recover::Recover),
     Juju(juju::Juju),
     Report(report::Report),
-    Claimer(Box<claimer::Claimer>),
-    Bench(bench::Bench),
+    #[command(flatten)]
+    Load(load::Command),
     Completions(docs::Completions),
     Man(docs::Man),
 }
@@ -189,8 +188,7 @@ impl Command {
             Command::Recover(args) => recover::recover(args),
             Command::Juju(args) => juju::juju(args),
             Command::Report(args) => report::report(args),
-            Command::Claimer(args) => claimer::run(args),
-            Command::Bench(args) => bench::bench(args),
+            Command::Load(command) => command.run(),
             Command::Completions(args) => docs::completions(args),
             Command::Man(args) => docs::man(args),
         }

@@ -1,8 +1,8 @@
 //! `tenure claimer` and `tenure bench`, and the flags that they share. Only these commands use the
 //! crate `loadtest`.
 
-pub(crate) mod bench;
-pub(crate) mod claimer;
+mod bench;
+mod claimer;
 
 use std::fs::File;
 use std::io::{self, Write};
