@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::decimal;
 
 /// An error response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[error("{}: {message}", .code.as_str())]
 pub struct Problem {
     /// The error code. Programs should branch on it, not on the message.
     pub code: Code,
@@ -73,14 +74,6 @@ impl Problem {
         self
     }
 }
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.code.as_str(), self.message)
-    }
-}
-
-impl std::error::Error for Problem {}
 
 /// The four categories of error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -20,21 +19,14 @@ use tenure_client::Endpoint;
 const MEMBERS_MAX: u64 = 7;
 
 /// Why a value is invalid. The flag and the value are added from clap's error.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct BadValue {
     /// The stable error code for scripts.
     pub(crate) code: &'static str,
     /// What is wrong with it, and what to do.
     pub(crate) message: String,
 }
-
-impl fmt::Display for BadValue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for BadValue {}
 
 fn bad(code: &'static str, message: impl Into<String>) -> BadValue {
     BadValue { code, message: message.into() }

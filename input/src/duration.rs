@@ -91,32 +91,21 @@ impl From<Duration> for GoDuration {
 }
 
 /// Why a string is not a valid duration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidDuration {
     /// A number is missing.
+    #[error("a number is missing")]
     NoNumber,
     /// A number without a unit.
+    #[error("its number has no unit")]
     NoUnit,
     /// A unit other than ns, us, µs, ms, s, m and h.
+    #[error("its unit {} is not one of ns, us, ms, s, m, h", lease::Quoted(_0))]
     UnknownUnit(String),
     /// More than about 292 years.
+    #[error("it is longer than the maximum (292 years)")]
     OutOfRange,
 }
-
-impl fmt::Display for InvalidDuration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InvalidDuration::NoNumber => f.write_str("a number is missing"),
-            InvalidDuration::NoUnit => f.write_str("its number has no unit"),
-            InvalidDuration::UnknownUnit(unit) => {
-                write!(f, "its unit {} is not one of ns, us, ms, s, m, h", lease::Quoted(unit))
-            }
-            InvalidDuration::OutOfRange => f.write_str("it is longer than the maximum (292 years)"),
-        }
-    }
-}
-
-impl std::error::Error for InvalidDuration {}
 
 /// Parses the first number and unit of `text`. Returns the nanoseconds and the remaining text.
 fn leading_part(text: &str) -> Result<(u64, &str), InvalidDuration> {

@@ -11,8 +11,6 @@
 //! [`InvalidPem`] never quotes the file. The decoder's own errors quote a line, which may be part
 //! of the key.
 
-use std::fmt;
-
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -25,60 +23,40 @@ const DASHES: &str = "-----";
 const LINE_LENGTH: usize = 64;
 
 /// Why a PEM file was rejected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidPem {
     /// The file is empty.
+    #[error("it is empty")]
     Empty,
     /// The file is in UTF-16.
+    #[error("{}", EncodingError::Utf16)]
     Utf16,
     /// The file is binary, such as DER or PKCS #12.
+    #[error(
+        "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), but must be PEM: convert it \
+         with openssl"
+    )]
     Binary,
     /// The whole PEM file is encoded in Base64.
+    #[error("it is PEM in Base64, as Kubernetes shows a secret: decode it once, with `base64 -d`")]
     DoubleEncoded,
     /// The file contains no certificate.
+    #[error("it holds no certificate: a PEM certificate begins with -----BEGIN CERTIFICATE-----")]
     NoCertificate,
     /// The file contains no private key.
+    #[error("it holds no private key: a PEM key begins with -----BEGIN PRIVATE KEY-----")]
     NoKey,
     /// The private key is encrypted with a password.
+    #[error("the private key is locked with a password: store it without one, with mode 0600")]
     Locked,
     /// A section has no END line.
+    #[error("it was cut off: a section begins with -----BEGIN and has no -----END; copy the whole file")]
     Truncated,
     /// A section is not Base64.
+    #[error("it is damaged: the text between -----BEGIN and -----END is not Base64; copy the file again")]
     Damaged,
 }
-
-impl fmt::Display for InvalidPem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            InvalidPem::Empty => "it is empty",
-            InvalidPem::Utf16 => return EncodingError::Utf16.fmt(f),
-            InvalidPem::Binary => {
-                "it is binary, such as DER (.der, .cer) or PKCS #12 (.pfx, .p12), but must be PEM: \
-                 convert it with openssl"
-            }
-            InvalidPem::DoubleEncoded => {
-                "it is PEM in Base64, as Kubernetes shows a secret: decode it once, with `base64 -d`"
-            }
-            InvalidPem::NoCertificate => {
-                "it holds no certificate: a PEM certificate begins with -----BEGIN CERTIFICATE-----"
-            }
-            InvalidPem::NoKey => "it holds no private key: a PEM key begins with -----BEGIN PRIVATE KEY-----",
-            InvalidPem::Locked => {
-                "the private key is locked with a password: store it without one, with mode 0600"
-            }
-            InvalidPem::Truncated => {
-                "it was cut off: a section begins with -----BEGIN and has no -----END; copy the whole file"
-            }
-            InvalidPem::Damaged => {
-                "it is damaged: the text between -----BEGIN and -----END is not Base64; copy the file \
-                 again"
-            }
-        })
-    }
-}
-
-impl std::error::Error for InvalidPem {}
 
 /// Parses all certificates, in file order.
 ///

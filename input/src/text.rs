@@ -1,19 +1,19 @@
 //! Decodes text files saved by editors, PowerShell and secret stores.
 
-use std::fmt;
-
 /// The byte-order mark, which Windows editors write at the start of UTF-8 files.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// How many bytes are examined to detect UTF-16 without a byte-order mark.
 const SAMPLE_BYTES: usize = 256;
 
 /// Why a file is not UTF-8 text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EncodingError {
     /// The file is UTF-16, which Windows calls Unicode and PowerShell writes with `>`.
+    #[error("it is UTF-16, which Windows calls Unicode and PowerShell writes with `>`: save it as UTF-8")]
     Utf16,
     /// The file is binary or in another encoding.
+    #[error("it is not UTF-8 at byte {at}, in line {line}: save it as UTF-8")]
     NotUtf8 {
         /// The offset of the first invalid byte, from 0.
         at: usize,
@@ -21,21 +21,6 @@ pub enum EncodingError {
         line: usize,
     },
 }
-
-impl fmt::Display for EncodingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            EncodingError::Utf16 => f.write_str(
-                "it is UTF-16, which Windows calls Unicode and PowerShell writes with `>`: save it as UTF-8",
-            ),
-            EncodingError::NotUtf8 { at, line } => {
-                write!(f, "it is not UTF-8 at byte {at}, in line {line}: save it as UTF-8")
-            }
-        }
-    }
-}
-
-impl std::error::Error for EncodingError {}
 
 /// Decodes UTF-8 and strips the byte-order mark.
 ///

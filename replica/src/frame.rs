@@ -14,9 +14,13 @@ const GROUP: u16 = 0;
 pub const PEER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Why a frame cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The frame uses another version of the peer protocol.
+    #[error(
+        "a peer sent a frame in protocol version {theirs}, but this program speaks {ours}: upgrade the \
+         older member"
+    )]
     Version {
         /// The frame's version.
         theirs: u8,
@@ -24,36 +28,14 @@ pub enum WireError {
         ours: u8,
     },
     /// It is longer than [`PEER_FRAME_BYTES_MAX`].
+    #[error("a frame of {bytes} bytes from a peer; the limit is {PEER_FRAME_BYTES_MAX}")]
     TooLong {
         /// The frame's size.
         bytes: usize,
     },
     /// The frame is malformed.
-    Damaged(DecodeError),
-}
-
-impl std::fmt::Display for WireError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            WireError::Version { theirs, ours } => write!(
-                f,
-                "a peer sent a frame in protocol version {theirs}, but this program speaks {ours}: \
-                 upgrade the older member"
-            ),
-            WireError::TooLong { bytes } => {
-                write!(f, "a frame of {bytes} bytes from a peer; the limit is {PEER_FRAME_BYTES_MAX}")
-            }
-            WireError::Damaged(error) => write!(f, "a frame from a peer cannot be read: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for WireError {}
-
-impl From<DecodeError> for WireError {
-    fn from(error: DecodeError) -> WireError {
-        WireError::Damaged(error)
-    }
+    #[error("a frame from a peer cannot be read: {0}")]
+    Damaged(#[from] DecodeError),
 }
 
 pub(crate) fn new_frame() -> Vec<u8> {

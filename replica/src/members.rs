@@ -20,7 +20,6 @@ mod plan;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::time::Duration;
 
 use lease::Ttl;
@@ -110,31 +109,18 @@ pub enum MemberChange {
 }
 
 /// Why a membership change did not succeed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MemberChangeError {
     /// No leader was found in time. Nothing was changed.
+    #[error("no leader with a quorum was found in time; nothing was changed")]
     NoLeader,
     /// The change may have been made, or may still be. List the members to find out.
+    #[error("the request timed out: the change may have been made, or may still be made")]
     Unknown,
     /// The change would break a rule. The message names the rule and the remedy.
+    #[error("{0}")]
     Refused(String),
 }
-
-impl fmt::Display for MemberChangeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MemberChangeError::NoLeader => {
-                f.write_str("no leader with a quorum was found in time; nothing was changed")
-            }
-            MemberChangeError::Unknown => {
-                f.write_str("the request timed out: the change may have been made, or may still be made")
-            }
-            MemberChangeError::Refused(why) => f.write_str(why),
-        }
-    }
-}
-
-impl std::error::Error for MemberChangeError {}
 
 /// The Raft operation that implements a change.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,5 @@
 //! The transport between members, which the embedding program provides.
 
-use std::fmt;
 use std::pin::Pin;
 
 /// The transport between members. It only carries frames.
@@ -24,7 +23,8 @@ pub trait Link: Send + Sync + 'static {
 pub type ResponseFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>> + Send>>;
 
 /// Why a frame got no response.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
 pub struct SendError {
     /// A human-readable reason.
     pub why: String,
@@ -43,14 +43,6 @@ impl SendError {
         SendError { why: why.into(), may_have_arrived: true }
     }
 }
-
-impl fmt::Display for SendError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.why)
-    }
-}
-
-impl std::error::Error for SendError {}
 
 /// The network of a single-member cluster, on which every request fails.
 #[derive(Clone, Copy, Debug, Default)]

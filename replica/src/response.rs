@@ -1,7 +1,5 @@
 //! The replica's responses to requests.
 
-use std::fmt;
-
 use lease::{Holder, Outcome, Revision, Time, Token, Ttl};
 
 /// Called exactly once, on the replica's thread: it must not block.
@@ -74,41 +72,32 @@ pub struct Reading {
 }
 
 /// Why this member cannot serve a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// The queue is full, or the deadline came first.
+    #[error("overloaded, try again in {retry_after}")]
     Overloaded {
         /// The suggested pause before a retry.
         retry_after: Ttl,
     },
     /// This member knows of no leader with a quorum.
+    #[error("no leader with a quorum")]
     NoLeader,
     /// This member has no contact with a quorum: it is cut off, or has not heard a leader for 3 s.
+    #[error("this member has no contact with a quorum")]
     Behind,
     /// This member hears the leader, but its own requests do not reach the leader.
+    #[error("this member hears the leader, and gets no answers from it")]
     Unanswered,
     /// The member is stopping.
+    #[error("stopping")]
     Stopping,
     /// The member's disk is full.
+    #[error("the disk is full")]
     DiskFull,
     /// The member's disk has not synced for 3 s.
+    #[error("the disk has not synced for 3 s")]
     DiskStalled,
-}
-
-impl fmt::Display for Unavailable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unavailable::Overloaded { retry_after } => write!(f, "overloaded, try again in {retry_after}"),
-            Unavailable::NoLeader => f.write_str("no leader with a quorum"),
-            Unavailable::Behind => f.write_str("this member has no contact with a quorum"),
-            Unavailable::Unanswered => {
-                f.write_str("this member hears the leader, and gets no answers from it")
-            }
-            Unavailable::Stopping => f.write_str("stopping"),
-            Unavailable::DiskFull => f.write_str("the disk is full"),
-            Unavailable::DiskStalled => f.write_str("the disk has not synced for 3 s"),
-        }
-    }
 }
 
 /// The outcome of a wait.

@@ -1,6 +1,5 @@
 //! Errors that prevent a server from starting, and their exit codes.
 
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -14,17 +13,26 @@ use crate::data::DataError;
 use crate::tls::TlsError;
 
 /// Why a server failed to start, or ended abnormally.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// The configuration is invalid.
-    Config(ConfigError),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// The certificates, keys or CAs cannot be used.
-    Tls(TlsError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     /// The data folder cannot be used.
-    Data(DataError),
+    #[error(transparent)]
+    Data(#[from] DataError),
     /// The log or the snapshot cannot be used.
+    #[error("{0}")]
     Replica(StartError),
     /// The client port or the peer port cannot be bound.
+    #[error(
+        "the {} listener ({listener}) cannot bind {address}: {error}; {}",
+        if *listener == "listen" { "client" } else { "peer" },
+        bind_remedy(error.kind())
+    )]
     Listen {
         /// The setting with the address.
         listener: &'static str,
@@ -34,6 +42,7 @@ pub enum ServeError {
         error: io::Error,
     },
     /// The audit log, or the lease log, cannot be written.
+    #[error("{path} cannot be opened: {error}; set {key} to a writable file, or omit it")]
     Audit {
         /// The setting that names it.
         key: &'static str,
@@ -43,11 +52,16 @@ pub enum ServeError {
         error: io::Error,
     },
     /// The log and the snapshot could not be read in time.
+    #[error(
+        "the log and the snapshot could not be read within {within:?}: check the disk, or raise \
+         start.within"
+    )]
     Start {
         /// The timeout.
         within: Duration,
     },
     /// A clock, a thread or a runtime is unavailable.
+    #[error("{what}: {error}")]
     System {
         /// The operation that failed.
         what: &'static str,
@@ -108,61 +122,14 @@ impl ServeError {
     }
 }
 
-impl fmt::Display for ServeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ServeError::Config(error) => error.fmt(f),
-            ServeError::Tls(error) => error.fmt(f),
-            ServeError::Data(error) => error.fmt(f),
-            ServeError::Replica(error) => error.fmt(f),
-            ServeError::Listen { listener, address, error } => {
-                let remedy = match error.kind() {
-                    io::ErrorKind::AddrInUse => {
-                        "another process has it: stop that process, or choose another port"
-                    }
-                    io::ErrorKind::AddrNotAvailable => {
-                        "this machine has no such address: choose a local address"
-                    }
-                    io::ErrorKind::PermissionDenied => {
-                        "ports below 1024 are privileged: choose a higher one, or grant CAP_NET_BIND_SERVICE"
-                    }
-                    _ => "choose another address",
-                };
-                let kind = if *listener == "listen" { "client" } else { "peer" };
-                write!(f, "the {kind} listener ({listener}) cannot bind {address}: {error}; {remedy}")
-            }
-            ServeError::Audit { key, path, error } => write!(
-                f,
-                "{} cannot be opened: {error}; set {key} to a writable file, or omit it",
-                path.display()
-            ),
-            ServeError::Start { within } => write!(
-                f,
-                "the log and the snapshot could not be read within {within:?}: check the disk, or \
-                 raise start.within"
-            ),
-            ServeError::System { what, error } => write!(f, "{what}: {error}"),
+fn bind_remedy(kind: io::ErrorKind) -> &'static str {
+    match kind {
+        io::ErrorKind::AddrInUse => "another process has it: stop that process, or choose another port",
+        io::ErrorKind::AddrNotAvailable => "this machine has no such address: choose a local address",
+        io::ErrorKind::PermissionDenied => {
+            "ports below 1024 are privileged: choose a higher one, or grant CAP_NET_BIND_SERVICE"
         }
-    }
-}
-
-impl std::error::Error for ServeError {}
-
-impl From<ConfigError> for ServeError {
-    fn from(error: ConfigError) -> ServeError {
-        ServeError::Config(error)
-    }
-}
-
-impl From<TlsError> for ServeError {
-    fn from(error: TlsError) -> ServeError {
-        ServeError::Tls(error)
-    }
-}
-
-impl From<DataError> for ServeError {
-    fn from(error: DataError) -> ServeError {
-        ServeError::Data(error)
+        _ => "choose another address",
     }
 }
 

@@ -88,25 +88,15 @@ impl FromStr for Endpoint {
 }
 
 /// A malformed endpoint. The message gives the reason and an example.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "endpoint {text}: {why}; write HOST:PORT, as in 127.0.0.1:7400, or https://lease.example:7400 for TLS"
+)]
 pub struct InvalidEndpoint {
     /// The input, quoted for the message.
     text: String,
     why: String,
 }
-
-impl fmt::Display for InvalidEndpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let InvalidEndpoint { text, why } = self;
-        write!(
-            f,
-            "endpoint {text}: {why}; write HOST:PORT, as in 127.0.0.1:7400, or \
-             https://lease.example:7400 for TLS"
-        )
-    }
-}
-
-impl std::error::Error for InvalidEndpoint {}
 
 fn scheme_of(text: &str) -> Result<(Scheme, &str), String> {
     match text.split_once("://") {

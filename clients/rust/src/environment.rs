@@ -41,7 +41,8 @@ impl Options {
 }
 
 /// An environment variable is missing or invalid. The error never contains a secret.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{variable}: {reason}")]
 pub struct EnvError {
     variable: &'static str,
     reason: String,
@@ -53,14 +54,6 @@ impl EnvError {
         self.variable
     }
 }
-
-impl fmt::Display for EnvError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.variable, self.reason)
-    }
-}
-
-impl std::error::Error for EnvError {}
 
 fn invalid(variable: &'static str, reason: impl fmt::Display) -> EnvError {
     EnvError { variable, reason: input::secret::hidden(&reason.to_string()).into_owned() }

@@ -6,37 +6,34 @@ use std::time::Duration;
 use api::{Code, Problem};
 
 /// Why a call failed, and whether it may have taken effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The call was refused or is invalid. Nothing was done. The problem's code gives the reason.
+    #[error("{0}")]
     Refused(Problem),
     /// The call could not be served. Nothing was done, so a retry is safe.
+    #[error("{0}")]
     Unavailable(Unavailable),
     /// The call may have taken effect, or may still do so. Never treat this as a refusal: retry,
     /// release, or read the lease.
+    #[error("{0}")]
     Unknown(Unknown),
 }
 
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Refused(problem) => problem.fmt(f),
-            Error::Unavailable(cause) => cause.fmt(f),
-            Error::Unknown(doubt) => doubt.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for Error {}
-
 /// Why a call could not be served.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// A member responded with a temporary error, such as `no_leader`.
+    #[error("{0}")]
     Answered(Problem),
     /// No member could be reached. Lists each endpoint that was tried.
+    #[error("no endpoint could be reached: {}; start a member, or correct the endpoints", Tries(_0))]
     Unreachable(Vec<EndpointError>),
     /// A read timed out.
+    #[error(
+        "{endpoint} did not answer within {}; try again, or allow more time",
+        api::Span(waited.as_millis() as u64)
+    )]
     Unanswered {
         /// The last endpoint that was tried.
         endpoint: String,
@@ -44,57 +41,33 @@ pub enum Unavailable {
         waited: Duration,
     },
     /// This session is still releasing its previous grant of the lease.
+    #[error("the release of token {token} is still pending; try again")]
     LetGo {
         /// The previous grant's token.
         token: u64,
     },
     /// The session has closed.
+    #[error("the session is closed; open another")]
     Closed,
     /// The session could not be opened, because the system clocks cannot be read.
+    #[error(
+        "cannot read CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW: {cause}; holding a lease requires a system \
+         that provides both"
+    )]
     NoClock {
         /// The operating system's error.
         cause: String,
     },
     /// A watch ended because too many events were unread. Watch again after the last revision that
     /// was read.
+    #[error(
+        "the watch ended because {limit} events were unread; read faster, and watch again after the last \
+         revision that was read"
+    )]
     Unread {
         /// The maximum number of unread events.
         limit: usize,
     },
-}
-
-impl fmt::Display for Unavailable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unavailable::Answered(problem) => problem.fmt(f),
-            Unavailable::Unreachable(tries) => {
-                write!(
-                    f,
-                    "no endpoint could be reached: {}; start a member, or correct the endpoints",
-                    Tries(tries)
-                )
-            }
-            Unavailable::Unanswered { endpoint, waited } => write!(
-                f,
-                "{endpoint} did not answer within {}; try again, or allow more time",
-                api::Span(waited.as_millis() as u64)
-            ),
-            Unavailable::LetGo { token } => {
-                write!(f, "the release of token {token} is still pending; try again")
-            }
-            Unavailable::Unread { limit } => write!(
-                f,
-                "the watch ended because {limit} events were unread; read faster, and watch again \
-                 after the last revision that was read"
-            ),
-            Unavailable::Closed => f.write_str("the session is closed; open another"),
-            Unavailable::NoClock { cause } => write!(
-                f,
-                "cannot read CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW: {cause}; holding a lease \
-                 requires a system that provides both"
-            ),
-        }
-    }
 }
 
 /// One endpoint that could not be reached.

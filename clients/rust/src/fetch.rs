@@ -3,7 +3,6 @@
 //! The caller receives a stream of bytes and must validate it.
 
 use std::error::Error as _;
-use std::fmt;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -32,21 +31,14 @@ pub struct Download {
 }
 
 /// A download was interrupted, so the received data is incomplete.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the download from {endpoint} was interrupted ({cause}); try again")]
 pub struct DownloadError {
     /// The member's endpoint.
     pub endpoint: String,
     /// A human-readable reason.
     pub cause: String,
 }
-
-impl fmt::Display for DownloadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the download from {} was interrupted ({}); try again", self.endpoint, self.cause)
-    }
-}
-
-impl std::error::Error for DownloadError {}
 
 /// Sends a GET request for `path` to each endpoint in turn, until one succeeds or `timeout` has
 /// passed. Requires a tokio runtime.

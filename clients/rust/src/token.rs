@@ -11,7 +11,8 @@ pub const BEARER_START: &str = "tenure-token-";
 pub struct Bearer(Arc<str>);
 
 /// A string is not a bearer token. The error does not quote the string.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("not a valid token: a token begins with {BEARER_START}; create one with `tenure token create`")]
 pub struct InvalidToken;
 
 impl Bearer {
@@ -40,17 +41,6 @@ impl fmt::Debug for Bearer {
         f.write_str("Bearer(…)")
     }
 }
-
-impl fmt::Display for InvalidToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "not a valid token: a token begins with {BEARER_START}; create one with `tenure token create`"
-        )
-    }
-}
-
-impl std::error::Error for InvalidToken {}
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,6 @@
 //! Juju guarantees that a *denied* claim was not granted. It makes no such promise for other
 //! errors.
 
-use std::fmt;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -121,8 +120,9 @@ struct ResultItem {
 }
 
 /// An error in Juju's format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, thiserror::Error)]
 #[serde(default)]
+#[error("{message}")]
 pub struct Fault {
     message: String,
     code: String,
@@ -207,12 +207,6 @@ impl Fault {
             // This includes `lease operation timed out`, which may still take effect.
             () => Failure::Unknown(why),
         }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
     }
 }
 

@@ -26,16 +26,9 @@ const AHEAD: u64 = 1_000_000;
 pub struct Meta(Map<String, Value>);
 
 /// Why a `meta.json` cannot be used as a template.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct InvalidMeta(&'static str);
-
-impl fmt::Display for InvalidMeta {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
-    }
-}
-
-impl std::error::Error for InvalidMeta {}
 
 impl Meta {
     /// Parses a `meta.json`.

@@ -74,42 +74,20 @@ pub struct Entry {
 }
 
 /// Why a snapshot is invalid.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSnapshot {
     /// The version is not supported.
+    #[error("snapshot version {} not valid", api::rules::EscapedText(_0))]
     Version(String),
     /// `entries` is missing. Restoring such a snapshot would drop every lease.
+    #[error("nil entries not valid")]
     NoEntries,
     /// The size exceeds [`SNAPSHOT_BYTES_MAX`].
+    #[error("it has {0} bytes, and the limit is {SNAPSHOT_BYTES_MAX}: is it a snapshot of Juju's leases?")]
     TooLong(usize),
     /// A line is invalid.
-    Line(InvalidYaml),
-}
-
-impl fmt::Display for InvalidSnapshot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InvalidSnapshot::Version(version) => {
-                write!(f, "snapshot version {} not valid", api::rules::EscapedText(version))
-            }
-            InvalidSnapshot::NoEntries => f.write_str("nil entries not valid"),
-            InvalidSnapshot::TooLong(bytes) => {
-                write!(
-                    f,
-                    "it has {bytes} bytes, and the limit is {SNAPSHOT_BYTES_MAX}: is it a snapshot of Juju's leases?"
-                )
-            }
-            InvalidSnapshot::Line(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for InvalidSnapshot {}
-
-impl From<InvalidYaml> for InvalidSnapshot {
-    fn from(error: InvalidYaml) -> InvalidSnapshot {
-        InvalidSnapshot::Line(error)
-    }
+    #[error(transparent)]
+    Line(#[from] InvalidYaml),
 }
 
 impl Snapshot {

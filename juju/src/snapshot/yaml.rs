@@ -32,21 +32,14 @@ pub(super) enum Kind {
 }
 
 /// An error on one line of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {why}")]
 pub struct InvalidYaml {
     /// The line number, starting at 1.
     pub line: usize,
     /// The cause.
     pub why: String,
 }
-
-impl fmt::Display for InvalidYaml {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: {}", self.line, self.why)
-    }
-}
-
-impl std::error::Error for InvalidYaml {}
 
 pub(super) fn invalid<T>(line: usize, why: impl fmt::Display) -> Result<T, InvalidYaml> {
     Err(InvalidYaml { line, why: why.to_string() })

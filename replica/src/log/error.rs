@@ -9,9 +9,10 @@ use super::format::{FORMAT_VERSION, Identity};
 use super::record::LogId;
 
 /// Why a log could not be opened. Validation fails before anything in the folder is changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The disk failed.
+    #[error("{file}: {what}: {error}")]
     Io {
         /// The failed operation.
         what: &'static str,
@@ -21,13 +22,22 @@ pub enum OpenError {
         error: io::Error,
     },
     /// The options are invalid.
+    #[error("the log's options: {0}")]
     Options(String),
     /// The folder must contain a log, but does not.
+    #[error(
+        "{folder}: no log here, although this member has run before, so it could vote twice; nothing was \
+         changed: {DATA_LOSS_REMEDY}"
+    )]
     NoLog {
         /// The folder.
         folder: String,
     },
     /// The log belongs to another cluster, node or group.
+    #[error(
+        "{file}: this log belongs to {found}, and this is {wanted}; nothing was changed. Give this member \
+         its own data folder"
+    )]
     NotOurs {
         /// The segment's path.
         file: String,
@@ -37,6 +47,10 @@ pub enum OpenError {
         wanted: Identity,
     },
     /// A newer program wrote it.
+    #[error(
+        "{file}: format version {found}; this program reads up to {FORMAT_VERSION}; nothing was changed: \
+         upgrade this program to the one that wrote it"
+    )]
     NewerFormat {
         /// The segment's path.
         file: String,
@@ -44,6 +58,7 @@ pub enum OpenError {
         found: u32,
     },
     /// A required segment is missing.
+    #[error("{file}: missing, with entries from {index} on; nothing was changed: {DATA_LOSS_REMEDY}")]
     MissingSegment {
         /// The segment's path.
         file: String,
@@ -51,6 +66,10 @@ pub enum OpenError {
         index: u64,
     },
     /// The file's length differs from the length in its header.
+    #[error(
+        "{file}: {found} B long instead of {wanted} B; entries from {index} on may be lost; nothing was \
+         changed: {DATA_LOSS_REMEDY}"
+    )]
     WrongLength {
         /// The segment's path.
         file: String,
@@ -62,6 +81,10 @@ pub enum OpenError {
         index: u64,
     },
     /// Synced bytes are corrupt.
+    #[error(
+        "{file}: damaged at byte {offset}: {what}; entries from {index} on may be lost; nothing was \
+         changed: {DATA_LOSS_REMEDY}"
+    )]
     Damaged {
         /// The segment's path.
         file: String,
@@ -73,6 +96,15 @@ pub enum OpenError {
         what: String,
     },
     /// The last batch is damaged, and may or may not have been acknowledged.
+    #[error(
+        "{}: damaged at byte {}: {}; this is the last batch, so entries from {} on may or may not have \
+         been acknowledged; nothing was changed: copy the data folder aside, then discard the batch with \
+         `--accept-torn-tail`",
+        _0.file,
+        _0.offset,
+        _0.what,
+        _0.from_index
+    )]
     UnprovableTail(Cut),
 }
 
@@ -114,67 +146,6 @@ pub(crate) const DATA_LOSS_REMEDY: &str = "copy the data folder aside; then repl
 impl OpenError {
     pub(super) fn io(disk: &Arc<dyn Disk>, what: &'static str, name: &str, error: io::Error) -> OpenError {
         OpenError::Io { what, file: disk.path(name), error }
-    }
-}
-
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            OpenError::Io { what, file, error } => write!(f, "{file}: {what}: {error}"),
-            OpenError::Options(what) => write!(f, "the log's options: {what}"),
-            OpenError::NoLog { folder } => {
-                write!(
-                    f,
-                    "{folder}: no log here, although this member has run before, so it could vote \
-                     twice; nothing was changed: {DATA_LOSS_REMEDY}"
-                )
-            }
-            OpenError::NotOurs { file, found, wanted } => write!(
-                f,
-                "{file}: this log belongs to {found}, and this is {wanted}; nothing was changed. \
-                 Give this member its own data folder"
-            ),
-            OpenError::NewerFormat { file, found } => write!(
-                f,
-                "{file}: format version {found}; this program reads up to {FORMAT_VERSION}; nothing was changed: \
-                 upgrade this program to the one that wrote it"
-            ),
-            OpenError::MissingSegment { file, index } => {
-                write!(
-                    f,
-                    "{file}: missing, with entries from {index} on; nothing was changed: {DATA_LOSS_REMEDY}"
-                )
-            }
-            OpenError::WrongLength { file, found, wanted, index } => {
-                write!(
-                    f,
-                    "{file}: {found} B long instead of {wanted} B; entries from {index} on may be \
-                     lost; nothing was changed: {DATA_LOSS_REMEDY}"
-                )
-            }
-            OpenError::Damaged { file, offset, index, what } => {
-                write!(
-                    f,
-                    "{file}: damaged at byte {offset}: {what}; entries from {index} on may be lost; nothing was changed: {DATA_LOSS_REMEDY}"
-                )
-            }
-            OpenError::UnprovableTail(cut) => write!(
-                f,
-                "{}: damaged at byte {}: {}; this is the last batch, so entries from {} on may or may \
-                 not have been acknowledged; nothing was changed: copy the data folder aside, then \
-                 discard the batch with `--accept-torn-tail`",
-                cut.file, cut.offset, cut.what, cut.from_index
-            ),
-        }
-    }
-}
-
-impl std::error::Error for OpenError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            OpenError::Io { error, .. } => Some(error),
-            _ => None,
-        }
     }
 }
 

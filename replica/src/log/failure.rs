@@ -5,7 +5,11 @@ use std::io;
 
 /// A write or sync failed, so the state on disk is unknown and the log stops. The process must end.
 /// A restart reads the actual state.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{file}: {what} failed: {cause}; the process ends, because the state of the disk is unknown until a \
+     restart reads it"
+)]
 pub struct FatalError {
     /// The failed operation.
     pub what: &'static str,
@@ -28,8 +32,6 @@ impl FatalError {
     }
 }
 
-impl std::error::Error for FatalError {}
-
 /// The disk has no space for the next segment. Queued records wait, and none is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskFull {
@@ -50,17 +52,6 @@ impl DiskFull {
     /// Converts to an I/O error, for appends that still wait when the log is stopped.
     pub fn to_io(&self) -> io::Error {
         io::Error::new(io::ErrorKind::StorageFull, self.to_string())
-    }
-}
-
-impl fmt::Display for FatalError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{}: {} failed: {}; the process ends, because the state of the disk is unknown until a \
-             restart reads it",
-            self.file, self.what, self.cause
-        )
     }
 }
 

@@ -3,15 +3,14 @@
 //! The writer runs these checks before writing, so that no record makes the log unreadable. The
 //! reader repeats them during replay.
 
-use std::fmt;
-
 use super::format::Checkpoint;
 use super::record::{LogId, Record, Vote};
 
 /// Why a record cannot be appended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
     /// The entry's index is not the next one.
+    #[error("entry {index} is out of sequence: the next index is {next}")]
     Gap {
         /// The entry's index.
         index: u64,
@@ -19,6 +18,7 @@ pub enum InvalidRecord {
         next: u64,
     },
     /// The vote would reverse an earlier one.
+    #[error("the vote ({to}) would reverse the earlier vote ({from})")]
     VoteReversed {
         /// The current vote.
         from: Vote,
@@ -26,6 +26,10 @@ pub enum InvalidRecord {
         to: Vote,
     },
     /// The truncation would delete committed or purged entries.
+    #[error(
+        "truncating {} would delete committed entry {keep}",
+        after.map_or("all entries".to_owned(), |after| format!("after entry {after}"))
+    )]
     TruncatesCommitted {
         /// The last index that it would keep.
         after: Option<u64>,
@@ -33,6 +37,7 @@ pub enum InvalidRecord {
         keep: u64,
     },
     /// The entry's body is larger than [`super::format::BODY_BYTES_MAX`].
+    #[error("an entry of {bytes} B is above the limit of {} B", super::format::BODY_BYTES_MAX)]
     TooLarge {
         /// The body's size in bytes.
         bytes: usize,
@@ -106,26 +111,4 @@ fn may_follow(from: Vote, to: Vote) -> bool {
         return to.term > from.term;
     }
     if from.committed { to == from } else { to.committed || to.node == from.node }
-}
-
-impl fmt::Display for InvalidRecord {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InvalidRecord::Gap { index, next } => {
-                write!(f, "entry {index} is out of sequence: the next index is {next}")
-            }
-            InvalidRecord::VoteReversed { from, to } => {
-                write!(f, "the vote ({to}) would reverse the earlier vote ({from})")
-            }
-            InvalidRecord::TruncatesCommitted { after: Some(after), keep } => {
-                write!(f, "truncating after entry {after} would delete committed entry {keep}")
-            }
-            InvalidRecord::TruncatesCommitted { after: None, keep } => {
-                write!(f, "truncating all entries would delete committed entry {keep}")
-            }
-            InvalidRecord::TooLarge { bytes } => {
-                write!(f, "an entry of {bytes} B is above the limit of {} B", super::format::BODY_BYTES_MAX)
-            }
-        }
-    }
 }

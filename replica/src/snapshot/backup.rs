@@ -23,7 +23,7 @@ use std::sync::mpsc::channel;
 use lease::{Filter, Recovery, Revision, Table, Token};
 
 use super::read::Reader;
-use super::{Head, Owner, SnapshotError, Snapshots, VERSION};
+use super::{Head, Owner, SnapshotError, Snapshots};
 use crate::log::{self, Disk, Identity, Log, LogFile, Record, Vote};
 use crate::raft_types::{LogId, Membership, Peer, SnapshotMeta};
 
@@ -248,10 +248,6 @@ impl fmt::Display for BackupError {
                      backup` wrote"
                 )
             }
-            BackupError::File(SnapshotError::Version { path, found }) => write!(
-                f,
-                "{path} has format version {found}, and this program reads up to {VERSION}; upgrade this program to the one that wrote it"
-            ),
             BackupError::File(error) => error.fmt(f),
             BackupError::Empty { path } => {
                 write!(

@@ -1,6 +1,5 @@
 //! Errors from reading a snapshot. Their messages name the file, the position and the remedy.
 
-use std::fmt;
 use std::io;
 
 use lease::DecodeError;
@@ -9,9 +8,10 @@ use super::VERSION;
 use crate::log::DATA_LOSS_REMEDY;
 
 /// Why a snapshot cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The disk failed.
+    #[error("{path}: {error}")]
     Io {
         /// The file's path.
         path: String,
@@ -19,6 +19,10 @@ pub enum SnapshotError {
         error: io::Error,
     },
     /// The file is corrupt.
+    #[error(
+        "{path} is damaged at byte {offset}: {what}; the log no longer has the entries that it covers; \
+         nothing was changed: {DATA_LOSS_REMEDY}"
+    )]
     Damaged {
         /// The file's path.
         path: String,
@@ -28,6 +32,10 @@ pub enum SnapshotError {
         what: String,
     },
     /// A newer program wrote it.
+    #[error(
+        "{path} has format version {found}, and this program reads up to {VERSION}; upgrade this program \
+         to the one that wrote it"
+    )]
     Version {
         /// The file's path.
         path: String,
@@ -35,6 +43,7 @@ pub enum SnapshotError {
         found: u16,
     },
     /// A section has a newer format than this program supports.
+    #[error("{path}: {part} to the one that wrote it")]
     Newer {
         /// The file's path.
         path: String,
@@ -42,11 +51,22 @@ pub enum SnapshotError {
         part: DecodeError,
     },
     /// The file does not start with the snapshot magic.
+    #[error(
+        "{path} is damaged at byte 0: it has no snapshot header; nothing was changed: {DATA_LOSS_REMEDY}"
+    )]
     NoSnapshot {
         /// The file's path.
         path: String,
     },
     /// The snapshot belongs to another cluster.
+    #[error(
+        "{path} belongs to member {} of cluster {:032x}, and this is member {} of cluster {:032x}; point \
+         it at its own folder",
+        found.1,
+        found.0,
+        wanted.1,
+        wanted.0
+    )]
     Foreign {
         /// The file's path.
         path: String,
@@ -56,33 +76,3 @@ pub enum SnapshotError {
         wanted: (u128, u64),
     },
 }
-
-impl fmt::Display for SnapshotError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SnapshotError::Io { path, error } => write!(f, "{path}: {error}"),
-            SnapshotError::Damaged { path, offset, what } => write!(
-                f,
-                "{path} is damaged at byte {offset}: {what}; the log no longer has the entries that \
-                 it covers; nothing was changed: {DATA_LOSS_REMEDY}"
-            ),
-            SnapshotError::Version { path, found } => write!(
-                f,
-                "{path} has format version {found}, and this program reads up to {VERSION}; upgrade this program to the one that wrote it"
-            ),
-            SnapshotError::Newer { path, part } => write!(f, "{path}: {part} to the one that wrote it"),
-            SnapshotError::NoSnapshot { path } => write!(
-                f,
-                "{path} is damaged at byte 0: it has no snapshot header; nothing was changed: \
-                 {DATA_LOSS_REMEDY}"
-            ),
-            SnapshotError::Foreign { path, found, wanted } => write!(
-                f,
-                "{path} belongs to member {} of cluster {:032x}, and this is member {} of cluster {:032x}; point it at its own folder",
-                found.1, found.0, wanted.1, wanted.0
-            ),
-        }
-    }
-}
-
-impl std::error::Error for SnapshotError {}

@@ -1,15 +1,15 @@
 //! Errors of the data folder. Each names the path, the problem and a remedy.
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use lease::Quoted;
 
 /// Why a data folder could not be opened. The folder is unchanged, except for the pid in `lock`.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum DataError {
     /// A file system operation failed.
+    #[error("{path}: {what}: {error}{}", remedy(error.kind()))]
     Io {
         /// The operation.
         what: &'static str,
@@ -19,11 +19,16 @@ pub enum DataError {
         error: io::Error,
     },
     /// The path exists, but is not a folder.
+    #[error("{path} is not a folder: use another path, or move the file away")]
     NoFolder {
         /// The path.
         path: PathBuf,
     },
     /// The folder has no identity, and contains unrelated files.
+    #[error(
+        "{path} has no identity.toml, and contains unrelated files: {}; use an empty or new folder",
+        some_of(names)
+    )]
     UnrelatedFiles {
         /// The folder.
         path: PathBuf,
@@ -31,6 +36,10 @@ pub enum DataError {
         names: Vec<String>,
     },
     /// The folder must be empty, but is not.
+    #[error(
+        "{path} is not empty: it contains {}; nothing was changed: use an empty or new folder",
+        some_of(names)
+    )]
     NotEmpty {
         /// The folder.
         path: PathBuf,
@@ -38,6 +47,10 @@ pub enum DataError {
         names: Vec<String>,
     },
     /// Other users have access to the folder.
+    #[error(
+        "{path} has mode {mode:04o}, which gives other users access; it must have mode 0700: chmod 700 \
+         {path}"
+    )]
     InsecureMode {
         /// The folder.
         path: PathBuf,
@@ -45,6 +58,10 @@ pub enum DataError {
         mode: u32,
     },
     /// A running process has locked the folder.
+    #[error(
+        "{path} is in use by {}: stop that process, or use another folder",
+        pid.map_or("another process".to_owned(), |pid| format!("the process with pid {pid}"))
+    )]
     Locked {
         /// The folder.
         path: PathBuf,
@@ -52,6 +69,11 @@ pub enum DataError {
         pid: Option<u32>,
     },
     /// The command that was filling the folder was interrupted.
+    #[error(
+        "{path} is incomplete: {} was interrupted. Run that command again to resume or start over, or \
+         remove the folder",
+        if command.is_empty() { "the command that created it".into() } else { format!("`tenure {command}`") }
+    )]
     Unfinished {
         /// The folder.
         path: PathBuf,
@@ -59,6 +81,12 @@ pub enum DataError {
         command: String,
     },
     /// The folder has no identity, so the member would bootstrap a cluster that may already exist.
+    #[error(
+        "{path} has no data, but the configuration names cluster {cluster:032x}; nothing was changed. If \
+         this member has run before, its disk is missing: mount it, or put the folder back. If the data \
+         is lost, replace the member with `tenure members invite`. Only if this cluster has never run, \
+         start each of its initial members once with --first-start"
+    )]
     NeedsFirstStart {
         /// The folder.
         path: PathBuf,
@@ -68,6 +96,14 @@ pub enum DataError {
         is_alone: bool,
     },
     /// The folder belongs to a different cluster or member than the configured one.
+    #[error(
+        "{path} says that this is member {} of cluster {:032x}, but the configuration says member {} of \
+         cluster {:032x}: name the right folder, or correct the ids",
+        found.1,
+        found.0,
+        wanted.1,
+        wanted.0
+    )]
     Foreign {
         /// The identity file.
         path: PathBuf,
@@ -77,6 +113,10 @@ pub enum DataError {
         wanted: (u128, u64),
     },
     /// A newer version of the program wrote the folder.
+    #[error(
+        "{path} has format {found}, but this program reads up to {supported}; nothing was changed: \
+         upgrade this program to the version that wrote it"
+    )]
     NewerFormat {
         /// The identity file.
         path: PathBuf,
@@ -86,6 +126,7 @@ pub enum DataError {
         supported: i64,
     },
     /// The identity file is invalid.
+    #[error("{path} cannot be read: {cause}; nothing was changed: restore it from a copy")]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -93,11 +134,16 @@ pub enum DataError {
         cause: String,
     },
     /// The folder has a log, but no identity.
+    #[error(
+        "{path} is missing, so the log in this folder has no known owner: restore the file from a copy, \
+         or use an empty folder"
+    )]
     MissingIdentity {
         /// The file that is missing.
         path: PathBuf,
     },
     /// The file system does not guarantee durability.
+    #[error("{path} is on {kind}, {why}: use a folder on a local disk, or pass --allow-volatile-data")]
     Volatile {
         /// The folder.
         path: PathBuf,
@@ -111,104 +157,6 @@ pub enum DataError {
 impl DataError {
     pub(super) fn io(what: &'static str, path: &Path, error: io::Error) -> DataError {
         DataError::Io { what, path: path.to_owned(), error }
-    }
-}
-
-impl fmt::Display for DataError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DataError::Io { what, path, error } => {
-                write!(f, "{}: {what}: {error}", path.display())?;
-                f.write_str(remedy(error.kind()))
-            }
-            DataError::NoFolder { path } => {
-                write!(f, "{} is not a folder: use another path, or move the file away", path.display())
-            }
-            DataError::UnrelatedFiles { path, names } => {
-                let names = some_of(names);
-                write!(
-                    f,
-                    "{} has no identity.toml, and contains unrelated files: {names}; use an empty or \
-                     new folder",
-                    path.display()
-                )
-            }
-            DataError::NotEmpty { path, names } => write!(
-                f,
-                "{} is not empty: it contains {}; nothing was changed: use an empty or new folder",
-                path.display(),
-                some_of(names)
-            ),
-            DataError::InsecureMode { path, mode } => write!(
-                f,
-                "{} has mode {mode:04o}, which gives other users access; it must have mode 0700: \
-                 chmod 700 {}",
-                path.display(),
-                path.display()
-            ),
-            DataError::Locked { path, pid } => {
-                write!(f, "{} is in use by ", path.display())?;
-                match pid {
-                    Some(pid) => write!(f, "the process with pid {pid}")?,
-                    None => f.write_str("another process")?,
-                }
-                f.write_str(": stop that process, or use another folder")
-            }
-            DataError::Unfinished { path, command } => {
-                let command = if command.is_empty() {
-                    "the command that created it".to_owned()
-                } else {
-                    format!("`tenure {command}`")
-                };
-                write!(
-                    f,
-                    "{} is incomplete: {command} was interrupted. Run that command again to resume or \
-                     start over, or remove the folder",
-                    path.display()
-                )
-            }
-            DataError::NeedsFirstStart { path, cluster, .. } => write!(
-                f,
-                "{} has no data, but the configuration names cluster {cluster:032x}; nothing was \
-                 changed. If this member has run before, its disk is missing: mount it, or put the \
-                 folder back. If the data is lost, replace the member with `tenure members invite`. \
-                 Only if this cluster has never run, start each of its initial members once with \
-                 --first-start",
-                path.display()
-            ),
-            DataError::Foreign { path, found, wanted } => write!(
-                f,
-                "{} says that this is member {} of cluster {:032x}, but the configuration says member \
-                 {} of cluster {:032x}: name the right folder, or correct the ids",
-                path.display(),
-                found.1,
-                found.0,
-                wanted.1,
-                wanted.0
-            ),
-            DataError::NewerFormat { path, found, supported } => write!(
-                f,
-                "{} has format {found}, but this program reads up to {supported}; nothing was \
-                 changed: upgrade this program to the version that wrote it",
-                path.display()
-            ),
-            DataError::Unreadable { path, cause } => write!(
-                f,
-                "{} cannot be read: {cause}; nothing was changed: restore it from a copy",
-                path.display()
-            ),
-            DataError::MissingIdentity { path } => write!(
-                f,
-                "{} is missing, so the log in this folder has no known owner: restore the file from a \
-                 copy, or use an empty folder",
-                path.display()
-            ),
-            DataError::Volatile { path, kind, why } => write!(
-                f,
-                "{} is on {kind}, {why}: use a folder on a local disk, or pass --allow-volatile-data",
-                path.display()
-            ),
-        }
     }
 }
 
@@ -231,5 +179,3 @@ fn remedy(kind: io::ErrorKind) -> &'static str {
         _ => "",
     }
 }
-
-impl std::error::Error for DataError {}

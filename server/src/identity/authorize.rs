@@ -118,7 +118,11 @@ pub(crate) enum Scope<'a> {
 }
 
 /// A denied operation. It describes only the request and reveals nothing about stored state.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{principal} may not {operation} that: ask an operator for a token with this permission (`tenure \
+     token create`)"
+)]
 pub(crate) struct Denial {
     operation: Operation,
     principal: String,
@@ -234,17 +238,6 @@ impl Operation {
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
-    }
-}
-
-impl fmt::Display for Denial {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} may not {} that: ask an operator for a token with this permission (`tenure token \
-             create`)",
-            self.principal, self.operation
-        )
     }
 }
 

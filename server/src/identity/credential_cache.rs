@@ -14,7 +14,6 @@
 //! it could briefly revive a revoked token.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -53,27 +52,37 @@ struct CacheState {
 const NEVER: u64 = u64::MAX;
 
 /// Why authentication failed. Only the audit log shows this; clients get one uniform error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AuthFailure {
     /// No credential was presented.
+    #[error("neither a token nor a certificate")]
     Nothing,
     /// The token is malformed.
+    #[error("{0}")]
     Malformed(InvalidBearer),
     /// No credential has this id.
+    #[error("there is no token {0}")]
     NoSuch(CredentialId),
     /// The secret does not match.
+    #[error("wrong secret for token {0}")]
     WrongSecret(CredentialId),
     /// The token belongs to another cluster.
+    #[error("token {0} belongs to another cluster")]
     WrongAudience(CredentialId),
     /// The token was revoked.
+    #[error("token {0} was revoked")]
     Revoked(CredentialId),
     /// The token has expired.
+    #[error("token {0} has expired")]
     Expired(CredentialId),
     /// The token is valid, but does not match the entity tag of a Juju login.
+    #[error("token {0} is not for the tag of this login")]
     AnotherTag(CredentialId),
     /// The certificate does not name a client of this cluster.
+    #[error("the certificate does not name a client of this cluster")]
     Nameless,
     /// The certificate has expired.
+    #[error("the certificate has expired")]
     CertificateExpired,
 }
 
@@ -205,23 +214,6 @@ fn principal(id: CredentialId, credential: &Credential) -> Principal {
         lease,
         claims_per_second: credential.claims_per_second,
         source: Source::Token(id),
-    }
-}
-
-impl fmt::Display for AuthFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AuthFailure::Nothing => f.write_str("neither a token nor a certificate"),
-            AuthFailure::Malformed(why) => write!(f, "{why}"),
-            AuthFailure::NoSuch(id) => write!(f, "there is no token {id}"),
-            AuthFailure::WrongSecret(id) => write!(f, "wrong secret for token {id}"),
-            AuthFailure::WrongAudience(id) => write!(f, "token {id} belongs to another cluster"),
-            AuthFailure::Revoked(id) => write!(f, "token {id} was revoked"),
-            AuthFailure::Expired(id) => write!(f, "token {id} has expired"),
-            AuthFailure::AnotherTag(id) => write!(f, "token {id} is not for the tag of this login"),
-            AuthFailure::Nameless => f.write_str("the certificate does not name a client of this cluster"),
-            AuthFailure::CertificateExpired => f.write_str("the certificate has expired"),
-        }
     }
 }
 

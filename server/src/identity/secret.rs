@@ -26,13 +26,16 @@ pub struct Secret {
 }
 
 /// Why a text is not a token. The error never quotes the text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidBearer {
     /// The text is empty or only white space.
+    #[error("it is not a token: it is empty")]
     Empty,
     /// The prefix is missing.
+    #[error("it is not a token: tokens begin with {START}")]
     Start,
     /// The token is truncated or mistyped.
+    #[error("the token was cut or mistyped: copy all of it")]
     Damaged,
 }
 
@@ -131,18 +134,6 @@ impl fmt::Debug for Secret {
         write!(f, "Secret({}, …)", self.id)
     }
 }
-
-impl fmt::Display for InvalidBearer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InvalidBearer::Empty => f.write_str("it is not a token: it is empty"),
-            InvalidBearer::Start => write!(f, "it is not a token: tokens begin with {START}"),
-            InvalidBearer::Damaged => f.write_str("the token was cut or mistyped: copy all of it"),
-        }
-    }
-}
-
-impl std::error::Error for InvalidBearer {}
 
 #[cfg(test)]
 mod tests {

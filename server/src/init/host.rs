@@ -17,7 +17,12 @@ pub enum Host {
 }
 
 /// A text that is neither a DNS name nor an IP address.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the host {} is not a DNS name or IP address: write it without a port, such as lease1.example, \
+     10.0.0.7 or ::1",
+    Quoted(.0)
+)]
 pub struct InvalidHost(String);
 
 impl Host {
@@ -46,19 +51,6 @@ impl fmt::Display for Host {
         }
     }
 }
-
-impl fmt::Display for InvalidHost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the host {} is not a DNS name or IP address: write it without a port, such as \
-             lease1.example, 10.0.0.7 or ::1",
-            Quoted(&self.0)
-        )
-    }
-}
-
-impl std::error::Error for InvalidHost {}
 
 impl FromStr for Host {
     type Err = InvalidHost;

@@ -1,6 +1,5 @@
 //! Errors of `tenure join`.
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,22 +10,36 @@ use replica::MemberChangeError;
 use crate::error::{ExitKind, ServeError};
 
 /// Why a member could not join.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum JoinError {
     /// The configuration, the certificates or the data folder cannot be used.
-    Serve(ServeError),
+    #[error(transparent)]
+    Serve(#[from] ServeError),
     /// The token has expired.
+    #[error(
+        "the token expired {ago:?} ago by this machine's clock: create a new one with `tenure members \
+         invite`, or correct the clock"
+    )]
     Expired {
         /// The time since it expired.
         ago: Duration,
     },
     /// The advertised address is invalid.
+    #[error(
+        "{} is not an address: set --address to the HOST:PORT at which the other members will reach this \
+         one",
+        Quoted(address)
+    )]
     Address {
         /// The address.
         address: String,
     },
     /// The advertised address is local, but the member will not listen there.
+    #[error(
+        "the other members would connect to {address}, but this member listens at {listen}; nothing was \
+         changed: give that as --address, or set peer.listen"
+    )]
     NotListening {
         /// The advertised address.
         address: String,
@@ -34,6 +47,14 @@ pub enum JoinError {
         listen: SocketAddr,
     },
     /// The configuration and the token name different members or clusters.
+    #[error(
+        "the token is for member {} of cluster {:032x}, but the configuration is for {} of {}: use a token \
+         and a configuration for the same member",
+        token.1,
+        token.0,
+        configured.1.map_or("any member".to_owned(), |id| format!("member {id}")),
+        configured.0.map_or("any cluster".to_owned(), |id| format!("cluster {id:032x}"))
+    )]
     IdentityMismatch {
         /// The configured cluster and member, if set.
         configured: (Option<u128>, Option<u64>),
@@ -41,15 +62,28 @@ pub enum JoinError {
         token: (u128, u64),
     },
     /// The configuration is for an initial voter, which bootstraps a cluster.
+    #[error("peer.voters is set, but it is only for bootstrapping a new cluster: remove it to join")]
     InitialVoter,
     /// The cluster uses TLS between members, but this member has no certificate.
+    #[error(
+        "the cluster's members use certificates, but this one has none: create its folder on the machine \
+         with the CA keys, with `tenure init --node {member} --join --from tenure`, and join with --config"
+    )]
     NoCertificate {
         /// The new member.
         member: u64,
     },
     /// This member has a certificate, but the cluster uses no TLS between members.
+    #[error(
+        "peer.tls is set, but the cluster's members communicate without TLS: remove it here, or set it on \
+         all members"
+    )]
     ClusterWithoutTls,
     /// A configured CA does not belong to the cluster.
+    #[error(
+        "{path} contains a CA (SHA-256 {found}) that does not belong to the cluster: copy the CA file \
+         from a member of the token's cluster"
+    )]
     Authority {
         /// The CA file.
         path: PathBuf,
@@ -57,6 +91,10 @@ pub enum JoinError {
         found: String,
     },
     /// The folder's member has run already.
+    #[error(
+        "the token is used: {path} belongs to a member that has run already. Start it with `tenure \
+         serve`. To add another member, use another folder and a token for an id other than {member}"
+    )]
     Begun {
         /// The folder.
         path: PathBuf,
@@ -64,13 +102,16 @@ pub enum JoinError {
         member: u64,
     },
     /// The cluster rejected the request.
+    #[error("{0}")]
     Refused(String),
     /// No leader was reached.
+    #[error("{}; nothing was changed: check that the cluster is serving, and try again", why.join("; "))]
     Unreached {
         /// The error from each member that was tried.
         why: Vec<String>,
     },
     /// The outcome is unknown: the member may have been added, or may still be.
+    #[error("{}: it is safe to repeat the same command ({})", MemberChangeError::Unknown, why.join("; "))]
     Unknown {
         /// The last error or timeout from each member.
         why: Vec<String>,
@@ -92,85 +133,3 @@ impl JoinError {
         })
     }
 }
-
-impl From<ServeError> for JoinError {
-    fn from(error: ServeError) -> JoinError {
-        JoinError::Serve(error)
-    }
-}
-
-impl fmt::Display for JoinError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            JoinError::Serve(error) => error.fmt(f),
-            JoinError::Expired { ago } => write!(
-                f,
-                "the token expired {ago:?} ago by this machine's clock: create a new one with `tenure \
-                 members invite`, or correct the clock"
-            ),
-            JoinError::Address { address } => write!(
-                f,
-                "{} is not an address: set --address to the HOST:PORT at which the other members will \
-                 reach this one",
-                Quoted(address)
-            ),
-            JoinError::NotListening { address, listen } => write!(
-                f,
-                "the other members would connect to {address}, but this member listens at {listen}; \
-                 nothing was changed: give that as --address, or set peer.listen"
-            ),
-            JoinError::IdentityMismatch { configured: (cluster, member), token } => {
-                let cluster = cluster.map_or("any cluster".to_owned(), |id| format!("cluster {id:032x}"));
-                let member = member.map_or("any member".to_owned(), |id| format!("member {id}"));
-                write!(
-                    f,
-                    "the token is for member {} of cluster {:032x}, but the configuration is for \
-                     {member} of {cluster}: use a token and a configuration for the same member",
-                    token.1, token.0
-                )
-            }
-            JoinError::InitialVoter => f.write_str(
-                "peer.voters is set, but it is only for bootstrapping a new cluster: remove it to join",
-            ),
-            JoinError::NoCertificate { member } => write!(
-                f,
-                "the cluster's members use certificates, but this one has none: create its folder on \
-                 the machine with the CA keys, with `tenure init --node {member} --join --from \
-                 tenure`, and join with --config"
-            ),
-            JoinError::ClusterWithoutTls => f.write_str(
-                "peer.tls is set, but the cluster's members communicate without TLS: remove it here, \
-                 or set it on all members",
-            ),
-            JoinError::Authority { path, found } => write!(
-                f,
-                "{} contains a CA (SHA-256 {found}) that does not belong to the cluster: copy the CA \
-                 file from a member of the token's cluster",
-                path.display()
-            ),
-            JoinError::Begun { path, member } => write!(
-                f,
-                "the token is used: {} belongs to a member that has run already. Start it with \
-                 `tenure serve`. To add another member, use another folder and a token for an id other \
-                 than {member}",
-                path.display()
-            ),
-            JoinError::Refused(why) => f.write_str(why),
-            JoinError::Unreached { why } => {
-                write!(
-                    f,
-                    "{}; nothing was changed: check that the cluster is serving, and try again",
-                    why.join("; ")
-                )
-            }
-            JoinError::Unknown { why } => write!(
-                f,
-                "{}: it is safe to repeat the same command ({})",
-                MemberChangeError::Unknown,
-                why.join("; ")
-            ),
-        }
-    }
-}
-
-impl std::error::Error for JoinError {}

@@ -40,42 +40,27 @@ pub struct JoinToken {
 }
 
 /// Why a join token is invalid.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
     /// The prefix is missing.
+    #[error(
+        "this is not a join token, which begins with {START}: copy the line that `tenure members invite` \
+         prints"
+    )]
     Start,
     /// The token was truncated or altered.
+    #[error("the token was cut or altered: copy all of it, as `tenure members invite` prints it")]
     Damaged,
     /// The token has this unsupported version.
+    #[error(
+        "the token has version {0}, but this program reads up to {VERSION}: upgrade this program to the \
+         cluster's version"
+    )]
     Newer(u8),
     /// An argument of [`JoinToken::new`] is invalid.
+    #[error("{0}")]
     Unfit(String),
 }
-
-impl fmt::Display for InvalidToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InvalidToken::Start => {
-                write!(
-                    f,
-                    "this is not a join token, which begins with {START}: copy the line that `tenure \
-                     members invite` prints"
-                )
-            }
-            InvalidToken::Damaged => f.write_str(
-                "the token was cut or altered: copy all of it, as `tenure members invite` prints it",
-            ),
-            InvalidToken::Newer(found) => write!(
-                f,
-                "the token has version {found}, but this program reads up to {VERSION}: upgrade this \
-                 program to the cluster's version"
-            ),
-            InvalidToken::Unfit(what) => f.write_str(what),
-        }
-    }
-}
-
-impl std::error::Error for InvalidToken {}
 
 impl JoinToken {
     /// Creates a token. `authorities` are SHA-256 fingerprints in hexadecimal.

@@ -1,6 +1,5 @@
 //! Framing between members: a length, a request id and an opaque payload.
 
-use std::fmt;
 use std::io;
 
 use replica::PEER_FRAME_BYTES_MAX;
@@ -11,35 +10,20 @@ const HEAD_BYTES: usize = 12;
 const KEPT_BYTES: usize = 1024 * 1024;
 
 /// Why no frame could be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum FrameError {
     /// The peer closed the connection between two frames.
+    #[error("it closed the connection")]
     Closed,
     /// The peer closed the connection in the middle of a frame.
+    #[error("the connection was cut in the middle of a frame")]
     Cut,
     /// A frame exceeds the size limit.
+    #[error("a frame of {0} bytes was announced; the limit is {PEER_FRAME_BYTES_MAX}")]
     TooLong(u32),
     /// An I/O error.
-    Io(io::Error),
-}
-
-impl fmt::Display for FrameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FrameError::Closed => f.write_str("it closed the connection"),
-            FrameError::Cut => f.write_str("the connection was cut in the middle of a frame"),
-            FrameError::TooLong(bytes) => {
-                write!(f, "a frame of {bytes} bytes was announced; the limit is {PEER_FRAME_BYTES_MAX}")
-            }
-            FrameError::Io(error) => write!(f, "the connection failed: {error}"),
-        }
-    }
-}
-
-impl From<io::Error> for FrameError {
-    fn from(error: io::Error) -> FrameError {
-        FrameError::Io(error)
-    }
+    #[error("the connection failed: {0}")]
+    Io(#[from] io::Error),
 }
 
 /// Reads the next frame into `bytes`, and returns its request id. Not cancel-safe: dropping the

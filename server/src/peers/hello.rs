@@ -63,30 +63,58 @@ pub(super) struct ListenerHello {
 }
 
 /// Why a connection was not established. Both sides use this type; `ours` is the local value.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum HelloError {
     /// The members have no protocol version in common.
+    #[error(
+        "it speaks version {theirs} of the peer protocol, but this member speaks {ours}: upgrade the \
+         older one"
+    )]
     Version { theirs: Versions, ours: Versions },
     /// The members belong to different clusters.
+    #[error(
+        "wrong cluster: it belongs to {theirs:032x}, and this member to {ours:032x}: correct the address, \
+         or give one of them its own data folder"
+    )]
     Cluster { theirs: u128, ours: u128 },
     /// The listener is not the member that the caller expected.
+    #[error(
+        "wrong member: expected member {target}, but member {listens} listens there: correct the address"
+    )]
     Member { listens: u64, target: u64 },
     /// A member connected to itself, or two members have the same id.
+    #[error(
+        "wrong member: member {0} connected to itself, or to another member with the same id: correct the \
+         address or the id"
+    )]
     SelfConnection(u64),
     /// The peer's certificate does not match its claimed or expected identity.
+    #[error(
+        "its certificate is for {found}, not {wanted}: correct the address, or give each member its own \
+         certificate"
+    )]
     Certificate { found: PeerIdentity, wanted: PeerIdentity },
     /// The listener reports that this member's certificate does not match its hello.
+    #[error(
+        "it reports that this member uses another member's certificate: give this member its own; the \
+         peer's log names the certificate"
+    )]
     CertificateRejected,
     /// The listener has reached its connection limit.
+    #[error("it has reached the limit of {INBOUND_MAX} peer connections: close some of them")]
     Full,
     /// The peer is not a Tenure member, or sent a verdict that this version does not know.
+    #[error("{0}: correct the address")]
     Unrecognized(&'static str),
     /// No connection could be made.
+    #[error("no connection: {}", describe(_0))]
     Unconnected(io::Error),
     /// The peer sent no hello before the timeout.
+    #[error("it did not identify itself within {HELLO_WITHIN:?}")]
     Timeout,
     /// The connection failed during the exchange.
-    Io(io::Error),
+    #[error("the connection ended before it identified itself: {}", describe(_0))]
+    Io(#[from] io::Error),
 }
 
 impl HelloError {
@@ -106,60 +134,9 @@ impl HelloError {
     }
 }
 
-impl fmt::Display for HelloError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            HelloError::Version { theirs, ours } => write!(
-                f,
-                "it speaks version {theirs} of the peer protocol, but this member speaks {ours}: \
-                 upgrade the older one"
-            ),
-            HelloError::Cluster { theirs, ours } => write!(
-                f,
-                "wrong cluster: it belongs to {theirs:032x}, and this member to {ours:032x}: correct \
-                 the address, or give one of them its own data folder"
-            ),
-            HelloError::Member { listens, target } => write!(
-                f,
-                "wrong member: expected member {target}, but member {listens} listens there: correct \
-                 the address"
-            ),
-            HelloError::SelfConnection(member) => write!(
-                f,
-                "wrong member: member {member} connected to itself, or to another member with the \
-                 same id: correct the address or the id"
-            ),
-            HelloError::Certificate { found, wanted } => write!(
-                f,
-                "its certificate is for {found}, not {wanted}: correct the address, or give each \
-                 member its own certificate"
-            ),
-            HelloError::CertificateRejected => f.write_str(
-                "it reports that this member uses another member's certificate: give this member its \
-                 own; the peer's log names the certificate",
-            ),
-            HelloError::Full => {
-                write!(f, "it has reached the limit of {INBOUND_MAX} peer connections: close some of them")
-            }
-            HelloError::Unrecognized(what) => write!(f, "{what}: correct the address"),
-            HelloError::Unconnected(error) => write!(f, "no connection: {}", describe(error)),
-            HelloError::Timeout => write!(f, "it did not identify itself within {HELLO_WITHIN:?}"),
-            HelloError::Io(error) => {
-                write!(f, "the connection ended before it identified itself: {}", describe(error))
-            }
-        }
-    }
-}
-
 /// Describes an I/O error, with a clearer message for TLS failures.
 fn describe(error: &io::Error) -> String {
     tls::describe_handshake_error(tls::PEER_CA, error).unwrap_or_else(|| error.to_string())
-}
-
-impl From<io::Error> for HelloError {
-    fn from(error: io::Error) -> HelloError {
-        HelloError::Io(error)
-    }
 }
 
 /// Sends the caller's hello, and checks the listener's response.

@@ -1,6 +1,5 @@
 //! Errors of `tenure restore` and `tenure recover`.
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
@@ -11,9 +10,10 @@ use crate::error::ExitKind;
 use crate::init::InitError;
 
 /// Why a backup cannot be read or restored. No folder was changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The file cannot be opened.
+    #[error("{path}: {error}; name a backup that can be read")]
     Open {
         /// Its path.
         path: PathBuf,
@@ -21,6 +21,10 @@ pub enum RestoreError {
         error: io::Error,
     },
     /// The survivor's path is not a member's data folder.
+    #[error(
+        "{path} has no {lacks}, so it is not a data folder: give the folder of a stopped member, which \
+         contains identity.toml, log and snapshots"
+    )]
     NoMember {
         /// The folder.
         path: PathBuf,
@@ -28,21 +32,38 @@ pub enum RestoreError {
         lacks: &'static str,
     },
     /// The survivor never caught up with its cluster.
+    #[error(
+        "the member in {path} never caught up with its cluster, and may lack most of its data: recover \
+         from another member, or restore a backup"
+    )]
     NeverInStep {
         /// The folder.
         path: PathBuf,
     },
     /// The new cluster would have the id of the old one.
+    #[error(
+        "the configuration names {cluster:032x}, the old cluster, so old and new members could be \
+         confused: run `tenure init` to create a folder with a new id, CAs and certificates, and give its \
+         tenure.toml"
+    )]
     SameCluster {
         /// That id.
         cluster: u128,
     },
     /// The configuration is not for a single-member cluster.
+    #[error(
+        "the configuration has {setting}, but a restored cluster starts with one member, which the others \
+         join: use a single-member configuration, such as `tenure init` creates without --voters"
+    )]
     NotAlone {
         /// The conflicting setting.
         setting: &'static str,
     },
     /// The old member's configuration, or a file that it names, cannot be read.
+    #[error(
+        "{path} cannot be reused: {cause}; give the folder of a member of the old cluster, with its \
+         tenure.toml and certificates"
+    )]
     Old {
         /// The file.
         path: PathBuf,
@@ -50,14 +71,22 @@ pub enum RestoreError {
         cause: String,
     },
     /// The member's folder could not be created.
-    Folder(InitError),
+    #[error(transparent)]
+    Folder(#[from] InitError),
     /// The backup is invalid, or the restored state could not be written.
-    Backup(BackupError),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// The survivor's log or snapshot cannot be read.
+    #[error("{0}")]
     Survivor(StartError),
     /// The data folder cannot be used.
-    Data(DataError),
+    #[error(transparent)]
+    Data(#[from] DataError),
     /// The wall clock is implausible.
+    #[error(
+        "this machine's wall clock is at {seconds} s since 1970, before this program was written: set the \
+         clock. A restore relies on it to issue higher tokens than any earlier restore"
+    )]
     Clock {
         /// Its Unix time, or 0 if that is negative.
         seconds: u64,
@@ -84,75 +113,5 @@ impl RestoreError {
             RestoreError::Survivor(_) => ExitKind::Unavailable,
             RestoreError::Data(error) => error.exit_kind(),
         }
-    }
-}
-
-impl fmt::Display for RestoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RestoreError::Open { path, error } => {
-                write!(f, "{}: {error}; name a backup that can be read", path.display())
-            }
-            RestoreError::NoMember { path, lacks } => write!(
-                f,
-                "{} has no {lacks}, so it is not a data folder: give the folder of a stopped member, \
-                 which contains identity.toml, log and snapshots",
-                path.display()
-            ),
-            RestoreError::NeverInStep { path } => write!(
-                f,
-                "the member in {} never caught up with its cluster, and may lack most of its data: \
-                 recover from another member, or restore a backup",
-                path.display()
-            ),
-            RestoreError::SameCluster { cluster } => write!(
-                f,
-                "the configuration names {cluster:032x}, the old cluster, so old and new members \
-                 could be confused: run `tenure init` to create a folder with a new id, CAs and \
-                 certificates, and give its tenure.toml"
-            ),
-            RestoreError::NotAlone { setting } => write!(
-                f,
-                "the configuration has {setting}, but a restored cluster starts with one member, \
-                 which the others join: use a single-member configuration, such as `tenure init` \
-                 creates without --voters"
-            ),
-            RestoreError::Old { path, cause } => write!(
-                f,
-                "{} cannot be reused: {cause}; give the folder of a member of the old cluster, with \
-                 its tenure.toml and certificates",
-                path.display()
-            ),
-            RestoreError::Folder(error) => error.fmt(f),
-            RestoreError::Backup(error) => error.fmt(f),
-            RestoreError::Survivor(error) => error.fmt(f),
-            RestoreError::Data(error) => error.fmt(f),
-            RestoreError::Clock { seconds } => write!(
-                f,
-                "this machine's wall clock is at {seconds} s since 1970, before this program was \
-                 written: set the clock. A restore relies on it to issue higher tokens than any \
-                 earlier restore"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for RestoreError {}
-
-impl From<BackupError> for RestoreError {
-    fn from(error: BackupError) -> RestoreError {
-        RestoreError::Backup(error)
-    }
-}
-
-impl From<DataError> for RestoreError {
-    fn from(error: DataError) -> RestoreError {
-        RestoreError::Data(error)
-    }
-}
-
-impl From<InitError> for RestoreError {
-    fn from(error: InitError) -> RestoreError {
-        RestoreError::Folder(error)
     }
 }

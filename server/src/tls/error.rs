@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
 /// Why a port's TLS files cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsError {
     /// A file cannot be read.
+    #[error("{path} cannot be read: {cause}; `tenure init` creates these files")]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -17,6 +18,10 @@ pub enum TlsError {
         cause: String,
     },
     /// Other users have access to a key.
+    #[error(
+        "the key {path} has mode {mode:04o}, so other users can read or change it; it should have mode \
+         0600: chmod 600 {path}"
+    )]
     InsecureMode {
         /// The key.
         path: PathBuf,
@@ -24,21 +29,28 @@ pub enum TlsError {
         mode: u32,
     },
     /// There is no certificate in a file that should hold one.
+    #[error("{path} contains no certificate: expected PEM that begins with -----BEGIN CERTIFICATE-----")]
     NoCertificate {
         /// The file.
         path: PathBuf,
     },
     /// There is no key in a file that should hold one.
+    #[error("{path} contains no key: expected PEM that begins with -----BEGIN PRIVATE KEY-----")]
     NoKey {
         /// The file.
         path: PathBuf,
     },
     /// A key is locked with a password.
+    #[error(
+        "the key {path} is locked with a password, which an unattended server cannot enter: store it \
+         without a password, with mode 0600"
+    )]
     Encrypted {
         /// The file.
         path: PathBuf,
     },
     /// A file is malformed.
+    #[error("{path} is malformed: {cause}; replace it with the correct file")]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -46,6 +58,7 @@ pub enum TlsError {
         cause: String,
     },
     /// A key does not match the certificate.
+    #[error("the key {key} does not match the certificate {cert}: use a matching pair")]
     Mismatch {
         /// The certificate.
         cert: PathBuf,
@@ -53,6 +66,12 @@ pub enum TlsError {
         key: PathBuf,
     },
     /// A certificate is no longer valid.
+    #[error(
+        "the certificate {path} was valid until {}, and it is {} by this machine's clock: renew it, or \
+         correct the clock",
+        Date(*until),
+        Date(*now)
+    )]
     Expired {
         /// The file.
         path: PathBuf,
@@ -62,6 +81,12 @@ pub enum TlsError {
         now: i64,
     },
     /// A certificate is not yet valid.
+    #[error(
+        "the certificate {path} is not valid before {}, and it is {} by this machine's clock: correct the \
+         clock, or create a new certificate",
+        Date(*from),
+        Date(*now)
+    )]
     NotYetValid {
         /// The file.
         path: PathBuf,
@@ -71,6 +96,10 @@ pub enum TlsError {
         now: i64,
     },
     /// A certificate is not for this member.
+    #[error(
+        "{path} is {found}, but this member is {wanted}: use this member's certificate, or correct the \
+         settings cluster and member"
+    )]
     WrongIdentity {
         /// The file.
         path: PathBuf,
@@ -107,72 +136,6 @@ impl TlsError {
         self
     }
 }
-
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TlsError::Unreadable { path, cause } => {
-                write!(f, "{} cannot be read: {cause}; `tenure init` creates these files", path.display())
-            }
-            TlsError::InsecureMode { path, mode } => write!(
-                f,
-                "the key {} has mode {mode:04o}, so other users can read or change it; it should have \
-                 mode 0600: chmod 600 {}",
-                path.display(),
-                path.display()
-            ),
-            TlsError::NoCertificate { path } => write!(
-                f,
-                "{} contains no certificate: expected PEM that begins with -----BEGIN CERTIFICATE-----",
-                path.display()
-            ),
-            TlsError::NoKey { path } => write!(
-                f,
-                "{} contains no key: expected PEM that begins with -----BEGIN PRIVATE KEY-----",
-                path.display()
-            ),
-            TlsError::Encrypted { path } => write!(
-                f,
-                "the key {} is locked with a password, which an unattended server cannot enter: store \
-                 it without a password, with mode 0600",
-                path.display()
-            ),
-            TlsError::Malformed { path, cause } => {
-                write!(f, "{} is malformed: {cause}; replace it with the correct file", path.display())
-            }
-            TlsError::Mismatch { cert, key } => write!(
-                f,
-                "the key {} does not match the certificate {}: use a matching pair",
-                key.display(),
-                cert.display()
-            ),
-            TlsError::Expired { path, until, now } => write!(
-                f,
-                "the certificate {} was valid until {}, and it is {} by this machine's clock: renew \
-                 it, or correct the clock",
-                path.display(),
-                Date(*until),
-                Date(*now)
-            ),
-            TlsError::NotYetValid { path, from, now } => write!(
-                f,
-                "the certificate {} is not valid before {}, and it is {} by this machine's clock: \
-                 correct the clock, or create a new certificate",
-                path.display(),
-                Date(*from),
-                Date(*now)
-            ),
-            TlsError::WrongIdentity { path, found, wanted } => write!(
-                f,
-                "{} is {found}, but this member is {wanted}: use this member's certificate, or \
-                 correct the settings cluster and member",
-                path.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for TlsError {}
 
 /// The wall-clock time in RFC 3339 format. For display only.
 pub(crate) fn instant_now() -> String {

@@ -10,8 +10,6 @@
 //! Two clusters would grant the same lease to different holders. A bound session therefore sends
 //! only a hello on a new connection until the member has identified its cluster.
 
-use std::fmt;
-
 use api::{Reply, Welcome};
 
 use super::{LinkId, Machine};
@@ -29,7 +27,11 @@ pub(super) struct Clusters {
 }
 
 /// An endpoint that belongs to a different cluster than the session.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{endpoint} belongs to cluster {cluster}, and this session to cluster {own}: it is not used; list the \
+     endpoints of one cluster only"
+)]
 pub struct ForeignEndpoint {
     /// The endpoint, as it was given.
     pub endpoint: String,
@@ -37,17 +39,6 @@ pub struct ForeignEndpoint {
     pub cluster: String,
     /// The id of the cluster that the session belongs to.
     pub own: String,
-}
-
-impl fmt::Display for ForeignEndpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ForeignEndpoint { endpoint, cluster, own } = self;
-        write!(
-            f,
-            "{endpoint} belongs to cluster {cluster}, and this session to cluster {own}: it is not \
-             used; list the endpoints of one cluster only"
-        )
-    }
 }
 
 impl Clusters {
