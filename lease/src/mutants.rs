@@ -18,9 +18,9 @@ macro_rules! planted {
     ($bug:ident) => {
         $crate::mutants::is($crate::mutants::Bug::$bug)
     };
-    ($bug:ident $(if $condition:expr)? => $effect:expr) => {
+    ($bug:ident $(if $condition:expr)? => $($effect:expr);+) => {
         if $crate::planted!($bug) $(&& $condition)? {
-            $effect;
+            $($effect;)+
         }
     };
 }

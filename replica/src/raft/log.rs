@@ -180,10 +180,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             committed: vote.committed,
         };
         self.memory().vote = Some(*vote);
-        if lease::planted!(VoteNotSynced) {
-            self.inner.log.append(vec![Record::Vote(record)], Box::new(drop));
-            return Ok(());
-        }
+        lease::planted!(VoteNotSynced => self.inner.log.append(vec![Record::Vote(record)], Box::new(drop)); return Ok(()));
         self.write(Record::Vote(record)).await
     }
 
@@ -217,11 +214,7 @@ impl<R: AsyncRuntime> RaftLogStorage<Types<R>> for Store<R> {
             records.push(Record::Entry { id: record_id(entry.log_id), payload });
             memory.entries.push(entry);
         }
-        if lease::planted!(AckBeforeSync) {
-            self.inner.log.append(records, Box::new(drop));
-            callback.io_completed(Ok(()));
-            return Ok(());
-        }
+        lease::planted!(AckBeforeSync => self.inner.log.append(records, Box::new(drop)); callback.io_completed(Ok(())); return Ok(()));
         // Hold the lock, so that appends reach the writer in the same order as the cache.
         self.inner.log.append(records, Box::new(move |result| callback.io_completed(result)));
         Ok(())

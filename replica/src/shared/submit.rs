@@ -74,10 +74,7 @@ impl Shared {
             reply(WaitOutcome::Unavailable(why));
             return WaitId(id);
         }
-        if lease::planted!(WaitAfterRead) && state.table.is_free(&key) {
-            reply(WaitOutcome::Free(state.reading()));
-            return WaitId(id);
-        }
+        lease::planted!(WaitAfterRead if state.table.is_free(&key) => reply(WaitOutcome::Free(state.reading())); return WaitId(id));
         // A wait without a revision is not checked before a new barrier has passed. For a revision
         // that is not applied here yet, the barrier shows whether it exists.
         state.waits.register(id, key, after, reply);
