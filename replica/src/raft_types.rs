@@ -48,14 +48,9 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
 
 /// An entry's payload. The log, the peers and the table share the batch; it is encoded when it
 /// leaves the process.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("batch t{} @{} x{}", self.0.term, self.0.stamp, self.0.requests.len())]
 pub struct Data(pub Arc<Batch>);
-
-impl fmt::Display for Data {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "batch t{} @{} x{}", self.0.term, self.0.stamp, self.0.requests.len())
-    }
-}
 
 /// A member's record in the membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

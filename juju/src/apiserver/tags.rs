@@ -10,29 +10,34 @@
 //!  0             controller-0          a controller agent on Kubernetes
 //! ```
 
-use std::fmt;
-
 use api::is_model_uuid;
 use lease::Quoted;
 
 use super::errors::Error;
 
 /// A parsed tag.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub(super) enum Tag {
     /// An application, by its name.
+    #[display("application-{_0}")]
     Application(String),
     /// A unit, by its name.
+    #[display("unit-{}", _0.replace('/', "-"))]
     Unit(String),
     /// A machine, by its id.
+    #[display("machine-{}", _0.replace('/', "-"))]
     Machine(String),
     /// A user, by name.
+    #[display("user-{_0}")]
     User(String),
     /// A model, by its UUID.
+    #[display("model-{_0}")]
     Model(String),
     /// A controller, by its UUID.
+    #[display("controller-{_0}")]
     Controller(String),
     /// An agent of a controller that has no machines, by its number.
+    #[display("controller-{_0}")]
     ControllerAgent(String),
 }
 
@@ -71,20 +76,6 @@ pub(super) fn invalid(text: &str) -> Error {
     let kind = text.split_once('-').and_then(|(kind, _)| KINDS.into_iter().find(|known| *known == kind));
     let kind = kind.map_or(String::new(), |kind| format!("{kind} "));
     Error::plain(format!("{} is not a valid {kind}tag", Quoted(text)))
-}
-
-impl fmt::Display for Tag {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Tag::Application(name) => write!(f, "application-{name}"),
-            Tag::Unit(name) => write!(f, "unit-{}", name.replace('/', "-")),
-            Tag::Machine(id) => write!(f, "machine-{}", id.replace('/', "-")),
-            Tag::User(name) => write!(f, "user-{name}"),
-            Tag::Model(uuid) => write!(f, "model-{uuid}"),
-            Tag::Controller(uuid) => write!(f, "controller-{uuid}"),
-            Tag::ControllerAgent(number) => write!(f, "controller-{number}"),
-        }
-    }
 }
 
 /// Whether this is a valid application name. Each dash-separated part must contain a letter, which

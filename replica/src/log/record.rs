@@ -23,7 +23,8 @@ impl Payload for bytes::Bytes {
 }
 
 /// Identifies a log entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{index}@{term}")]
 pub struct LogId {
     /// The term of the leader that made the entry.
     pub term: u64,
@@ -77,12 +78,6 @@ pub struct Job {
     pub records: Vec<Record>,
     /// The completion callback.
     pub done: AppendCallback,
-}
-
-impl fmt::Display for LogId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.index, self.term)
-    }
 }
 
 impl fmt::Display for Vote {

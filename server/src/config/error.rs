@@ -9,9 +9,10 @@ use lease::Quoted;
 use crate::tls::TlsError;
 
 /// Where a value was set.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Origin {
     /// In the configuration file. Lines and columns count from 1.
+    #[display("{}:{line}:{column}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -30,16 +31,6 @@ impl Origin {
     /// The line number, if the value was set in a file.
     pub fn line(&self) -> Option<usize> {
         if let Origin::File { line, .. } = self { Some(*line) } else { None }
-    }
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Origin::File { path, line, column } => write!(f, "{}:{line}:{column}", path.display()),
-            Origin::Env(name) => f.write_str(name),
-            Origin::Flag(flag) => f.write_str(flag),
-        }
     }
 }
 

@@ -4,7 +4,6 @@
 //! from a marked folder. The command may start over in it, because no member has used the partial
 //! data.
 
-use std::fmt;
 use std::fs;
 use std::path::Path;
 
@@ -20,7 +19,8 @@ pub(super) const TEMP_FILE: &str = "unfinished.tmp";
 const FOUNDER: &str = "founder";
 
 /// A command that fills a data folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display(rename_all = "lowercase")]
 pub(crate) enum Command {
     /// `tenure restore`.
     Restore,
@@ -38,16 +38,6 @@ pub(super) struct Mark {
     pub(super) command: String,
     /// Whether the folder had an identity from `tenure init` before the command started.
     pub(super) had_founder: bool,
-}
-
-impl fmt::Display for Command {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Command::Restore => "restore",
-            Command::Recover => "recover",
-            Command::Join => "join",
-        })
-    }
 }
 
 /// Reads the folder's mark, if it has one.

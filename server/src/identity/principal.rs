@@ -31,16 +31,19 @@ pub(crate) struct Principal {
 }
 
 /// An authentication method.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub(crate) enum Source {
     /// A token. Its credential can be revoked at any time.
+    #[display("token {_0}")]
     Token(CredentialId),
     /// A TLS client certificate.
+    #[display("certificate")]
     Certificate {
         /// The last second of its validity, in Unix time.
         until: u64,
     },
     /// Authentication is disabled.
+    #[display("unasked")]
     Unasked,
 }
 
@@ -112,16 +115,6 @@ impl fmt::Display for Principal {
         match &self.namespace {
             Some(namespace) => write!(f, " of namespace {}", lease::Quoted(namespace)),
             None => Ok(()),
-        }
-    }
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Source::Token(id) => write!(f, "token {id}"),
-            Source::Certificate { .. } => f.write_str("certificate"),
-            Source::Unasked => f.write_str("unasked"),
         }
     }
 }

@@ -13,6 +13,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::HEXLOWER;
 use lease::{CredentialId, SecretHash};
 use ring::digest::{SHA256, digest};
 
@@ -65,12 +66,12 @@ impl Secret {
 
     /// The hash in hexadecimal, as the API transmits it.
     pub fn hash_hex(&self) -> String {
-        hex(&self.hash().0)
+        HEXLOWER.encode(&self.hash().0)
     }
 
     /// The token's text. Give it only to its intended user.
     pub fn reveal(&self) -> String {
-        Secret::sealed(&format!("{}-{}", self.id, hex(&self.secret)))
+        Secret::sealed(&format!("{}-{}", self.id, HEXLOWER.encode(&self.secret)))
     }
 
     fn sealed(body: &str) -> String {
@@ -86,23 +87,15 @@ impl Secret {
 
 /// Parses a hash from 64 lowercase hex digits.
 pub(crate) fn hash_of_hex(text: &str) -> Option<SecretHash> {
-    small(text, 64).then(|| bytes_of(text)).flatten().map(SecretHash)
+    bytes_of(text).map(SecretHash)
 }
 
-fn small(text: &str, digits: usize) -> bool {
+fn is_lower_hex(text: &str, digits: usize) -> bool {
     text.len() == digits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 fn bytes_of(text: &str) -> Option<[u8; 32]> {
-    let mut bytes = [0; 32];
-    for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().as_chunks::<2>().0) {
-        *byte = u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok()?;
-    }
-    Some(bytes)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()
 }
 
 impl FromStr for Secret {
@@ -120,7 +113,7 @@ impl FromStr for Secret {
 fn read(rest: &str) -> Option<Secret> {
     let (body, check) = rest.rsplit_once('-')?;
     let (id, secret) = body.split_once('-')?;
-    if !small(id, 16) || !small(secret, 64) || !small(check, 8) {
+    if !is_lower_hex(id, 16) || !is_lower_hex(check, 8) {
         return None;
     }
     if u32::from_str_radix(check, 16).ok()? != crc32c::crc32c(body.as_bytes()) {
@@ -194,7 +187,7 @@ mod tests {
 
         #[test]
         fn valid_checksum_does_not_excuse_a_malformed_body(words in edits_of_text(WORDS)) {
-            let body = format!("{}-{}", CredentialId(7), hex(&[9; 32]));
+            let body = format!("{}-{}", CredentialId(7), HEXLOWER.encode(&[9; 32]));
             let changed = edited_text(&body, &words);
             let is_token = within_bounds(changed.len(), || parsers::sealed_bearer_token(&changed));
             let digits = |text: &str, length| text.len() == length && text.bytes().all(|it| b"0123456789abcdef".contains(&it));

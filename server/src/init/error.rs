@@ -136,7 +136,9 @@ pub enum InitError {
         folder: PathBuf,
     },
     /// No CA rotation is in progress.
-    #[error("no CA rotation is in progress in {folder}; nothing was done: start one with `tenure ca add {folder}`")]
+    #[error(
+        "no CA rotation is in progress in {folder}; nothing was done: start one with `tenure ca add {folder}`"
+    )]
     NoRotation {
         /// The CA folder.
         folder: PathBuf,

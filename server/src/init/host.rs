@@ -1,6 +1,5 @@
 //! Parses the hosts that a member's certificate is issued for.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
@@ -8,7 +7,7 @@ use lease::Quoted;
 use rustls::pki_types::DnsName;
 
 /// A DNS name or IP address at which clients reach a member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Host {
     /// A DNS name.
     Name(String),
@@ -39,15 +38,6 @@ impl Host {
         match self {
             Host::Name(name) => name == "localhost",
             Host::Address(address) => address.is_loopback(),
-        }
-    }
-}
-
-impl fmt::Display for Host {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Host::Name(name) => f.write_str(name),
-            Host::Address(address) => address.fmt(f),
         }
     }
 }

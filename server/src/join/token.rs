@@ -12,9 +12,10 @@
 //! The token is not secret, because members authenticate by certificate. It works only once,
 //! because a member id is never reused.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::HEXLOWER;
 use replica::{VOTERS_MAX, is_address};
 
 use crate::tls::Fingerprint;
@@ -75,7 +76,9 @@ impl JoinToken {
         members: Vec<(u64, String)>,
     ) -> Result<JoinToken, InvalidToken> {
         let unfit = |what: String| Err(InvalidToken::Unfit(what));
-        let prints = authorities.iter().map(|digits| Some(Fingerprint(hex(digits)?.try_into().ok()?)));
+        let prints = authorities
+            .iter()
+            .map(|digits| Some(Fingerprint(HEXLOWER.decode(digits.as_bytes()).ok()?.try_into().ok()?)));
         let Some(authorities) = prints.collect::<Option<Vec<_>>>() else {
             return unfit("the fingerprint of a CA is not 64 hexadecimal digits".to_owned());
         };
@@ -152,18 +155,9 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-fn hex(digits: &str) -> Option<Vec<u8>> {
-    let (pairs, odd) = digits.as_bytes().as_chunks::<2>();
-    let digit = |byte: &u8| (*byte as char).to_digit(16).map(|digit| digit as u8);
-    let byte = |pair: &[u8; 2]| Some(digit(&pair[0])? << 4 | digit(&pair[1])?);
-    odd.is_empty().then(|| pairs.iter().map(byte).collect())?
-}
-
 impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = START.to_owned();
-        self.bytes().iter().try_for_each(|byte| write!(text, "{byte:02x}"))?;
-        f.write_str(&text)
+        write!(f, "{START}{}", HEXLOWER.encode(&self.bytes()))
     }
 }
 
@@ -172,8 +166,7 @@ impl FromStr for JoinToken {
 
     fn from_str(text: &str) -> Result<JoinToken, InvalidToken> {
         let digits = text.trim().strip_prefix(START).ok_or(InvalidToken::Start)?;
-        let is_small = !digits.bytes().any(|byte| byte.is_ascii_uppercase());
-        let bytes = hex(digits).filter(|_| is_small).ok_or(InvalidToken::Damaged)?;
+        let bytes = HEXLOWER.decode(digits.as_bytes()).map_err(|_| InvalidToken::Damaged)?;
         let (token, checksum) = bytes.split_last_chunk().ok_or(InvalidToken::Damaged)?;
         match token.split_first() {
             _ if crc32c::crc32c(token) != u32::from_le_bytes(*checksum) => Err(InvalidToken::Damaged),

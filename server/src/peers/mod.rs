@@ -45,7 +45,6 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
 use std::time::Duration;
 
 pub(crate) use link::TcpNetwork;
@@ -69,16 +68,11 @@ const _: () = assert!(
 );
 
 /// The identity of one end of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("member {member} of cluster {cluster:032x}")]
 pub(crate) struct PeerIdentity {
     /// The cluster's id.
     pub(crate) cluster: u128,
     /// The member's id in the cluster.
     pub(crate) member: u64,
-}
-
-impl fmt::Display for PeerIdentity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "member {} of cluster {:032x}", self.member, self.cluster)
-    }
 }

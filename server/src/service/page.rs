@@ -4,16 +4,13 @@
 //! needs no escaping in a URL.
 
 use api::{Code, Problem};
+use data_encoding::HEXLOWER_PERMISSIVE;
 use lease::{Key, Name, Namespace, PAGE_LEASES_DEFAULT, PAGE_LEASES_MAX, Quoted};
 
 /// The cursor for the page after `key`.
 pub(super) fn cursor(key: &Key) -> String {
     let (namespace, name) = (key.namespace.as_str().as_bytes(), key.name.as_str().as_bytes());
-    let mut cursor = format!("{:02x}", namespace.len());
-    for byte in namespace.iter().chain(name) {
-        cursor.push_str(&format!("{byte:02x}"));
-    }
-    cursor
+    format!("{:02x}{}", namespace.len(), HEXLOWER_PERMISSIVE.encode(&[namespace, name].concat()))
 }
 
 /// Decodes a cursor.
@@ -28,21 +25,12 @@ pub(super) fn parse(cursor: &str) -> Result<Key, Problem> {
 }
 
 fn decode(cursor: &str) -> Option<Key> {
-    let digits = cursor.as_bytes();
-    if !digits.len().is_multiple_of(2) {
-        return None;
-    }
-    let bytes: Option<Vec<u8>> = digits.chunks(2).map(byte).collect();
-    let bytes = bytes?;
+    let bytes = HEXLOWER_PERMISSIVE.decode(cursor.as_bytes()).ok()?;
     let (length, texts) = bytes.split_first()?;
     let (namespace, name) = texts.split_at_checked(usize::from(*length))?;
     let namespace = Namespace::parse(std::str::from_utf8(namespace).ok()?).ok()?;
     let name = Name::parse(std::str::from_utf8(name).ok()?).ok()?;
     Some(Key { namespace, name })
-}
-
-fn byte(digits: &[u8]) -> Option<u8> {
-    digits.iter().try_fold(0, |byte, digit| Some(byte << 4 | char::from(*digit).to_digit(16)? as u8))
 }
 
 /// Validates the page size of a list.

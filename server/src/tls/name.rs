@@ -22,7 +22,8 @@ const SCHEME: &str = "tenure://";
 const OPERATOR_BYTES_MAX: usize = 64;
 
 /// The identity of a certificate's owner.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{SCHEME}{cluster:032x}/{role}")]
 pub(crate) struct Name {
     /// The cluster's id.
     pub(crate) cluster: u128,
@@ -67,12 +68,6 @@ impl fmt::Display for Role {
             Role::ClientCa => f.write_str("ca/client"),
             Role::PeerCa => f.write_str("ca/peer"),
         }
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{SCHEME}{:032x}/{}", self.cluster, self.role)
     }
 }
 
