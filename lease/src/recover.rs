@@ -11,7 +11,11 @@
 
 use crate::record::{Cooldown, Lease, Slot};
 use crate::table::BatchState;
-use crate::{BatchResult, EndReason, Table, Time, Token};
+use crate::{BatchResult, EndReason, Revision, Table, Time, Token};
+
+/// Terms count seconds, so this allows for 4 million events a second. With a term of 31 bits, a
+/// revision still fits into the 53 bits of a JSON number.
+const REVISION_BITS_PER_TERM: u32 = 22;
 
 /// The kind of recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +53,20 @@ impl Table {
         let next = (u64::from(self.next_token.epoch()) + 1).max(u64::from(epoch)).min(u64::from(u32::MAX));
         self.next_token = self.next_token.max(Token::from_u64(next << 32 | 1));
         self.finish(step)
+    }
+
+    /// Applies the first entry of `term` in a log that a database failover may cut short. `term` must
+    /// be above the epoch of every token issued so far, and becomes the epoch of the next token.
+    ///
+    /// If entries may have been `lost`, every grant gets its whole ttl again, and the revision
+    /// skips all values that the lost entries can have used. No event reports these changes.
+    pub fn begin_term(&mut self, term: u32, lost: bool) {
+        if lost {
+            self.recover(term, Recovery::SoleSurvivor);
+            self.revision = self.revision.max(Revision(u64::from(term) << REVISION_BITS_PER_TERM));
+        }
+        crate::planted!(TokensNotRaised => return);
+        self.next_token = self.next_token.max(Token::from_u64(u64::from(term) << 32 | 1));
     }
 
     /// The matching slots, in key order.

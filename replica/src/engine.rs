@@ -1,7 +1,7 @@
 //! The driver's interface to consensus: proposals, leadership, and the health of the log.
 //!
-//! `raft` implements it with openraft, and the simulator with a log of its own. An implementation
-//! must guarantee:
+//! `raft` implements it with openraft, `postgres` with a database, and the simulator with a log of
+//! its own. An implementation must guarantee:
 //! * A batch is appended only as an entry of its own term.
 //! * [`ProposeResult::Applied`] is reported after the entry was applied locally.
 //!   [`ProposeResult::NotAppended`] is reported only if it will never be applied.
@@ -13,8 +13,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lease::{Batch, Outcome};
+use lease::{Batch, Outcome, Ttl};
 
+pub use crate::batch_delay::BatchDelay;
 use crate::log::DiskFull;
 use crate::members::{MemberChange, MemberChangeError, MemberView};
 use crate::network::ResponseFuture;
@@ -24,6 +25,10 @@ use crate::response::Reading;
 pub trait Engine: Send + Sync + 'static {
     /// A proposal in flight.
     type ProposeFuture: Future<Output = ProposeResult> + Send + Unpin;
+
+    /// Delays log entries under load. The default suits Raft: by at most 4 ms after an entry with 32
+    /// commands or more, unless 256 commands wait.
+    const ENTRY_DELAY: BatchDelay = BatchDelay::new(Ttl::from_millis(4), 32, 256);
 
     /// This member's current view of leadership.
     fn leadership(&self) -> Leadership;
@@ -52,6 +57,12 @@ pub trait Engine: Send + Sync + 'static {
     /// Sends a frame to another member's [`Peers`](crate::Peers). Fails if no response arrives
     /// within `timeout`.
     fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture;
+
+    /// Like [`Engine::ask`], for a frame that the embedding program's transport handles itself. The
+    /// engine must send it unchanged.
+    fn ask_transport(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        self.ask(member, frame, timeout)
+    }
 
     /// Whether this member is draining, according to the newest membership in its log.
     fn drains(&self) -> bool;

@@ -296,6 +296,14 @@ impl Events {
         Ok(pulled)
     }
 
+    /// Up to `limit` events after revision `after`, each with its age. `None` if the ring does not
+    /// reach back to `after`, or `after` is in the future.
+    pub(crate) fn after(&self, after: Revision, limit: usize, now: Mono) -> Option<Vec<(Event, Ttl)>> {
+        let newer = usize::try_from(self.newest.0.checked_sub(after.0)?).ok()?;
+        let stored = self.ring.range(self.ring.len().checked_sub(newer)?..).take(limit);
+        Some(stored.map(|stored| (stored.event(), now.since(stored.at))).collect())
+    }
+
     /// The oldest retained revision.
     fn first(&self) -> Revision {
         // Revisions are consecutive.

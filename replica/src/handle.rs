@@ -11,7 +11,7 @@
 
 use std::sync::Arc;
 
-use lease::{Claim, Key, Revision, Table, Ttl};
+use lease::{Claim, Event, Key, Revision, Table, Ttl};
 
 use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
 use crate::members::{MemberChange, MemberChangeError, MemberView};
@@ -98,6 +98,12 @@ impl Handle {
     /// The watch cannot continue, and has ended.
     pub fn pull(&self, watch: WaitId, limit: usize) -> Result<EventPage, WatchError> {
         self.shared.state().events.pull(watch.0, limit)
+    }
+
+    /// Up to `limit` events of all namespaces after revision `after`, each with the time since it was
+    /// applied here. `None` if some of them are no longer kept, or `after` is in the future.
+    pub fn events_after(&self, after: Revision, limit: usize) -> Option<Vec<(Event, Ttl)>> {
+        self.shared.state().events.after(after, limit, self.shared.clock.now())
     }
 
     /// Ends a watch.

@@ -1,6 +1,9 @@
 //! The transport between members, which the embedding program provides.
 
 use std::pin::Pin;
+use std::time::Duration;
+
+use openraft_rt::AsyncRuntime;
 
 /// The transport between members. It only carries frames.
 pub trait Network: Send + Sync + 'static {
@@ -21,6 +24,18 @@ pub trait Link: Send + Sync + 'static {
 
 /// Resolves to the response to a frame.
 pub type ResponseFuture = Pin<Box<dyn Future<Output = Result<Vec<u8>, SendError>> + Send>>;
+
+/// Awaits a response, and gives up after `timeout`.
+pub(crate) async fn response_within<R: AsyncRuntime>(
+    timeout: Duration,
+    response: ResponseFuture,
+) -> Result<Vec<u8>, SendError> {
+    let late = |_| Err(SendError::unanswered(format!("no answer within {timeout:?}")));
+    R::timeout(timeout, response).await.unwrap_or_else(late)
+}
+
+/// Resolves to the encoded reply to a frame.
+pub type ReplyFuture = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
 /// Why a frame got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

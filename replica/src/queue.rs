@@ -162,6 +162,11 @@ impl Queue {
         self.resend_all()
     }
 
+    /// Whether this member keeps the queues, as the leader.
+    pub(crate) fn leads(&self) -> bool {
+        self.changed.is_none()
+    }
+
     /// Starts leading. Returns the ids of all acquires, which the driver must check.
     pub(crate) fn lead(&mut self) -> Vec<u64> {
         self.changed = None;

@@ -1,4 +1,4 @@
-//! The type parameters of openraft.
+//! The type parameters of openraft, and conversions between its types and ours.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -11,6 +11,8 @@ use openraft::impls::{BoxedErrorSource, InlineBatch, OneshotResponder};
 use openraft::{EntryPayload, OptionalSend, RaftTypeConfig};
 
 use crate::engine::EntryResult;
+pub(crate) use crate::roster::Peer;
+use crate::roster::Roster;
 
 /// openraft's types, over any runtime: tokio's in the server, a simulated one in the simulator.
 pub struct Types<R>(PhantomData<fn() -> R>);
@@ -52,20 +54,30 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
 #[display("batch t{} @{} x{}", self.0.term, self.0.stamp, self.0.requests.len())]
 pub struct Data(pub Arc<Batch>);
 
-/// A member's record in the membership.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Peer {
-    /// Host and port of its peer listener; empty if it has no peers.
-    pub address: String,
-    /// Whether it is draining: it leads only if no other voter can, and its clients move to other
-    /// members.
-    pub drains: bool,
+/// Converts an entry's id to openraft's type.
+pub(crate) fn log_id(id: crate::log::LogId) -> LogId {
+    LogId::new(CommittedLeaderId::new(id.term), id.index)
 }
 
-impl Peer {
-    /// A member at `address` that is not draining.
-    pub fn at(address: impl Into<String>) -> Peer {
-        Peer { address: address.into(), drains: false }
+/// Converts an entry's id from openraft's type.
+pub(crate) fn record_id(id: LogId) -> crate::log::LogId {
+    crate::log::LogId { term: id.leader_id.term, index: id.index }
+}
+
+/// Converts a membership from openraft's type.
+pub(crate) fn roster(stored: &Membership) -> Roster {
+    Roster {
+        entry: stored.log_id().map(record_id),
+        voters: stored.membership().get_joint_config().clone(),
+        peers: stored.membership().nodes().map(|(id, peer)| (*id, peer.clone())).collect(),
+    }
+}
+
+/// Converts a membership to openraft's type.
+pub(crate) fn stored_membership(roster: &Roster) -> Membership {
+    match openraft::Membership::new(roster.voters.clone(), roster.peers.clone()) {
+        Ok(membership) => Membership::new(roster.entry.map(log_id), membership),
+        Err(error) => panic!("the applied membership is invalid: {error}"),
     }
 }
 

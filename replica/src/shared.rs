@@ -25,11 +25,12 @@ use crate::bootstrap::BootstrapStage;
 use crate::clock::Clock;
 use crate::events::{Events, Window};
 use crate::inbox::{Inbox, Stage};
+use crate::log::LogId;
 use crate::queue::Queue;
-use crate::raft_types::{LogId, Membership};
 use crate::response::Reading;
+use crate::roster::Roster;
 use crate::status::Status;
-use crate::waits::Waits;
+use crate::waits::{Waits, notify_free};
 use liveness::Liveness;
 use load::LoadGauge;
 pub(crate) use state::State;
@@ -69,9 +70,10 @@ impl Shared {
             queue: Queue::default(),
             events: Events::new(window),
             applied: None,
-            membership: Membership::default(),
+            roster: Roster::default(),
             removed: BTreeSet::new(),
             led: None,
+            rewinds: 0,
         };
         Shared {
             clock,
@@ -123,12 +125,28 @@ impl Shared {
         let mut state = self.state();
         state.applied = Some(id);
         let Some(batch) = batch else { return (BatchResult::default(), state.reading()) };
-        let applied = state.table.apply(id.leader_id.term, batch);
+        let applied = state.table.apply(id.term, batch);
         let reading = state.reading();
-        let notifications = state.on_applied(id.leader_id.term, &applied, reading, self.clock.now());
+        let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());
         drop(state);
         notifications.send(reading);
         (applied, reading)
+    }
+
+    /// Changes the state without events, as a snapshot does. Then checks every wait, because any
+    /// lease may have been freed, and ends every watch as `compacted`.
+    pub(crate) fn replace_state<T>(&self, replace: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state();
+        let result = replace(&mut state);
+        let reading = state.reading();
+        let State { table, waits, events, .. } = &mut *state;
+        let due = waits.recheck(reading.revision, |key| table.is_free(key));
+        let watches = events.restart(reading.revision);
+        drop(state);
+        notify_free(due, reading);
+        watches.iter().for_each(|wake| wake());
+        self.poke();
+        result
     }
 
     pub(crate) fn peek<T>(&self, look: impl FnOnce(&Table, Reading) -> T) -> T {

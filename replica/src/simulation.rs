@@ -10,11 +10,11 @@ use lease::{Batch, BatchResult, Claim, Command, Key, Table};
 use crate::driver::{Driver, MemberIdentity, SnapshotTrigger};
 use crate::engine::Engine;
 use crate::frame::WireError;
+use crate::log::LogId;
+use crate::network::ReplyFuture;
 use crate::peer_messages::{PeerRequest, WaiterChange, decode_request, encode_response};
 pub use crate::queue::WaiterView;
-use crate::raft::ReplyFuture;
 pub use crate::raft::asks_for_vote;
-use crate::raft_types::{CommittedLeaderId, LogId};
 use crate::response::Reading;
 use crate::shared::Shared;
 use crate::{Clock, Handle, Mono, Window};
@@ -67,7 +67,7 @@ impl<E: Engine> Leader<E> {
     /// Applies a committed entry, as the state machine does: a batch, or none for a new leader's
     /// first entry.
     pub fn apply(&self, index: u64, term: u64, batch: Option<&Batch>) -> (BatchResult, Reading) {
-        self.shared.apply(LogId::new(CommittedLeaderId::new(term), index), batch)
+        self.shared.apply(LogId { term, index }, batch)
     }
 
     /// Accepts a frame from another member. Later steps produce its reply.

@@ -147,7 +147,12 @@ impl<E: Engine> Driver<E> {
         // for them too, or a read could report a lease as free that a claim in flight is about to
         // take.
         let oldest = self.in_flight.iter().map(|in_flight| in_flight.number).min();
-        let applied = self.shared.state().applied.map_or(0, |id| id.index);
+        let state = self.shared.state();
+        let (applied, rewinds) = (state.applied.map_or(0, |id| id.index), state.rewinds);
+        drop(state);
+        if std::mem::replace(&mut self.rewinds, rewinds) != rewinds {
+            self.repeat_barriers();
+        }
         let is_over = |barrier: &mut Barrier| {
             let reached = |index| index <= applied && oldest.is_none_or(|oldest| oldest > barrier.sealed);
             barrier.done.is_some_and(|passed| passed.is_none_or(reached))
@@ -163,6 +168,15 @@ impl<E: Engine> Driver<E> {
                 self.awaiting_barrier.extend(waiters);
             }
         }
+    }
+
+    /// Makes requests wait for a new barrier after the state was discarded. Their read index belongs
+    /// to the lost history.
+    fn repeat_barriers(&mut self) {
+        self.awaiting_barrier.extend(self.barrier.take().into_iter().flat_map(|barrier| barrier.waiters));
+        let (stale, passed) = self.reads.drain(..).partition(|(read, _)| read.stale);
+        self.reads = stale;
+        self.awaiting_barrier.extend(passed.into_iter().map(|(read, due)| BarrierWaiter::Read(read, due)));
     }
 
     /// Continues a request after its barrier has passed.

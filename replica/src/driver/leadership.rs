@@ -68,7 +68,7 @@ impl<E: Engine> Driver<E> {
         }
         if leadership.leads && self.clock.is_none() {
             let mut state = self.shared.state();
-            if state.applied.is_some_and(|id| id.leader_id.term == leadership.term) {
+            if state.applied.is_some_and(|id| id.term == leadership.term) {
                 state.led = Some(leadership.term);
                 // The clock must be read after the entry was applied. Holding the state lock
                 // ensures that order.
@@ -135,7 +135,9 @@ impl<E: Engine> Driver<E> {
             self.behind_since = None;
         } else if self.behind_since.is_none() {
             self.behind_since = Some(now);
-            tracing::warn!("no contact with a quorum: sending waiting clients to other members");
+            tracing::warn!(
+                "no contact with the store (Raft quorum or database): sending waiting clients to other members"
+            );
             self.reject_as_behind();
         }
     }

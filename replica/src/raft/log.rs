@@ -18,7 +18,7 @@ use openraft::{LogState, OptionalSend, RaftLogReader};
 use super::log_cache::LogCache;
 use crate::codec::{LogPayload, decode_payload};
 use crate::log::{Log, LogContents, Record};
-use crate::raft_types::{CommittedLeaderId, Entry, LeaderId, LogId, Types, Vote};
+use crate::raft_types::{Entry, LeaderId, LogId, Types, Vote, log_id, record_id};
 
 /// The most bytes decoded at once for a lagging member. This takes a few milliseconds of the
 /// replica's thread.
@@ -95,14 +95,6 @@ impl<R> Clone for Store<R> {
     fn clone(&self) -> Store<R> {
         Store { inner: Arc::clone(&self.inner), runtime: PhantomData }
     }
-}
-
-fn log_id(id: crate::log::LogId) -> LogId {
-    LogId::new(CommittedLeaderId::new(id.term), id.index)
-}
-
-pub(super) fn record_id(id: LogId) -> crate::log::LogId {
-    crate::log::LogId { term: id.leader_id.term, index: id.index }
 }
 
 impl<R: AsyncRuntime> Store<R> {

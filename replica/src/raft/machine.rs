@@ -16,10 +16,11 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use crate::World;
 use crate::engine::EntryResult;
 use crate::log::is_disk_full;
-use crate::raft_types::{Data, Entry, LogId, Membership, SnapshotMeta, Types};
-use crate::shared::{Shared, State};
+use crate::raft_types::{
+    Data, Entry, LogId, Membership, SnapshotMeta, Types, log_id, record_id, roster, stored_membership,
+};
+use crate::shared::Shared;
 use crate::snapshot::{Head, Snapshot, SnapshotFile, Snapshots};
-use crate::waits::notify_free;
 
 /// The state machine as openraft sees it.
 pub(crate) struct Machine<W> {
@@ -33,14 +34,14 @@ impl<W: World> Machine<W> {
         let batch = match entry.payload {
             EntryPayload::Blank => None,
             EntryPayload::Membership(membership) => {
-                self.shared.state().take_members(Membership::new(Some(entry.log_id), membership));
+                self.shared.state().take_members(roster(&Membership::new(Some(entry.log_id), membership)));
                 None
             }
             EntryPayload::Normal(Data(batch)) => Some(batch),
         };
-        let (applied, reading) = self.shared.apply(entry.log_id, batch.as_deref());
+        let (applied, reading) = self.shared.apply(record_id(entry.log_id), batch.as_deref());
         if let Some(batch) = &batch {
-            let (id, state) = (super::log::record_id(entry.log_id), self.shared.state());
+            let (id, state) = (record_id(entry.log_id), self.shared.state());
             W::applied(self.snapshots.owner.member, id, batch, &applied, &state.table);
         }
         EntryResult { outcomes: applied.outcomes, reading }
@@ -48,23 +49,12 @@ impl<W: World> Machine<W> {
 
     /// Replaces the state with a snapshot's, and returns the old table.
     fn take(&self, meta: &SnapshotMeta, head: Head, mut table: lease::Table) -> lease::Table {
-        let mut state = self.shared.state();
-        lease::planted!(InstallKeepsState => table = std::mem::take(&mut state.table));
-        let before = std::mem::replace(&mut state.table, table);
-        state.removed = head.removed;
-        state.applied = meta.last_log_id;
-        state.membership = meta.last_membership.clone();
-        // Any lease may have been freed, so check every wait.
-        let reading = state.reading();
-        let State { table, waits, .. } = &mut *state;
-        let due = waits.recheck(reading.revision, |key| table.is_free(key));
-        let watches = state.events.restart(reading.revision);
-        W::installed(self.snapshots.owner.member, state.applied.map(super::log::record_id), &state.table);
-        drop(state);
-        notify_free(due, reading);
-        watches.iter().for_each(|wake| wake());
-        self.shared.poke();
-        before
+        self.shared.replace_state(|state| {
+            lease::planted!(InstallKeepsState => table = std::mem::take(&mut state.table));
+            let before = Head { meta: meta.clone(), ..head }.install(table, state);
+            W::installed(self.snapshots.owner.member, state.applied, &state.table);
+            before
+        })
     }
 }
 
@@ -74,7 +64,7 @@ impl<W: World> RaftStateMachine<Types<W::Runtime>> for Machine<W> {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, Membership)> {
         let state = self.shared.state();
-        Ok((state.applied, state.membership.clone()))
+        Ok((state.applied.map(log_id), stored_membership(&state.roster)))
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>

@@ -31,7 +31,7 @@ pub(crate) mod peers;
 mod probe;
 pub(crate) mod removal;
 
-pub use peers::{Connection, Peers, ReplyFuture, asks_for_vote};
+pub use peers::{Connection, Peers, asks_for_vote};
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -53,7 +53,7 @@ use crate::bootstrap::BootstrapStage;
 use crate::engine::{Engine, Leadership, ProposeResult};
 use crate::log::{DiskFull, Log};
 use crate::members::{HEARD_LATELY, MemberChange, MemberChangeError, MemberView};
-use crate::network::{ResponseFuture, SendError};
+use crate::network::{ResponseFuture, SendError, response_within};
 use crate::peer_messages::says_removed;
 use crate::raft_types::{CommittedLeaderId, Data, Peer, Types};
 use crate::shared::Shared;
@@ -306,10 +306,7 @@ impl<W: World> Raft<W> {
         let asked = self.links.route(member, address).ask(frame);
         let removal = self.removal.clone();
         Box::pin(async move {
-            let late = || SendError::unanswered(format!("no answer within {timeout:?}"));
-            let answer =
-                <W::Runtime as AsyncRuntime>::timeout(timeout, asked).await.unwrap_or_else(|_| Err(late()));
-            match answer {
+            match response_within::<W::Runtime>(timeout, asked).await {
                 Ok(bytes) if says_removed(&bytes) => {
                     removal.stop_member();
                     Err(SendError::never_left("this member was removed"))

@@ -6,9 +6,10 @@ use lease::{BatchResult, Table};
 
 use crate::clock::Mono;
 use crate::events::{Events, Wake};
+use crate::log::LogId;
 use crate::queue::{self, Queue};
-use crate::raft_types::{LogId, Membership};
 use crate::response::{Reading, send_all};
+use crate::roster::Roster;
 use crate::waits::{self, Waits, notify_free};
 
 /// The applied state, with the waiters and watches that depend on it.
@@ -18,12 +19,15 @@ pub(crate) struct State {
     pub(crate) queue: Queue,
     pub(crate) events: Events,
     pub(crate) applied: Option<LogId>,
-    pub(crate) membership: Membership,
+    pub(crate) roster: Roster,
     /// The ids of removed members. They are never reused, because their votes and acknowledgements
     /// still count.
     pub(crate) removed: BTreeSet<u64>,
     /// The last term in which this incarnation anchored the lease clock as leader.
     pub(crate) led: Option<u64>,
+    /// How often the state was discarded because the log had lost applied entries. Always 0 with
+    /// Raft.
+    pub(crate) rewinds: u64,
 }
 
 /// The notifications of an applied batch, to be sent once the lock is released.

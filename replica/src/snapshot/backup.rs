@@ -31,7 +31,7 @@ use crate::raft_types::{LogId, Membership, Peer, SnapshotMeta};
 pub struct Backup {
     pub(super) owner: Owner,
     pub(super) meta: SnapshotMeta,
-    pub(super) table: Table,
+    pub(crate) table: Table,
     pub(super) bytes: u64,
     pub(super) options: RestoreOptions,
 }
@@ -177,17 +177,7 @@ impl Backup {
         let Some(last) = self.meta.last_log_id else {
             return Err(BackupError::Empty { path: String::new() });
         };
-        let (held, known) = (self.held(), self.table.settings().credentials.len());
-        self.table.recover(epoch, how);
-        let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
-        self.table.readdress(home.cluster, credentials);
-        self.table.follow(self.owner.cluster, how);
-        let restored = RestoreSummary {
-            ended: held - self.held(),
-            unclaimable: self.table.unclaimable(),
-            next_token: self.table.next_token(),
-            forgotten: known - self.table.settings().credentials.len(),
-        };
+        let restored = self.recover(home.cluster, epoch, how);
         let alone = openraft::Membership::new(
             vec![BTreeSet::from([home.member])],
             BTreeMap::from([(home.member, Peer::at(self.options.address))]),
@@ -204,6 +194,21 @@ impl Backup {
             .map_err(|error| BackupError::Write(format!("{}: {error}", home.snapshot_disk.path(""))))?;
         begin_log(home, last)?;
         Ok(restored)
+    }
+
+    /// Turns the table into that of the new cluster `cluster`.
+    pub(crate) fn recover(&mut self, cluster: u128, epoch: u32, how: Recovery) -> RestoreSummary {
+        let (held, known) = (self.held(), self.table.settings().credentials.len());
+        self.table.recover(epoch, how);
+        let credentials = if self.options.keeps_credentials { Recovery::SoleSurvivor } else { how };
+        self.table.readdress(cluster, credentials);
+        self.table.follow(self.owner.cluster, how);
+        RestoreSummary {
+            ended: held - self.held(),
+            unclaimable: self.table.unclaimable(),
+            next_token: self.table.next_token(),
+            forgotten: known - self.table.settings().credentials.len(),
+        }
     }
 }
 

@@ -47,7 +47,9 @@ pub use error::SnapshotError;
 pub use frozen::FrozenState;
 
 use crate::log::{Disk, LogFile};
-use crate::raft_types::{CommittedLeaderId, Peer, SnapshotMeta};
+use crate::raft_types::{
+    CommittedLeaderId, Peer, SnapshotMeta, log_id, record_id, roster, stored_membership,
+};
 use crate::shared::State;
 
 const MAGIC: &[u8; 8] = b"TENUSNAP";
@@ -93,8 +95,19 @@ pub(crate) struct Head {
 impl Head {
     /// The head of a snapshot of `state`.
     pub(crate) fn of(state: &State) -> Head {
-        let meta = SnapshotMeta { last_log_id: state.applied, last_membership: state.membership.clone() };
+        let meta = SnapshotMeta {
+            last_log_id: state.applied.map(log_id),
+            last_membership: stored_membership(&state.roster),
+        };
         Head { meta, removed: state.removed.clone() }
+    }
+
+    /// Replaces `state` by this head and its `table`. Returns the old table.
+    pub(crate) fn install(self, table: Table, state: &mut State) -> Table {
+        state.applied = self.meta.last_log_id.map(record_id);
+        state.roster = roster(&self.meta.last_membership);
+        state.removed = self.removed;
+        std::mem::replace(&mut state.table, table)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads a snapshot file. Each part's checksum is verified before its contents are used.
 
 use std::collections::BTreeSet;
+use std::io::Read as _;
 
 use lease::{DecodeError, Table};
 
@@ -48,9 +49,12 @@ impl SnapshotFile {
     }
 }
 
+/// Fills a buffer with the bytes at an offset.
+type ReadAt = Box<dyn Fn(u64, &mut [u8]) -> std::io::Result<()>>;
+
 pub(super) struct Reader {
     path: String,
-    file: Box<dyn LogFile>,
+    read_at: ReadAt,
     length: u64,
     offset: u64,
     /// The offset of the current header, chunk or trailer, for errors.
@@ -61,9 +65,19 @@ impl Reader {
     /// Creates a reader at the start of `file`. `path` is used in errors.
     pub(super) fn new(path: String, file: Box<dyn LogFile>) -> Result<Reader, SnapshotError> {
         match file.len() {
-            Ok(length) => Ok(Reader { path, file, length, offset: 0, part: 0 }),
+            Ok(length) => {
+                let read_at: ReadAt = Box::new(move |offset, into| file.read_at(offset, into));
+                Ok(Reader { path, read_at, length, offset: 0, part: 0 })
+            }
             Err(error) => Err(SnapshotError::Io { path, error }),
         }
+    }
+
+    /// Creates a reader of a snapshot in memory. `path` is used in errors.
+    pub(super) fn of_bytes(path: String, bytes: Vec<u8>) -> Reader {
+        let length = bytes.len() as u64;
+        let read_at: ReadAt = Box::new(move |offset, into| (&bytes[offset as usize..]).read_exact(into));
+        Reader { path, read_at, length, offset: 0, part: 0 }
     }
 
     /// The file's length in bytes.
@@ -98,7 +112,7 @@ impl Reader {
             )));
         }
         let mut bytes = vec![0; length as usize];
-        let read = self.file.read_at(self.offset, &mut bytes);
+        let read = (self.read_at)(self.offset, &mut bytes);
         read.map_err(|error| SnapshotError::Io { path: self.path.clone(), error })?;
         self.offset += u64::from(length);
         Ok(bytes)

@@ -4,7 +4,7 @@ use tokio::sync::oneshot;
 
 use super::*;
 use crate::engine::EntryResult;
-use crate::raft_types::{CommittedLeaderId, LogId};
+use crate::log::LogId;
 use crate::request::WaitId;
 
 const TERM: u64 = 1;
@@ -103,7 +103,7 @@ impl Rig {
 
     fn apply(&mut self, batch: Option<&Batch>) -> EntryResult {
         self.index += 1;
-        let id = LogId::new(CommittedLeaderId::new(TERM), self.index);
+        let id = LogId { term: TERM, index: self.index };
         let (applied, reading) = self.shared.apply(id, batch);
         EntryResult { outcomes: applied.outcomes, reading }
     }

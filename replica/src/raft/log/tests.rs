@@ -3,6 +3,7 @@ use openraft_rt_tokio::TokioRuntime;
 
 use super::*;
 use crate::log::{Identity, MemoryDisk, Options, open};
+use crate::raft_types::CommittedLeaderId;
 
 const IDENTITY: Identity = Identity { cluster: 1, node: 4, group: 0 };
 

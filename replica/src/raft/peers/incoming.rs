@@ -23,8 +23,9 @@ use crate::bootstrap::{self, BootstrapStage};
 use crate::engine::STALLED;
 use crate::log::Log;
 use crate::members::MemberChange;
+use crate::network::ReplyFuture;
 use crate::raft::Group;
-use crate::raft_types::Types;
+use crate::raft_types::{Types, record_id};
 use crate::shared::Shared;
 use crate::snapshot::Snapshots;
 
@@ -94,7 +95,7 @@ impl<W: World> Peers<W> {
         let state = self.shared.state();
         let mut members = newest.membership().nodes().map(|(id, _)| *id);
         let is_only_one = members.next() == Some(metrics.id) && members.next().is_none();
-        is_only_one && state.removed.is_empty() && state.membership.log_id() == newest.log_id()
+        is_only_one && state.removed.is_empty() && state.roster.entry == newest.log_id().map(record_id)
     }
 
     /// Accepts a connection from the authenticated member `caller`.
@@ -125,9 +126,6 @@ fn tells_removed<R: AsyncRuntime>(request: &Request<R>, caller: u64) -> bool {
         Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Peer(_) => true,
     }
 }
-
-/// Resolves to the encoded reply to a frame.
-pub type ReplyFuture = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
 impl<W: World> Connection<W> {
     /// Handles a frame. Frames must be passed in order of arrival; their replies may complete in

@@ -23,6 +23,6 @@ mod remote;
 mod snapshot_receiver;
 mod wire;
 
-pub use incoming::{Connection, Peers, ReplyFuture};
+pub use incoming::{Connection, Peers};
 pub(crate) use remote::Remotes;
 pub use wire::asks_for_vote;
