@@ -13,6 +13,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::LogId;
+
 /// The version of the schema that this program uses.
 pub const SCHEMA_VERSION: u32 = 1;
 /// The most entries that [`Database::follow`] returns.
@@ -95,6 +97,12 @@ pub struct EntryId {
     pub term: u64,
     /// The server that appended it.
     pub leader: u64,
+}
+
+impl From<EntryId> for LogId {
+    fn from(id: EntryId) -> LogId {
+        LogId { term: id.term, index: id.index }
+    }
 }
 
 /// A row of the table `log`.
@@ -208,6 +216,13 @@ pub struct Snapshot {
     pub id: u128,
     /// The number of its parts.
     pub parts: u32,
+}
+
+impl Snapshot {
+    /// Describes a new snapshot. `nonce` distinguishes it from other attempts at the same index.
+    pub(super) fn new(last: EntryId, nonce: u64, parts: usize) -> Snapshot {
+        Snapshot { last, id: u128::from(last.index) << 64 | u128::from(nonce), parts: parts as u32 }
+    }
 }
 
 /// Why a statement failed.

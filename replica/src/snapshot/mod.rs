@@ -29,6 +29,7 @@ mod error;
 mod frozen;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
+pub(crate) mod parts;
 mod read;
 mod survivor;
 #[cfg(test)]

@@ -1,0 +1,238 @@
+//! The log task: follows the log, and leads whenever it wins an election.
+//!
+//! ```text
+//!   load a snapshot ──▶ poll ──no new entry for a second──▶ append a first entry ──durable──▶ lead
+//!          ▲            │  ▲                                        │ otherwise                │
+//!          └────────────┘  └────────────────────────────────────────┴──────────────────────────┘
+//!    the log lacks the last applied entry
+//! ```
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lease::Ttl;
+use openraft_rt::AsyncRuntime;
+
+use super::body::{Body, Content};
+use super::context::{Context, STATEMENT_TIMEOUT, duration, within};
+use super::database::{AppendOutcome, Entry, EntryId, FOLLOW_ENTRIES_MAX};
+use super::election::Election;
+use super::error::StoreError;
+use super::machine::Machine;
+use super::snapshots::{self, SnapshotSchedule};
+use super::unsettled::UnsettledBatches;
+use super::{leader, registry};
+use crate::World;
+
+/// The interval between polls while no client waits, and after an error.
+const POLL_INTERVAL: Ttl = Ttl::from_millis(100);
+/// The interval between polls while a client waits, or no leader is known.
+const POLL_INTERVAL_BUSY: Ttl = Ttl::from_millis(20);
+/// The shortest interval between polls, however many responses arrive from the leader.
+const POLL_INTERVAL_MIN: Ttl = Ttl::from_millis(2);
+/// The pause before a snapshot is loaded again although it did not help.
+const RELOAD_DELAY: Duration = Duration::from_secs(1);
+
+/// The state of the log task.
+pub(super) struct Follower<W> {
+    context: Arc<Context>,
+    machine: Machine<W>,
+    election: Election,
+    unsettled: UnsettledBatches,
+    /// The end of the log when this server last saw it; `None` after a load. Only entries beyond it
+    /// show that their leader is alive.
+    known_end: Option<EntryId>,
+    /// The last entry of the last loaded state; `None` before the first load.
+    loaded: Option<EntryId>,
+}
+
+/// Why the log does not continue the applied state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Discontinuity {
+    /// A clean-up has deleted entries that this server needs.
+    Gap,
+    /// The database has lost the last applied entry.
+    LostHistory,
+}
+
+impl<W: World> Follower<W> {
+    pub(super) fn new(context: Arc<Context>, snapshots: SnapshotSchedule) -> Follower<W> {
+        Follower {
+            machine: Machine::new(Arc::clone(&context), snapshots),
+            election: Election::new(context.me.id, crate::random::<W::Runtime>()),
+            unsettled: UnsettledBatches::default(),
+            known_end: None,
+            loaded: None,
+            context,
+        }
+    }
+
+    /// Runs until the engine ends.
+    pub(super) async fn run(mut self) {
+        while !self.context.shared.engine_has_ended() {
+            if let Err(error) = self.step().await {
+                self.election.on_failure();
+                self.context.report(&error);
+                W::Runtime::sleep(duration(POLL_INTERVAL)).await;
+            }
+            self.unsettled.expire(self.context.now());
+        }
+    }
+
+    /// Polls once, and waits until the next poll is due.
+    async fn step(&mut self) -> Result<(), StoreError> {
+        if self.loaded.is_none() {
+            self.load(Discontinuity::Gap).await?;
+        }
+        let (started, last) = (self.context.now(), self.machine.tip.id);
+        let page =
+            within::<W::Runtime, _>(STATEMENT_TIMEOUT, self.context.database.follow(last.index)).await?;
+        if let Some(discontinuity) = discontinuity(last, &page) {
+            return self.load(discontinuity).await;
+        }
+        self.apply_page(&page)?;
+        if page.len() >= FOLLOW_ENTRIES_MAX {
+            return Ok(());
+        }
+        self.on_end_of_log().await;
+        if self.should_campaign() {
+            self.campaign().await?;
+        }
+        let pause = started.after(POLL_INTERVAL_MIN).since(self.context.now());
+        if pause > Ttl::ZERO {
+            W::Runtime::sleep(duration(pause)).await;
+        }
+        let pause = started.after(self.poll_interval()).since(self.context.now());
+        _ = W::Runtime::timeout(duration(pause), self.context.woken()).await;
+        Ok(())
+    }
+
+    fn poll_interval(&self) -> Ttl {
+        let has_leader = self.context.leadership().leader.is_some();
+        let state = self.context.shared.state();
+        let waiting = state.waits.len() + state.queue.len() + state.events.watches();
+        if has_leader && waiting == 0 { POLL_INTERVAL } else { POLL_INTERVAL_BUSY }
+    }
+
+    /// Applies a page that starts with the last applied entry.
+    fn apply_page(&mut self, page: &[Entry]) -> Result<(), StoreError> {
+        let decode = |entry: &Entry| {
+            Body::decode(&entry.body).map_err(|error| StoreError::of_entry(entry.id.index, &error))
+        };
+        let Some((last, new)) = page.split_first() else { return Ok(()) };
+        if self.machine.tip.body.is_none() && !last.body.is_empty() {
+            self.machine.tip.body = Some(decode(last)?);
+        }
+        for entry in new {
+            let body = decode(entry)?;
+            // A leader appends a second entry only after its first one is durable.
+            let confirms = !matches!(body.content, Content::Begin { .. });
+            self.apply(entry.id, body, entry.body.len(), confirms);
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, id: EntryId, body: Body, bytes: usize, confirms: bool) {
+        let result = self.machine.apply(id, body, bytes);
+        self.election.on_applied(id.term);
+        self.unsettled.on_applied(id, result, confirms);
+        self.context.shared.poke();
+    }
+
+    /// Publishes the leader if the log has grown.
+    async fn on_end_of_log(&mut self) {
+        let (context, tip) = (&self.context, &self.machine.tip);
+        self.election.on_poll(context.now());
+        if self.known_end.replace(tip.id).is_none_or(|before| before == tip.id) {
+            return;
+        }
+        let leader = tip.leader().filter(|leader| *leader != context.me.id);
+        let is_new = leader != context.leadership().leader;
+        context.note_leader(tip.id.term, leader);
+        if is_new
+            && leader.is_some_and(|leader| registry::address(context, leader).is_none())
+            && let Err(error) = registry::read::<W::Runtime>(context).await
+        {
+            context.report(&error.into());
+        }
+    }
+
+    /// Replaces the state by the newest snapshot.
+    async fn load(&mut self, reason: Discontinuity) -> Result<(), StoreError> {
+        // A lagging standby or another cluster's schema would look like lost history.
+        self.context.check_database::<W::Runtime>(STATEMENT_TIMEOUT).await?;
+        let (applied, lost) = (self.machine.tip.id.index, reason == Discontinuity::LostHistory);
+        if lost {
+            tracing::error!(
+                applied,
+                "the database has lost entries that this server had applied: loading its state"
+            );
+            self.election.on_discarded();
+        }
+        self.context.forget_leader();
+        self.unsettled.clear();
+        let (last, table) = snapshots::load::<W::Runtime>(&self.context).await?;
+        let has_reached_end = self.known_end.take().is_some();
+        if self.loaded.replace(last) == Some(last) && !has_reached_end {
+            // This is not fatal: during a failover, two reads may reach different database servers.
+            tracing::error!(
+                snapshot = last.index,
+                applied,
+                "the table `log` does not continue the newest snapshot: retrying. If this persists, \
+                 rows were deleted: restore a backup into a new schema"
+            );
+            W::Runtime::sleep(RELOAD_DELAY).await;
+        }
+        self.election.on_applied(last.term);
+        let before = self.machine.install(last, table, lost || last.index < applied);
+        snapshots::blocking::<W::Runtime, _>(move || drop(before)).await
+    }
+
+    fn should_campaign(&self) -> bool {
+        let (shared, drains) = (&self.context.shared, self.context.control().drains);
+        !shared.is_stopping() && self.election.is_due(&self.machine.tip, drains || shared.clock.strays())
+    }
+
+    /// Tries to begin a term. If that succeeds, returns when the term is over.
+    async fn campaign(&mut self) -> Result<(), StoreError> {
+        let status = self.context.check_database::<W::Runtime>(STATEMENT_TIMEOUT).await?;
+        let epoch = self.context.shared.state().table.next_token().epoch();
+        let Some((append, body)) = self.election.first_entry(&self.machine.tip, epoch, status)? else {
+            return Ok(());
+        };
+        let (id, bytes) = (append.id(), append.body.len());
+        match within::<W::Runtime, _>(STATEMENT_TIMEOUT, self.context.database.append(append)).await {
+            Ok(AppendOutcome::Committed) => {
+                self.apply(id, body, bytes, true);
+                leader::lead(&self.context, &mut self.machine, status.identity, &mut self.unsettled).await;
+                self.known_end = Some(self.machine.tip.id);
+                self.wait_for_driver().await;
+            }
+            // If the next poll finds this entry, the server tries again with a higher term.
+            Ok(AppendOutcome::CommittedLocally | AppendOutcome::Rejected) => self.context.wake(),
+            Err(error) => {
+                self.context.handle_append_error::<W::Runtime>(error).await;
+                W::Runtime::sleep(duration(POLL_INTERVAL)).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the driver has stopped leading too. Until then its queue would answer waiters from
+    /// polled entries, which may not be durable.
+    async fn wait_for_driver(&self) {
+        let shared = &self.context.shared;
+        while !shared.engine_has_ended() && shared.state().queue.leads() {
+            W::Runtime::sleep(Duration::from_millis(1)).await;
+        }
+    }
+}
+
+/// Checks that `page` starts with the entry `last`, and continues without a gap.
+fn discontinuity(last: EntryId, page: &[Entry]) -> Option<Discontinuity> {
+    if (last.index..).zip(page).any(|(index, entry)| entry.id.index != index) {
+        return Some(Discontinuity::Gap);
+    }
+    let has_last = page.first().is_some_and(|first| first.id == last || lease::planted!(FirstRowNotCompared));
+    (!has_last).then_some(Discontinuity::LostHistory)
+}

@@ -1,0 +1,73 @@
+//! Keeps this server's row in the table `servers`, and reads the other rows into the state's roster.
+//!
+//! The table only tells servers where to find each other. No promise depends on it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft_rt::AsyncRuntime;
+
+use super::context::{Context, STATEMENT_TIMEOUT, within};
+use super::database::{DatabaseError, Registration, Server};
+use super::error::StoreError;
+use crate::roster::{Peer, Roster};
+
+/// The interval between two registrations of a server.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A server counts as a member for this long after its last registration.
+const MEMBER_FOR: Duration = Duration::from_secs(5);
+/// The leader deletes a row of this age. A server that is still running inserts it again.
+const DELETE_AFTER: Duration = Duration::from_secs(60);
+
+/// Renews the registration until the server stops.
+pub(super) async fn keep_registered<R: AsyncRuntime>(context: Arc<Context>) {
+    loop {
+        R::sleep(INTERVAL).await;
+        if context.shared.is_stopping() {
+            return;
+        }
+        if let Err(error) = renew::<R>(&context).await {
+            context.report(&error);
+        }
+    }
+}
+
+async fn renew<R: AsyncRuntime>(context: &Context) -> Result<(), StoreError> {
+    context.check_schema::<R>(STATEMENT_TIMEOUT).await?;
+    register::<R>(context, STATEMENT_TIMEOUT).await?;
+    for row in read::<R>(context).await? {
+        if row.seen_ago >= DELETE_AFTER && context.leadership().leads {
+            within::<R, _>(STATEMENT_TIMEOUT, context.database.unregister(row.server.id)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes this server's row.
+pub(super) async fn register<R: AsyncRuntime>(
+    context: &Context,
+    timeout: Duration,
+) -> Result<(), DatabaseError> {
+    let server = Server { drains: context.control().drains, ..context.me.clone() };
+    within::<R, _>(timeout, context.database.register(server)).await
+}
+
+/// Reads all rows, and updates the roster.
+pub(super) async fn read<R: AsyncRuntime>(context: &Context) -> Result<Vec<Registration>, DatabaseError> {
+    let rows = within::<R, _>(STATEMENT_TIMEOUT, context.database.servers()).await?;
+    let leader = context.leadership().leader;
+    // After an outage of the database, all rows are old.
+    let members = rows.iter().filter(|row| row.seen_ago < MEMBER_FOR || Some(row.server.id) == leader);
+    let peer = |server: &Server, drains| (server.id, Peer { address: server.address.clone(), drains });
+    let mut peers: BTreeMap<_, _> = members.map(|row| peer(&row.server, row.server.drains)).collect();
+    peers.extend([peer(&context.me, context.control().drains)]);
+    context.shared.state().roster =
+        Roster { entry: None, voters: vec![peers.keys().copied().collect()], peers };
+    Ok(rows)
+}
+
+/// The peer address of a member.
+pub(super) fn address(context: &Context, id: u64) -> Option<String> {
+    context.shared.state().roster.peers.get(&id).map(|peer| peer.address.clone())
+}
