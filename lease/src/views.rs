@@ -196,6 +196,11 @@ impl Table {
         spaces.map(held).sum()
     }
 
+    /// The namespaces that have leases or history, in order, each with its number of held leases.
+    pub fn held_by_namespace(&self) -> impl Iterator<Item = (&Namespace, u64)> {
+        self.spaces.range(None).map(|space| (&space.namespace, space.held))
+    }
+
     /// The newest `limit` ends of `namespace`, newest first, optionally for one `name` only. With
     /// `name`, the last end of a key in use is returned even if it has left the history.
     pub fn history(&self, namespace: &Namespace, name: Option<&Name>, limit: usize) -> Vec<(Key, End)> {

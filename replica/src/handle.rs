@@ -10,11 +10,17 @@
 //! answers `Stopping`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use lease::{Claim, Event, Key, Revision, Table, Ttl};
+use futures_channel::oneshot;
+use lease::{Claim, Event, Key, Revision, Table, Token, Ttl};
 
 use crate::events::{EventPage, LedgerPage, Wake, WatchError, WatchTarget};
+use crate::inbox::{OutboundFrame, Stage};
 use crate::members::{MemberChange, MemberChangeError, MemberView};
+use crate::metrics::{GrantAge, Metrics};
+use crate::network::{ResponseFuture, SendError};
+use crate::queue::WaiterView;
 use crate::request::{Proposal, Read, WaitId};
 use crate::response::{Answer, Reading, ReplyFn, WaitOutcome};
 use crate::shared::Shared;
@@ -157,6 +163,39 @@ impl Handle {
     /// The retry hint if the claim queue is full; otherwise `None`.
     pub fn claims_retry_after(&self) -> Option<Ttl> {
         self.shared.is_full().then(|| self.shared.retry_after())
+    }
+
+    /// This member's counters and latency histograms.
+    pub fn metrics(&self) -> Metrics {
+        self.shared.metrics.read()
+    }
+
+    /// How long ago the grant with `token` was made, if this member knows.
+    pub fn grant_age(&self, token: Token) -> Option<GrantAge> {
+        let now = self.peek(|_, at| at.now);
+        self.shared.metrics.grant_age(token, now)
+    }
+
+    /// The first `limit` waiters of `key` in order, and the number of all its waiters. Only the
+    /// leader has any.
+    pub fn waiters(&self, key: &Key, limit: usize) -> (Vec<WaiterView>, usize) {
+        let state = self.shared.state();
+        (state.queue.waiters(key, limit), state.queue.waiter_count(key))
+    }
+
+    /// Sends a frame of the embedding program over this replica's link to `member`. The program's
+    /// transport must intercept the frame there. No frame of a replica starts with a zero byte.
+    pub fn ask(&self, member: u64, frame: Vec<u8>, timeout: Duration) -> ResponseFuture {
+        let (response, sent) = oneshot::channel();
+        let mut inbox = self.shared.inbox();
+        if inbox.stage == Stage::Running {
+            inbox.outgoing.push(OutboundFrame { member, frame, timeout, response });
+        }
+        drop(inbox);
+        self.shared.poke();
+        Box::pin(
+            async move { sent.await.map_err(|_| SendError::never_left("this member is stopping"))?.await },
+        )
     }
 
     /// This member's status.

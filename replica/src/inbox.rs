@@ -1,11 +1,15 @@
 //! The inbox: the requests that the driver has not yet taken, from clients and from other members.
 
+use std::time::Duration;
+
+use futures_channel::oneshot;
 use lease::{Revision, Ttl};
 
 use crate::clock::Mono;
 use crate::events::{Wake, WatchError, WatchTarget};
 use crate::frame_answers::AnswerSlot;
 use crate::members::{ChangeResult, MemberChange, MemberChangeError};
+use crate::network::ResponseFuture;
 use crate::peer_messages::{ForwardedCommand, SyncRequest, SyncResponse};
 use crate::queue::RemoteAcquire;
 use crate::request::{Proposal, Read};
@@ -25,7 +29,16 @@ pub(crate) struct Inbox {
     /// Answers to followers' acquires, which the driver passes to their sessions.
     pub(crate) follower_answers: Vec<(RemoteAcquire, Registration, Answer)>,
     pub(crate) changes: Vec<PendingChange>,
+    pub(crate) outgoing: Vec<OutboundFrame>,
     pub(crate) stage: Stage,
+}
+
+/// A frame of the embedding program, which the driver passes to the engine.
+pub(crate) struct OutboundFrame {
+    pub(crate) member: u64,
+    pub(crate) frame: Vec<u8>,
+    pub(crate) timeout: Duration,
+    pub(crate) response: oneshot::Sender<ResponseFuture>,
 }
 
 /// The replica's lifecycle stage.

@@ -422,8 +422,13 @@ impl Queue {
         Some((self.take(id?)?, answer))
     }
 
-    /// The waiters of `key` in order; for simulations.
-    pub(crate) fn waiters(&self, key: &Key) -> Vec<WaiterView> {
+    /// The number of waiters of `key`.
+    pub(crate) fn waiter_count(&self, key: &Key) -> usize {
+        self.queues.get(key).map_or(0, |queue| queue.waiters.len())
+    }
+
+    /// The first `limit` waiters of `key`, in order.
+    pub(crate) fn waiters(&self, key: &Key, limit: usize) -> Vec<WaiterView> {
         let waiters = self.queues.get(key).into_iter().flat_map(|queue| &queue.waiters);
         let shown = |(ticket, waiter): (&Ticket, &Waiter)| WaiterView {
             ticket: (ticket.term, ticket.number),
@@ -431,7 +436,7 @@ impl Queue {
             instance: waiter.identity.1,
             live: waiter.is_live(),
         };
-        waiters.map(shown).collect()
+        waiters.take(limit).map(shown).collect()
     }
 
     fn remove(&mut self, id: u64) -> Option<Acquire> {

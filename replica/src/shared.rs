@@ -26,6 +26,7 @@ use crate::clock::Clock;
 use crate::events::{Events, Window};
 use crate::inbox::{Inbox, Stage};
 use crate::log::LogId;
+use crate::metrics::Recorder;
 use crate::queue::Queue;
 use crate::response::Reading;
 use crate::roster::Roster;
@@ -38,6 +39,7 @@ pub(crate) use submit::RETRY_AFTER;
 
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: Recorder,
     driver: AtomicWaker,
     poked: AtomicBool,
     inbox: Mutex<Inbox>,
@@ -77,6 +79,7 @@ impl Shared {
         };
         Shared {
             clock,
+            metrics: Recorder::default(),
             driver: AtomicWaker::new(),
             poked: AtomicBool::new(false),
             inbox: Mutex::new(Inbox::default()),
@@ -127,6 +130,7 @@ impl Shared {
         let Some(batch) = batch else { return (BatchResult::default(), state.reading()) };
         let applied = state.table.apply(id.term, batch);
         let reading = state.reading();
+        self.metrics.on_applied(&applied.events, &state.table, state.led == Some(id.term));
         let notifications = state.on_applied(id.term, &applied, reading, self.clock.now());
         drop(state);
         notifications.send(reading);

@@ -99,7 +99,7 @@ impl<E: Engine> Leader<E> {
 
     /// The waiters of `key`, in order.
     pub fn line(&self, key: &Key) -> Vec<WaiterView> {
-        self.shared.state().queue.waiters(key)
+        self.shared.state().queue.waiters(key, usize::MAX)
     }
 
     /// The end of the grace, if this member leads and has anchored its lease clock.

@@ -72,7 +72,7 @@ impl<E: Engine> Driver<E> {
         self.refuse_waiting(Unavailable::Stopping);
         let in_flight =
             std::mem::take(&mut self.in_flight).into_iter().flat_map(|in_flight| in_flight.pending);
-        let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, _)| pending);
+        let completed = std::mem::take(&mut self.completed).into_iter().flat_map(|(pending, ..)| pending);
         let mut unknown: Vec<PendingCommand> = in_flight.chain(completed).flatten().collect();
         unknown.extend(self.forwarding.drain());
         self.waiters.close_sessions();

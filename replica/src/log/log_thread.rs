@@ -18,6 +18,7 @@ use super::error::OpenError;
 use super::failure::{DiskFull, FatalError};
 use super::record::{AppendCallback, Job, Record};
 use super::writer::{WriteOutcome, Writer};
+use crate::metrics::Histogram;
 
 /// Called once when the disk fails, before the callbacks of pending appends. The error wraps a
 /// [`FatalError`]. In production, it logs the error and ends the process.
@@ -39,6 +40,7 @@ struct Shared {
     queue: Mutex<Queue>,
     wake: Condvar,
     elapsed: ElapsedFn,
+    sync_times: Arc<Histogram>,
 }
 
 /// A monotonic clock: the time since an arbitrary origin.
@@ -106,7 +108,12 @@ impl Log {
 
     /// Like [`Log::manual`], with a custom clock.
     pub fn manual_with_clock(writer: Writer, on_fatal: OnFatal, elapsed: ElapsedFn) -> (Log, Pump) {
-        let shared = Arc::new(Shared { queue: Mutex::default(), wake: Condvar::new(), elapsed });
+        let shared = Arc::new(Shared {
+            queue: Mutex::default(),
+            wake: Condvar::new(),
+            elapsed,
+            sync_times: Arc::default(),
+        });
         let pump = Pump { shared: shared.clone(), writer, jobs: VecDeque::new(), on_fatal: Some(on_fatal) };
         (Log { handle: Arc::new(Handle { shared, thread: Mutex::new(None) }) }, pump)
     }
@@ -139,6 +146,11 @@ impl Log {
     pub fn oldest_unsynced(&self) -> Option<Duration> {
         let queue = self.queue();
         queue.writing_since.or(queue.since).map(|since| (self.handle.shared.elapsed)().saturating_sub(since))
+    }
+
+    /// How long each batch took to write and sync.
+    pub fn sync_times(&self) -> Arc<Histogram> {
+        Arc::clone(&self.handle.shared.sync_times)
     }
 
     /// Reports a full disk. A member with a full disk is not ready and must not lead.
@@ -230,7 +242,10 @@ impl Pump {
     }
 
     fn write(&mut self) -> Result<Step, FatalError> {
-        match self.writer.write(&mut self.jobs)? {
+        let Shared { elapsed, sync_times, .. } = &*self.shared;
+        let began = elapsed();
+        let on_synced = || sync_times.record(elapsed().saturating_sub(began));
+        match self.writer.write_with(&mut self.jobs, on_synced)? {
             WriteOutcome::Done(jobs) => Ok(Step::Worked(jobs)),
             WriteOutcome::DiskFull if self.give_up() => {
                 let error = self.writer.disk_full().map(DiskFull::to_io);

@@ -91,11 +91,20 @@ impl Writer {
     /// Writes jobs from the front of the queue as one batch, and completes them. On error, the
     /// uncompleted jobs stay queued for the caller to fail. All later calls return the same error.
     pub fn write(&mut self, jobs: &mut VecDeque<Job>) -> Result<WriteOutcome, FatalError> {
+        self.write_with(jobs, || {})
+    }
+
+    /// Like [`Writer::write`]. Calls `on_synced` as soon as the batch is durable.
+    pub(super) fn write_with(
+        &mut self,
+        jobs: &mut VecDeque<Job>,
+        on_synced: impl FnOnce(),
+    ) -> Result<WriteOutcome, FatalError> {
         self.alive()?;
         let batch = self.encode(jobs);
         if batch.records > 0 {
             match self.store(&batch) {
-                Ok(()) => {}
+                Ok(()) => on_synced(),
                 Err(Halt::NoSpace) => return Ok(WriteOutcome::DiskFull),
                 Err(Halt::Fatal(fatal)) => return Err(fatal),
             }

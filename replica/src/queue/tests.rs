@@ -395,7 +395,8 @@ fn ticket_of_an_earlier_term_goes_first() {
     rig.queue.add(2, claim("h2", 1, 1), None, earlier, Box::new(reply));
     assert!(rig.queue.join(2, 1, Reading::default()).is_none());
     assert_eq!(rig.queue.ticket(2), earlier);
-    let queue: Vec<_> = rig.queue.waiters(&key("a")).into_iter().map(|waiter| waiter.ticket).collect();
+    let queue: Vec<_> =
+        rig.queue.waiters(&key("a"), usize::MAX).into_iter().map(|waiter| waiter.ticket).collect();
     assert_eq!(queue, [(0, 7), (1, 1)]);
 }
 
