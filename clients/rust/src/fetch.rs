@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use api::{ErrorBody, Kind};
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use hyper::body::{Body as _, Bytes, Incoming};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -20,6 +21,9 @@ use crate::{Bearer, Endpoint};
 
 /// The delay between two rounds through the endpoints.
 const PAUSE: Duration = Duration::from_millis(300);
+/// After this long without a response, the next endpoint is asked as well. The first request stays
+/// open, because its member may only be slow.
+const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// The size limit for the body of an error response.
 const PROBLEM_BYTES_MAX: usize = 64 * 1024;
 
@@ -65,9 +69,19 @@ pub(crate) async fn download(
     loop {
         let (mut tries, mut rejected) = (Vec::new(), Vec::new());
         let mut answered = None;
-        for endpoint in endpoints {
-            let within = until.saturating_duration_since(Instant::now());
-            match ask(endpoint, (tls, token), path, within, &mut rejected).await {
+        let (mut untried, mut requests) = (endpoints.iter(), FuturesUnordered::new());
+        loop {
+            if let Some(endpoint) = untried.next() {
+                requests.push(async move {
+                    let (within, mut rejected) =
+                        (until.saturating_duration_since(Instant::now()), Vec::new());
+                    (ask(endpoint, (tls, token), path, within, &mut rejected).await, rejected)
+                });
+            }
+            let Ok(finished) = tokio::time::timeout(HEDGE_AFTER, requests.next()).await else { continue };
+            let Some((result, rejection)) = finished else { break };
+            rejected.extend(rejection);
+            match result {
                 Ok(download) => return Ok(download),
                 Err(Error::Unavailable(Unavailable::Answered(problem))) => answered = Some(problem),
                 Err(Error::Unavailable(Unavailable::Unreachable(failed))) => tries.extend(failed),
@@ -193,5 +207,28 @@ impl Download {
             Kind::Unavailable => Error::Unavailable(Unavailable::Answered(error)),
             _ => Error::Refused(error),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn frozen_member_does_not_use_up_the_timeout() {
+        let [frozen, live] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let endpoints: [Endpoint; 2] =
+            [&frozen, &live].map(|listener| listener.local_addr().unwrap().to_string().parse().unwrap());
+        std::thread::spawn(move || {
+            let (mut stream, _) = live.accept().unwrap();
+            BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").unwrap();
+        });
+        let download = fetch(&endpoints, (None, None), "/v1/backup", Duration::from_secs(600));
+        let download = tokio::time::timeout(Duration::from_secs(30), download).await.unwrap().unwrap();
+        assert_eq!(download.endpoint(), &endpoints[1]);
     }
 }
