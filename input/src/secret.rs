@@ -7,8 +7,11 @@
 //! |---|---|
 //! | `tenure-token-0123-4567-89` | `tenure-token-…` |
 //! | `-----BEGIN PRIVATE KEY-----MIGHAgEA…` | `-----BEGIN PRIVATE KEY-----…` |
+//! | `postgres://app:secret@db/app` | `postgres://app:…@db/app` |
+//! | `postgres://db/app?password=secret` | `postgres://db/app?password=…` |
 
 use std::borrow::Cow;
+use std::ops::Range;
 
 /// A secret's prefix, and a predicate for the characters that follow it.
 type Kind = (&'static str, fn(char) -> bool);
@@ -38,7 +41,54 @@ pub fn hidden(text: &str) -> Cow<'_, str> {
             shown = Cow::Owned(text);
         }
     }
+    let finders: [(&str, Finder); 3] =
+        [("://", url_password), ("?password=", query_value), ("&password=", query_value)];
+    for (start, find) in finders {
+        let mut from = 0;
+        while let Some(offset) = shown[from..].find(start) {
+            from += offset + start.len();
+            let rest = until_quote(&shown[from..]);
+            if let Some(secret) = find(rest).filter(|secret| !matches!(&rest[secret.clone()], "" | "…")) {
+                shown.to_mut().replace_range(from + secret.start..from + secret.end, "…");
+            }
+        }
+    }
     shown
+}
+
+/// Finds the password in the text after its marker.
+type Finder = fn(&str) -> Option<Range<usize>>;
+
+/// The text up to the end of its line or JSON string.
+fn until_quote(text: &str) -> &str {
+    let mut is_escaped = false;
+    let end = text.find(|character| {
+        let ends = character == '\n' || (character == '"' && !is_escaped);
+        is_escaped = character == '\\' && !is_escaped;
+        ends
+    });
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// Finds the password in the text after `://`. It may contain delimiters that should have been
+/// escaped, and a message may have truncated the URL before its `@`.
+fn url_password(text: &str) -> Option<Range<usize>> {
+    let word = text.split(' ').next()?;
+    let start = word.find([':', '/', '[']).filter(|at| word[*at..].starts_with(':'))? + 1;
+    if let Some(length) = word[start..].rfind('@') {
+        return Some(start..start + length);
+    }
+    let field = word[start..].split(|character: char| !character.is_alphanumeric()).next()?;
+    if start == word.len() || field.parse::<u16>().is_ok() || field.eq_ignore_ascii_case("port") {
+        return None;
+    }
+    let is_truncated = word.contains('…') || word.len() >= lease::SHOWN_CHARS_MAX / 2;
+    let end = text[start..].find('@').map(|length| start + length);
+    Some(start..end.or(is_truncated.then_some(word.len()))?)
+}
+
+fn query_value(text: &str) -> Option<Range<usize>> {
+    Some(0..text.find(['&', ' ']).unwrap_or(text.len()))
 }
 
 fn without<'a>(text: &'a str, start: &str, belongs: fn(char) -> bool) -> Cow<'a, str> {
@@ -75,6 +125,37 @@ mod tests {
         for (text, shown) in cases {
             assert_eq!(hidden(text), shown);
             assert!(is_in(text));
+        }
+    }
+
+    #[test]
+    fn passwords_in_urls_are_redacted() {
+        let truncated = lease::Quoted(&format!("postgres://u:{}@db", "x".repeat(99))).to_string();
+        let cases = [
+            ("postgres://u:pw@db:5432/a and pg://v:pw@db", "postgres://u:…@db:5432/a and pg://v:…@db"),
+            ("'postgres://u:12/a?b@c@db'", "'postgres://u:…@db'"),
+            ("postgres://u:two words@db", "postgres://u:…@db"),
+            (r#"{"a":"postgres://u:p\"w@db","b":"c@d"}"#, r#"{"a":"postgres://u:…@db","b":"c@d"}"#),
+            ("postgres://db?password=pw&user=u&password=é x", "postgres://db?password=…&user=u&password=… x"),
+            ("postgres://u:secr… is invalid", "postgres://u:… is invalid"),
+            (&truncated, "\"postgres://u:…\"…"),
+        ];
+        for (text, shown) in cases {
+            assert_eq!(hidden(text), shown);
+            assert!(!is_in(shown), "{shown}");
+        }
+    }
+
+    #[test]
+    fn urls_without_passwords_are_unchanged() {
+        for text in [
+            "postgres://u@db:5432,[::1]:5433/a: ask me@example.org",
+            "postgres://u@[::1]/a",
+            "https://[fe80::1]:7 or https://HOST:PORT or http://db:99999",
+            "https://a-long-name-of-a-host.in.example.org: ask me@example.org",
+            r#"{"a":"https://db:7","b":"c@d"}"#,
+        ] {
+            assert_eq!(hidden(text), text);
         }
     }
 
