@@ -1,0 +1,41 @@
+//! Everything that speaks to PostgreSQL.
+//!
+//! ```text
+//!   replica's engine ──▶ Postgres ───┐
+//!                                    ├──▶ session ──▶ connect ──▶ PostgreSQL
+//!   replica's events ──▶ Projection ─┘
+//! ```
+//!
+//! | item | purpose |
+//! |---|---|
+//! | [`Url`], [`connect()`] | connections with libpq's parameters, environment variables and files |
+//! | [`schema`] | the tables and the fencing function, from the files in `sql/` |
+//! | [`Postgres`] | the statements of the log, for the engine in [`replica::postgres`] |
+//! | [`Projection`] | keeps the table `leaseholders` up to date, in both stores |
+//! | [`temporary`] | local servers for benchmarks and tests |
+//!
+//! No statement is prepared or depends on session state, so a pooler in transaction mode works.
+
+mod about;
+mod connect;
+mod connection;
+mod durability;
+mod error;
+mod parameters;
+mod projection;
+pub mod schema;
+mod session;
+mod setup;
+mod store;
+pub mod temporary;
+mod url;
+
+pub use connect::{connect, connect_with};
+pub use connection::Connection;
+pub use durability::DurabilityWarning;
+pub use error::{Error, ErrorKind};
+pub use parameters::{Environment, InvalidUrl};
+pub use projection::{Projection, check_mirror};
+pub use store::Postgres;
+pub use tokio_postgres;
+pub use url::{SCHEMA_DEFAULT, Url};

@@ -1,0 +1,207 @@
+//! libpq's [connection parameters]: their names, environment variables and valid values.
+//!
+//! [connection parameters]: https://www.postgresql.org/docs/current/libpq-connect.html
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use lease::Quoted;
+
+/// Why a URL is invalid. No variant contains a value, which might be part of a password.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidUrl {
+    /// The text has another scheme, or none.
+    #[error("a PostgreSQL URL looks like postgres://user@host:5432/database")]
+    Scheme,
+    /// A delimiter is misplaced, or an escape is invalid.
+    #[error(
+        "the URL is malformed; percent-encode special characters in its password and parameters \
+         (@ as %40, / as %2F, ? as %3F, & as %26, % as %25)"
+    )]
+    Syntax,
+    /// A parameter is not supported.
+    #[error("the URL parameter {} is not supported; use one of {}", Quoted(.0), names())]
+    UnknownParameter(String),
+    /// A parameter or environment variable has an invalid value.
+    #[error("{name} must be {expected}")]
+    Value {
+        /// The parameter or variable.
+        name: &'static str,
+        /// A description of the valid values.
+        expected: String,
+    },
+}
+
+#[derive(Clone, Copy)]
+enum Format {
+    Text,
+    Number,
+    Ports,
+    Identifier,
+    Choice(&'static [&'static str]),
+}
+
+/// Each parameter, with the environment variable that provides its default.
+const PARAMETERS: [(&str, Option<&str>, Format); 21] = [
+    ("host", Some("PGHOST"), Format::Text),
+    ("port", Some("PGPORT"), Format::Ports),
+    ("dbname", Some("PGDATABASE"), Format::Text),
+    ("schema", None, Format::Identifier),
+    ("user", Some("PGUSER"), Format::Text),
+    ("password", Some("PGPASSWORD"), Format::Text),
+    ("passfile", Some("PGPASSFILE"), Format::Text),
+    (
+        "sslmode",
+        Some("PGSSLMODE"),
+        Format::Choice(&["disable", "allow", "prefer", "require", "verify-ca", "verify-full"]),
+    ),
+    ("sslrootcert", Some("PGSSLROOTCERT"), Format::Text),
+    ("sslcert", Some("PGSSLCERT"), Format::Text),
+    ("sslkey", Some("PGSSLKEY"), Format::Text),
+    ("channel_binding", Some("PGCHANNELBINDING"), Format::Choice(&["disable", "prefer", "require"])),
+    // Tenure writes, so all three select a server that accepts writes.
+    ("target_session_attrs", Some("PGTARGETSESSIONATTRS"), Format::Choice(&["read-write", "primary", "any"])),
+    ("application_name", Some("PGAPPNAME"), Format::Text),
+    ("options", Some("PGOPTIONS"), Format::Text),
+    ("connect_timeout", Some("PGCONNECT_TIMEOUT"), Format::Number),
+    ("tcp_user_timeout", None, Format::Number),
+    ("keepalives", None, Format::Number),
+    ("keepalives_idle", None, Format::Number),
+    ("keepalives_interval", None, Format::Number),
+    ("keepalives_count", None, Format::Number),
+];
+
+const PORT_DEFAULT: u16 = 5432;
+/// PostgreSQL truncates longer identifiers, which would merge two schemas.
+const IDENTIFIER_BYTES_MAX: usize = 63;
+
+fn names() -> String {
+    PARAMETERS.map(|(name, ..)| name).join(", ")
+}
+
+impl Format {
+    fn check(self, name: &'static str, value: &str) -> Result<(), InvalidUrl> {
+        let expected = match self {
+            Format::Text if value.contains('\0') => "text without NUL characters".to_owned(),
+            Format::Number if value.parse::<u32>().is_err() => "a whole number, without a unit".to_owned(),
+            Format::Ports if !value.split(',').all(is_port) => "a number from 1 to 65535".to_owned(),
+            Format::Identifier if !is_identifier(value) => format!(
+                "1 to {IDENTIFIER_BYTES_MAX} characters of a-z, 0-9 and _, and not start with a digit or pg_"
+            ),
+            Format::Choice(choices) if !choices.contains(&value) => format!("one of {}", choices.join(", ")),
+            _ => return Ok(()),
+        };
+        Err(InvalidUrl::Value { name, expected })
+    }
+}
+
+fn is_port(text: &str) -> bool {
+    text.is_empty() || text.parse::<std::num::NonZeroU16>().is_ok()
+}
+
+fn is_identifier(text: &str) -> bool {
+    text.len() <= IDENTIFIER_BYTES_MAX
+        && text.starts_with(|first: char| !first.is_ascii_digit())
+        && !text.starts_with("pg_")
+        && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+}
+
+/// Looks up an environment variable.
+pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
+
+pub(crate) fn process_environment(name: &str) -> Option<String> {
+    std::env::var(name).ok()
+}
+
+/// Valid, non-empty parameters by name. There is no `Debug`, because one is the password.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Parameters(BTreeMap<&'static str, String>);
+
+impl Parameters {
+    pub(crate) fn set(&mut self, name: &str, value: &str) -> Result<(), InvalidUrl> {
+        let found = PARAMETERS.into_iter().find(|(known, ..)| *known == name);
+        let (name, _, format) = found.ok_or_else(|| InvalidUrl::UnknownParameter(name.to_owned()))?;
+        format.check(name, value)?;
+        if value.is_empty() {
+            self.0.remove(name);
+        } else {
+            self.0.insert(name, value.to_owned());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn set_path(&mut self, name: &'static str, path: &Path) {
+        self.0.insert(name, path.to_string_lossy().into_owned());
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Option<u32> {
+        self.get(name)?.parse().ok()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (*name, value.as_str()))
+    }
+
+    /// Takes the missing parameters from the environment.
+    pub(crate) fn with_defaults(mut self, environment: &Environment) -> Result<Parameters, InvalidUrl> {
+        for (name, variable, format) in PARAMETERS {
+            if let (None, Some(variable)) = (self.get(name), variable)
+                && let Some(value) = environment(variable).filter(|value| !value.is_empty())
+            {
+                format.check(variable, &value)?;
+                self.0.insert(name, value);
+            }
+        }
+        Ok(self)
+    }
+
+    /// Pairs the hosts with their ports. A single port applies to all hosts.
+    pub(crate) fn hosts(&self) -> Result<Vec<Host>, InvalidUrl> {
+        let list = |name| self.get(name).unwrap_or_default().split(',');
+        if ![1, list("host").count()].contains(&list("port").count()) {
+            return Err(InvalidUrl::Value {
+                name: "port",
+                expected: "one number, or one for each host".to_owned(),
+            });
+        }
+        let pairs = list("host").zip(list("port").cycle());
+        Ok(pairs
+            .map(|(name, port)| Host { name: name.to_owned(), port: port.parse().unwrap_or(PORT_DEFAULT) })
+            .collect())
+    }
+}
+
+/// One server of a URL.
+#[derive(Clone, Debug)]
+pub(crate) struct Host {
+    /// A DNS name, an IP address or a socket folder. Empty for the default socket folder.
+    pub(crate) name: String,
+    pub(crate) port: u16,
+}
+
+impl Host {
+    /// The folder of the Unix socket, or `None` for a TCP host.
+    pub(crate) fn socket_folder(&self) -> Option<&str> {
+        /// Linux distributions compile this default into libpq. Upstream's is /tmp.
+        const PACKAGED: &str = "/var/run/postgresql";
+        match self.name.as_str() {
+            "" => Some(if Path::new(PACKAGED).is_dir() { PACKAGED } else { "/tmp" }),
+            name => name.starts_with('/').then_some(name),
+        }
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.socket_folder() {
+            Some(folder) => write!(f, "{folder}/.s.PGSQL.{}", self.port),
+            None if self.name.contains(':') => write!(f, "[{}]:{}", self.name, self.port),
+            None => write!(f, "{}:{}", self.name, self.port),
+        }
+    }
+}
