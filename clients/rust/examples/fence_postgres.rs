@@ -3,6 +3,7 @@
 //!
 //! ```sh
 //! tenure serve --dev &
+//! tenure sql --fence-only | psql test
 //! cargo run -p tenure-client --example fence_postgres -- 'host=/var/run/postgresql user=me dbname=test' alice
 //! ```
 //!
@@ -46,11 +47,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Connects, and makes the function and a table to protect.
+/// Connects, and creates a table to protect.
 pub(crate) async fn open(config: &Config) -> Result<Client, tokio_postgres::Error> {
     let (database, connection) = config.connect(NoTls).await?;
     tokio::spawn(connection);
-    database.batch_execute(include_str!("fence_postgres.sql")).await?;
     let table = "SELECT pg_advisory_lock(1);
         CREATE TABLE IF NOT EXISTS counter (one boolean PRIMARY KEY DEFAULT true CHECK (one), count bigint NOT NULL);
         INSERT INTO counter VALUES (true, 0) ON CONFLICT DO NOTHING;

@@ -1,0 +1,15 @@
+//! Tests against real PostgreSQL servers, which each test starts for itself.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+
+mod connecting;
+mod failover;
+mod fencing;
+mod log;
+mod member;
+mod projection;
+mod proxy;
+mod setup;
+mod support;
+mod tls;
+mod urls;
