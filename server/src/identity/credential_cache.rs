@@ -10,7 +10,7 @@
 //! member learning of it, even on open connections. [`CredentialCache::changed`] wakes calls that
 //! are waiting.
 //!
-//! Refreshes can finish out of order. A refresh with an older settings version is ignored, because
+//! Refreshes can finish out of order. A refresh with a lower sequence number is ignored, because
 //! it could briefly revive a revoked token.
 
 use std::collections::BTreeMap;
@@ -31,6 +31,8 @@ pub(crate) struct CredentialCache {
     audience: u128,
     /// Incremented whenever a valid credential may have changed or ended.
     generation: AtomicU64,
+    /// The number of refreshes that have begun.
+    refreshes: AtomicU64,
     changed: Notify,
     state: RwLock<CacheState>,
     /// The earliest expiry of a certificate in use. It is lowered under the read lock of `state`
@@ -42,8 +44,8 @@ pub(crate) struct CredentialCache {
 #[derive(Clone, Debug, Default)]
 struct CacheState {
     credentials: Arc<BTreeMap<CredentialId, Credential>>,
-    /// The version of the settings that `credentials` came from.
-    version: u64,
+    /// The sequence number of the refresh that `credentials` came from.
+    sequence: u64,
     /// The time of the last refresh, in Unix seconds.
     now: u64,
 }
@@ -93,21 +95,28 @@ impl CredentialCache {
         CredentialCache {
             audience,
             generation: AtomicU64::new(0),
+            refreshes: AtomicU64::new(0),
             changed: Notify::new(),
             state: RwLock::default(),
             next_end: AtomicU64::new(NEVER),
         }
     }
 
-    /// Replaces the cached credentials with those of settings `version`. `now` is in Unix seconds.
+    /// Numbers a refresh. The caller must hold the table's lock. The settings' version cannot order
+    /// refreshes, because it falls when a database loses commits.
+    pub(crate) fn next_sequence(&self) -> u64 {
+        self.refreshes.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Replaces the cached credentials with those of refresh `sequence`. `now` is in Unix seconds.
     pub(crate) fn refresh(
         &self,
         credentials: &Arc<BTreeMap<CredentialId, Credential>>,
-        version: u64,
+        sequence: u64,
         now: u64,
     ) {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-        if version < state.version {
+        if sequence < state.sequence {
             return;
         }
         let same = Arc::ptr_eq(&state.credentials, credentials);
@@ -118,7 +127,7 @@ impl CredentialCache {
         if is_over {
             self.next_end.store(NEVER, Ordering::Release);
         }
-        *state = CacheState { credentials: Arc::clone(credentials), version, now };
+        *state = CacheState { credentials: Arc::clone(credentials), sequence, now };
         drop(state);
         if changed {
             self.generation.fetch_add(1, Ordering::Release);
