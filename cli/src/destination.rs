@@ -3,6 +3,7 @@
 //! ```text
 //!   --data DIR      a data folder only
 //!   --config FILE   the data folder of a cluster that `tenure init` created, with new CAs
+//!   --store URL     a schema in a PostgreSQL database; only for `restore`
 //!   otherwise       a complete member folder, copied from a member of the old cluster,
 //!                   so that clients keep their CA and certificates
 //! ```
@@ -10,7 +11,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use server::{CaKeyPresence, Flags, NewCluster, Replacement, RestoreTarget};
+use database::Url;
+use server::{CaKeyPresence, Config, DatabaseTarget, Flags, NewCluster, Replacement, RestoreTarget};
 
 use crate::exit::Failure;
 use crate::output::say;
@@ -58,10 +60,7 @@ impl Destination {
         }
         let (data, whole) = match (&self.data, old) {
             (Some(data), _) => (data.clone(), None),
-            (None, Some((old, suffix))) => {
-                let folder = self.folder.clone().unwrap_or_else(|| default_folder(old, suffix));
-                (PathBuf::new(), Some(Replacement { old: old.to_owned(), folder }))
-            }
+            (None, Some(old)) => (PathBuf::new(), Some(self.replacement(old))),
             (None, None) => {
                 return Err(Failure::usage(
                     "the new cluster needs a folder: give the folder of an old member (the one with \
@@ -72,13 +71,39 @@ impl Destination {
         Ok(RestoreTarget { data, cluster: None, member, address, whole, allow_volatile_data })
     }
 
+    /// Resolves the flags if the new cluster's store is a database: `url`, or the one in `--config`.
+    pub(crate) fn database(
+        &self,
+        url: Option<Url>,
+        old: Option<(&Path, &str)>,
+    ) -> Result<Option<DatabaseTarget>, Failure> {
+        let config = self.config.as_deref().map(load).transpose()?;
+        let cluster = config.as_ref().and_then(|config| config.cluster);
+        let Some(url) = url.or_else(|| config?.store) else { return Ok(None) };
+        if self.address.is_some() {
+            return Err(Failure::usage("--address does not apply to the PostgreSQL store: omit it"));
+        }
+        if self.folder.is_some() && old.is_none() {
+            return Err(Failure::usage("--folder needs --from, the folder of an old member"));
+        }
+        Ok(Some(DatabaseTarget { url, cluster, whole: old.map(|old| self.replacement(old)) }))
+    }
+
+    fn replacement(&self, (old, suffix): (&Path, &str)) -> Replacement {
+        let folder = self.folder.clone().unwrap_or_else(|| default_folder(old, suffix));
+        Replacement { old: old.to_owned(), folder }
+    }
+
     /// The command line that starts the new cluster.
     pub(crate) fn start_command(&self, beginning: &RestoreTarget) -> String {
-        let config = beginning.whole.as_ref().map(|whole| whole.folder.join(SETTINGS));
-        match self.config.as_ref().or(config.as_ref()) {
-            Some(config) => format!("tenure serve --config {}", quoted_path(config)),
-            None => format!("tenure serve --data {}", quoted_path(&beginning.data)),
-        }
+        self.start_command_with_config(beginning.whole.as_ref())
+            .unwrap_or_else(|| format!("tenure serve --data {}", quoted_path(&beginning.data)))
+    }
+
+    /// The command line that starts the new cluster, if it has a configuration file.
+    pub(crate) fn start_command_with_config(&self, whole: Option<&Replacement>) -> Option<String> {
+        let config = self.config.clone().or_else(|| Some(whole?.folder.join(SETTINGS)))?;
+        Some(format!("tenure serve --config {}", quoted_path(&config)))
     }
 
     /// Prints the steps that remain before other members can join.
@@ -126,7 +151,16 @@ pub(crate) fn find_config(path: &Path) -> Option<PathBuf> {
 
 /// The data folder that a configuration names.
 pub(crate) fn data_folder(settings: &Path) -> Result<PathBuf, Failure> {
-    Ok(serve::load(&Flags { config: Some(settings.to_owned()), ..Flags::default() })?.data)
+    Ok(load(settings)?.data)
+}
+
+/// Whether a configuration is valid, and names the PostgreSQL store.
+pub(crate) fn uses_database(settings: &Path) -> bool {
+    load(settings).is_ok_and(|config| config.store.is_some())
+}
+
+fn load(settings: &Path) -> Result<Config, Failure> {
+    serve::load(&Flags { config: Some(settings.to_owned()), ..Flags::default() })
 }
 
 /// The default folder of the new member: the old member's folder with a suffix.

@@ -12,6 +12,7 @@ use crate::connect::host;
 use crate::exit::{Exit, Failure};
 use crate::output::{say, write_out};
 use crate::parse::{self, Voters};
+use crate::serve::store_url;
 use crate::shell::{quoted_path, source_path};
 
 /// The default of `--operator`.
@@ -44,6 +45,10 @@ pub(crate) struct Init {
     /// folder is for the first of them [default: only member 1].
     #[arg(long, value_name = "VOTERS", conflicts_with = "from", value_parser = parse::voters())]
     voters: Option<Voters>,
+    /// Keep the leases in PostgreSQL: postgres://USER@HOST/DATABASE. Any number of servers can start
+    /// from copies of the new folder, so name all of them in --host.
+    #[arg(long, value_name = "URL", conflicts_with_all = ["from", "voters"])]
+    store: Option<String>,
     /// The name in the operator's client certificate [default: admin].
     #[arg(long, value_name = "NAME", conflicts_with = "node", value_parser = parse::any_text())]
     operator: Option<String>,
@@ -82,8 +87,14 @@ pub(crate) fn init(args: &Init) -> Result<Exit, Failure> {
             "--from also needs --node N or --operator NAME, to say which certificate to create",
         )),
         (None, _, name) => {
+            let operator = name.as_deref().unwrap_or(OPERATOR_DEFAULT);
+            if let Some(store) = &args.store {
+                let made = args.params(None).cluster_in_database(operator, &store_url(store)?)?;
+                return cluster(&made, "the settings for any number of servers");
+            }
             let voters = args.voters.clone().map_or_else(BTreeMap::new, |voters| voters.0);
-            cluster(&args.params(None).cluster(name.as_deref().unwrap_or(OPERATOR_DEFAULT), voters)?)
+            let made = args.params(None).cluster(operator, voters)?;
+            cluster(&made, &format!("member {}", made.member))
         }
     }
 }
@@ -117,12 +128,12 @@ fn hosts_default() -> Vec<Host> {
     hosts
 }
 
-fn cluster(made: &MemberFolder) -> Result<Exit, Failure> {
+fn cluster(made: &MemberFolder, contents: &str) -> Result<Exit, Failure> {
     let folder = made.folder.display();
     say(format!(
-        "created {folder}: cluster {:032x}, member {}, and an operator's token and certificate. The \
+        "created {folder}: cluster {:032x}, {contents}, and an operator's token and certificate. The \
          keys in ca/*.key can sign any identity: keep them off the servers.",
-        made.cluster, made.member
+        made.cluster
     ));
     let others: Vec<&u64> = made.voters.keys().filter(|id| **id != made.member).collect();
     if !others.is_empty() {

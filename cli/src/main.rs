@@ -57,6 +57,7 @@ mod run;
 mod serve;
 mod shell;
 mod signals;
+mod sql;
 mod still_held;
 mod token;
 mod unknown_outcome;
@@ -115,6 +116,7 @@ enum Command {
     Backup(backup::Backup),
     Restore(restore::Restore),
     Recover(recover::Recover),
+    Sql(sql::Sql),
     Juju(juju::Juju),
     Report(report::Report),
     #[command(flatten)]
@@ -186,6 +188,7 @@ impl Command {
             Command::Backup(args) => backup::backup(args),
             Command::Restore(args) => restore::restore(args),
             Command::Recover(args) => recover::recover(args),
+            Command::Sql(args) => sql::sql(args),
             Command::Juju(args) => juju::juju(args),
             Command::Report(args) => report::report(args),
             Command::Load(command) => command.run(),

@@ -18,6 +18,9 @@ use crate::read_commands::report_stale;
 /// Any member accepts these commands. To add a member, invite it with an id that was never used,
 /// and run `tenure join` on its machine. It starts as an observer, which serves clients but has no
 /// vote. Once observers have caught up, promote two at a time, or let one replace a voter.
+///
+/// With the PostgreSQL store, a server is a member while it runs. Only list, drain and
+/// transfer-leadership apply.
 #[derive(Debug, Args)]
 pub(crate) struct Members {
     #[command(subcommand)]

@@ -169,12 +169,12 @@ pub(crate) fn report_stale(stale: Option<Stale>) {
     say(match heard_ago_ms {
         Some(millis) => {
             format!(
-                "stale read from member {member}, which last had contact with a quorum {} ago",
+                "stale read from member {member}, which last had contact with its cluster {} ago",
                 format_millis(millis)
             )
         }
         None => format!(
-            "stale read of unknown age: member {member} has had no contact with a quorum since it \
+            "stale read of unknown age: member {member} has had no contact with its cluster since it \
              started"
         ),
     });

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use server::{NewCluster, Survivor};
+use server::{NewCluster, RestoreError, Survivor};
 
-use crate::destination::{Destination, data_folder, find_config};
+use crate::destination::{Destination, data_folder, find_config, uses_database};
 use crate::exit::{Exit, Failure};
 use crate::output::{JsonFlag, print, say};
 
@@ -61,6 +61,9 @@ struct RecoverOutput {
 
 pub(crate) fn recover(args: &Recover) -> Result<Exit, Failure> {
     let settings = find_config(&args.survivor);
+    if settings.as_deref().is_some_and(uses_database) {
+        return Err(RestoreError::NeedsRaft.into());
+    }
     let is_data = args.survivor.join("identity.toml").exists();
     let survivor = match &settings {
         Some(settings) if !is_data => data_folder(settings)?,

@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Args;
+use database::Url;
 use nix::sys::signal::{Signal, raise};
 use server::{Config, ConfigError, Flags, LISTEN_DEFAULT, ServeError};
 
@@ -17,21 +18,33 @@ use crate::shell::quoted_path;
 /// Flags override TENURE_… variables, which override the --config file.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
-    /// Development mode: local clients only, no TLS, and data in ./tenure-data unless --data is
-    /// given.
+    /// Development mode: local clients only, no TLS, and data in ./tenure-data unless --data or
+    /// --store is given.
     #[arg(long)]
     dev: bool,
     /// The data folder, which is created if it is missing.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Keep the leases in PostgreSQL instead of a data folder: postgres://USER@HOST/DATABASE. All
+    /// servers with the same URL form one cluster. Other users of this machine can see a password in
+    /// a flag, so prefer a password file or TENURE_STORE_URL.
+    #[arg(long, value_name = "URL")]
+    store: Option<String>,
+    /// Without --store: maintain the table `leaseholders` in this PostgreSQL database.
+    #[arg(long, value_name = "URL")]
+    mirror_postgres: Option<String>,
     /// A TOML file with settings.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[arg(long, value_name = "ADDRESS:PORT", help = format!("Where clients connect; port 0 takes a free one [default: {LISTEN_DEFAULT}]"))]
     listen: Option<String>,
-    /// Where the other members of the cluster connect [default: 127.0.0.1:7401, with --peer-voters]
+    /// Where the other members of the cluster connect [default: 127.0.0.1:7401 with --peer-voters;
+    /// a free port with --store]
     #[arg(long, value_name = "ADDRESS:PORT")]
     peer_listen: Option<String>,
+    /// With --store: the address at which the other servers reach this one [default: detected]
+    #[arg(long, value_name = "HOST:PORT")]
+    peer_advertise: Option<String>,
     /// The initial voters of a new cluster and their peer addresses. Give every voter the same
     /// list, together with --cluster and --member.
     #[arg(long, value_name = "ID=HOST:PORT,…")]
@@ -43,7 +56,7 @@ pub(crate) struct Serve {
     /// Use it only once, so that a member with a missing disk cannot bootstrap the cluster again.
     #[arg(long)]
     first_start: bool,
-    /// The cluster that the data folder belongs to: 32 hexadecimal digits.
+    /// The cluster that the data folder or the store belongs to: 32 hexadecimal digits.
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
     /// The id of the member that the data folder belongs to: 1 or higher.
@@ -104,6 +117,9 @@ fn flags(args: &Serve) -> Flags {
         dev: args.dev,
         config: args.config.clone(),
         data: args.data.clone(),
+        store: args.store.clone(),
+        mirror_postgres: args.mirror_postgres.clone(),
+        peer_advertise: args.peer_advertise.clone(),
         listen: args.listen.clone(),
         peer_listen: args.peer_listen.clone(),
         peer_voters: args.peer_voters.clone(),
@@ -125,6 +141,13 @@ fn flags(args: &Serve) -> Flags {
 /// Loads the server's configuration. Errors include a remedy.
 pub(crate) fn load(flags: &Flags) -> Result<Config, Failure> {
     Config::load(flags).map_err(|error| config_failure(error, flags))
+}
+
+/// Parses the value of `--store` for another command. An error does not repeat the value, which may
+/// contain a password. Paths become absolute, because the URL may be written to a file elsewhere.
+pub(crate) fn store_url(text: &str) -> Result<Url, Failure> {
+    let url: Url = text.parse().map_err(|error| Failure::usage(format!("--store is invalid: {error}")))?;
+    Ok(url.relative_to(&std::env::current_dir().unwrap_or_default()))
 }
 
 /// Converts a configuration error, and adds a remedy if one applies.

@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use database::ErrorKind;
 use replica::StartError;
 use replica::log::OpenError;
+use replica::postgres::{DatabaseErrorKind, StoreError};
 
 use crate::config::ConfigError;
 use crate::data::DataError;
@@ -27,6 +29,9 @@ pub enum ServeError {
     /// The log or the snapshot cannot be used.
     #[error("{0}")]
     Replica(StartError),
+    /// The PostgreSQL store cannot be used.
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
     /// The client port or the peer port cannot be bound.
     #[error(
         "the {} listener ({listener}) cannot bind {address}: {error}; {}",
@@ -53,12 +58,14 @@ pub enum ServeError {
     },
     /// The log and the snapshot could not be read in time.
     #[error(
-        "the log and the snapshot could not be read within {within:?}: check the disk, or raise \
+        "the log and the snapshot could not be read within {within:?}: check the {medium}, or raise \
          start.within"
     )]
     Start {
         /// The timeout.
         within: Duration,
+        /// Where the log is kept: "disk" or "database".
+        medium: &'static str,
     },
     /// A clock, a thread or a runtime is unavailable.
     #[error("{what}: {error}")]
@@ -68,6 +75,17 @@ pub enum ServeError {
         /// The system's error.
         error: io::Error,
     },
+}
+
+/// Why the PostgreSQL store cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DatabaseError {
+    /// The connection or the schema could not be set up.
+    #[error(transparent)]
+    Open(#[from] database::Error),
+    /// The replica could not start, or a backup could not be stored.
+    #[error(transparent)]
+    Replica(#[from] StoreError),
 }
 
 /// The class of a failure. The command line maps it to an exit code.
@@ -101,11 +119,36 @@ impl DataError {
     }
 }
 
+impl DatabaseError {
+    fn exit_kind(&self) -> ExitKind {
+        match self {
+            DatabaseError::Open(error) => match error.kind() {
+                // A standby may be promoted, and a full disk may get space.
+                ErrorKind::Unreachable | ErrorKind::ReadOnly | ErrorKind::Statement => ExitKind::Unavailable,
+                ErrorKind::Authentication
+                | ErrorKind::NoDatabase
+                | ErrorKind::Permission
+                | ErrorKind::Tls
+                | ErrorKind::Configuration => ExitKind::Usage,
+                _ => ExitKind::Refused,
+            },
+            DatabaseError::Replica(StoreError::Database(error))
+                if error.kind == DatabaseErrorKind::Refused =>
+            {
+                ExitKind::Usage
+            }
+            DatabaseError::Replica(StoreError::Database(_) | StoreError::Standby) => ExitKind::Unavailable,
+            DatabaseError::Replica(_) => ExitKind::Refused,
+        }
+    }
+}
+
 impl ServeError {
     /// The class of exit code for this error.
     pub fn exit_kind(&self) -> ExitKind {
         match self {
             ServeError::Config(_) | ServeError::Tls(_) => ExitKind::Usage,
+            ServeError::Database(error) => error.exit_kind(),
             ServeError::Data(error) => error.exit_kind(),
             ServeError::Replica(StartError::Log(OpenError::Io { .. }) | StartError::Engine(_)) => {
                 ExitKind::Unavailable

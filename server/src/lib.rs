@@ -8,7 +8,9 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `run` | startup, signals and shutdown |
+//! | `process`, `run` | signals and reloads; startup and shutdown |
+//! | `store` | starts the replica on Raft or on PostgreSQL |
+//! | `leaseholders` | starts the projection of the leases into a SQL table |
 //! | `config`, `data` | validate the settings and the data folder |
 //! | `protocols` | the front ends for clients |
 //! | `service` | the single path from a front end to the replica |
@@ -50,20 +52,24 @@ mod init;
 mod join;
 mod join_timeout;
 mod lease_log;
+mod leaseholders;
 mod log;
 mod metrics;
 #[cfg(any(test, feature = "parsers"))]
 #[doc(hidden)]
 pub mod parsers;
 mod peers;
+mod process;
 mod protocols;
 mod rate_limit;
+mod redirect;
 mod replica_thread;
 mod restore;
 mod rotating_file;
 mod run;
 mod service;
 mod spelling;
+mod store;
 mod tls;
 mod welcome;
 
@@ -72,18 +78,19 @@ pub use config::{
     Origin, Setting, Throttle, check_file, misspelt_env, parse_voters, print_config, print_set,
 };
 pub use data::DataError;
-pub use error::{ExitKind, ServeError};
+pub use error::{DatabaseError, ExitKind, ServeError};
 pub use identity::{InvalidBearer, Secret};
 pub use init::{
     FOLDER_DEFAULT, Host, Init, InitError, InvalidHost, MemberFolder, MemberKind, Renew, add_authorities,
     init_operator, retire_authorities, shell_quoted, switch_authorities,
 };
 pub use join::{InvalidToken, Join, JoinError, JoinOutcome, JoinToken, join, wall_seconds};
+pub use process::serve;
 pub use protocols::openapi_json;
 pub use replica::{Backup, BackupError, RestoreSummary};
 pub use restore::{
-    CaKeyPresence, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget, Survivor,
-    read_backup, recover, restore,
+    CaKeyPresence, DatabaseTarget, NewCluster, Recover, Replacement, Restore, RestoreError, RestoreTarget,
+    Survivor, read_backup, recover, restore, restore_to_database,
 };
-pub use run::{Server, serve};
+pub use run::Server;
 pub use tls::{TlsError, TlsFiles};

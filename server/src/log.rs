@@ -90,6 +90,8 @@ fn filter(level: LogLevel) -> Targets {
     Targets::new()
         .with_default(level)
         .with_target("openraft", engine)
+        // Its debug lines show the parameters of statements, which include instances.
+        .with_target("tokio_postgres", level.min(LevelFilter::WARN))
         // These log twenty lines a second about an unreachable member. `peers` reports it once.
         .with_target("openraft::core::heartbeat", quiet(LevelFilter::OFF))
         .with_target("openraft::replication", quiet(LevelFilter::ERROR))

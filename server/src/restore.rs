@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The folder is marked first, because reading can be slow. If the process is killed, no server
-//! starts from the folder, and the command can start over in it.
+//! starts from the folder, and the command can start over in it. [`schema`] restores into a
+//! PostgreSQL database instead.
 //!
 //! This is the only place where the wall clock affects leases. The epoch (upper half) of the new
 //! tokens is at least the number of seconds since 2020, so restoring a backup again gives higher
@@ -20,6 +21,7 @@
 
 mod error;
 mod folder;
+mod schema;
 
 use std::fs::File;
 use std::io;
@@ -31,8 +33,9 @@ use lease::Recovery;
 use replica::{Backup, MemberStorage, RestoreSummary};
 
 pub use error::RestoreError;
-use folder::NewFolder;
 pub use folder::{CaKeyPresence, Replacement};
+use folder::{NewFolder, NewStore};
+pub use schema::{DatabaseTarget, restore_to_database};
 
 use crate::config::Config;
 use crate::data::{Command, DataFolder, Identity, NewDataFolder, peer_listen_of};
@@ -64,11 +67,11 @@ pub struct RestoreTarget {
 
 /// Options for restoring a backup.
 #[derive(Clone, Debug)]
-pub struct Restore {
+pub struct Restore<Target = RestoreTarget> {
     /// The backup.
     pub file: PathBuf,
-    /// The member to create.
-    pub new: RestoreTarget,
+    /// The member or the schema to create.
+    pub new: Target,
     /// Frees leases at once when the restore ends their grants. Safe only if no holder can still
     /// believe in a grant.
     pub discard_grants: bool,
@@ -147,12 +150,18 @@ pub fn restore(restore: &Restore) -> Result<NewCluster, RestoreError> {
     let epoch = epoch(SystemTime::now())?;
     let file = open(&restore.file)?;
     let target = restore.new.take(Command::Restore, 1)?;
-    let mut backup = read(&restore.file, file)?;
-    if restore.keep_tokens {
-        backup = backup.keeping_credentials();
+    target.fill(restore.read(file)?, epoch, restore.recovery())
+}
+
+impl<Target> Restore<Target> {
+    fn read(&self, file: File) -> Result<Backup, RestoreError> {
+        let backup = read(&self.file, file)?;
+        Ok(if self.keep_tokens { backup.keeping_credentials() } else { backup })
     }
-    let how = if restore.discard_grants { Recovery::DiscardGrants } else { Recovery::Restore };
-    target.fill(backup, epoch, how)
+
+    fn recovery(&self) -> Recovery {
+        if self.discard_grants { Recovery::DiscardGrants } else { Recovery::Restore }
+    }
 }
 
 /// Creates a new cluster from a survivor's state. Its grants are kept, each with its full ttl.
@@ -189,8 +198,11 @@ impl RestoreTarget {
     /// Takes the location and identity from the configuration of a single-member cluster.
     ///
     /// # Errors
-    /// [`RestoreError::NotAlone`].
+    /// [`RestoreError::NotAlone`] or [`RestoreError::NeedsRaft`].
     pub fn configured(config: &Config) -> Result<RestoreTarget, RestoreError> {
+        if config.store.is_some() {
+            return Err(RestoreError::NeedsRaft);
+        }
         let joins = config.peer_join.then_some("peer.join");
         let several = (config.peer_voters.len() > 1).then_some("peer.voters");
         match joins.or(several) {
@@ -272,7 +284,9 @@ impl PreparedTarget {
             data.keep_peer_listen(listen)?;
         }
         data.finish(cluster, member)?;
-        let has_ca = folder.map_or(Ok(CaKeyPresence::NotNeeded), |folder| folder.finish(old, ids, listen))?;
+        let has_ca = folder.map_or(Ok(CaKeyPresence::NotNeeded), |folder| {
+            folder.finish(old, cluster, NewStore::Raft { member, listen })
+        })?;
         Ok(NewCluster { cluster, member, data: final_path, address, has_ca, restored })
     }
 }

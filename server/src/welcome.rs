@@ -18,10 +18,17 @@ pub(crate) fn announce(config: &Config, address: SocketAddr) {
     let mut out = std::io::stdout().lock();
     // A closed stdout must not stop the server.
     drop(writeln!(out, "listening on {address}").and_then(|()| out.flush()));
-    if config.dev {
+    if !config.dev {
+        return;
+    }
+    let data = config.store.as_ref().map_or_else(|| config.data.display().to_string(), ToString::to_string);
+    eprintln!("tenure is listening on {address}, for this machine only; its data is in {data}");
+    if let Some(spare) = config.spare_listen.iter().position(|spare| *spare == address) {
+        let spares: String = config.spare_listen[..=spare].iter().map(|it| format!(",{it}")).collect();
         eprintln!(
-            "tenure is listening on {address}, for this machine only; its data is in {}",
-            config.data.display()
+            "The default address was in use. If the servers at these addresses all use this store, let \
+             clients fail over between them:\n  export TENURE_ENDPOINTS={}{spares}",
+            config.listen
         );
     }
 }

@@ -190,7 +190,7 @@ impl ConfigError {
             }
             ConfigError::NoData => f.write_str(
                 "no data folder: give --data DIR, TENURE_DATA or `data` in the file, or use --dev to \
-                 try Tenure out",
+                 try Tenure out. To keep the leases in PostgreSQL instead, give --store URL",
             ),
             ConfigError::Tls(error) => write!(f, "{error}"),
             ConfigError::DevBeyondLoopback { key, listen } => write!(

@@ -32,10 +32,20 @@ macro_rules! keys {
 keys! {
     "data" = Varies(r#""tenure-data""#): "The data folder, which holds the member's identity, log and snapshots. Created with mode 0700 if \
          missing. A relative path in the file is relative to the file's folder. Required, except with \
-         --dev. Default with --dev: tenure-data.";
-    "listen" = Fixed(r#""127.0.0.1:7400""#): "The address for clients, as ADDRESS:PORT. Port 0 picks a free port. Default 127.0.0.1:7400.";
+         --dev or store.url. Default with --dev: tenure-data.";
+    "store.url" = Varies(r#""postgres://tenure@db.example/app""#): "The PostgreSQL database that stores the log instead of Raft, as a libpq URL. The parameter \
+         schema names the cluster's schema (default tenure). All servers with the same database and schema \
+         form one cluster, and have no data folder. Default: none, so the members use Raft.";
+    "mirror.postgres" = Varies(r#""postgres://tenure@db.example/app""#): "The PostgreSQL database in which a Raft cluster maintains the table leaseholders, as a URL like \
+         store.url. Set it on every voter. An outage of this database delays no lease. Default: none.";
+    "listen" = Fixed(r#""127.0.0.1:7400""#): "The address for clients, as ADDRESS:PORT. Port 0 picks a free port. Default 127.0.0.1:7400. \
+         With --dev and store.url, the default port is the first free one of 7400, 7402, and so on to 7430.";
     "peer.listen" = Varies(r#""127.0.0.1:7401""#): "The address for the other members, as ADDRESS:PORT. Port 0 picks a free port. Default \
-         127.0.0.1:7401 if peer.voters or peer.join is set, otherwise none.";
+         127.0.0.1:7401 if peer.voters or peer.join is set; with store.url, a free port at the IP address of \
+         listen; otherwise none.";
+    "peer.advertise" = Varies(r#""a.example:7401""#): "The address at which the other servers reach peer.listen, as HOST:PORT. Requires store.url. \
+         Default: the address of peer.listen. If that is 0.0.0.0 or [::], this machine's address on the route \
+         to the database.";
     "peer.voters" = Varies(r#""1=127.0.0.1:7401""#): "The initial voters of a new cluster, as a comma-separated list of ID=HOST:PORT: an odd number, \
          at most 7, such as \"1=a:7401,2=b:7401,3=c:7401\". Must be the same on every voter. Requires \
          cluster and member. The cluster bootstraps once all of them are up. Ignored once the member has a \
@@ -78,8 +88,8 @@ keys! {
          weaker sync guarantees. Default false, or true with --dev.";
     "accept_torn_tail" = Varies(r#"false"#): "If true, a single voter may truncate a damaged end of its log even if it may have acknowledged \
          those entries. Default false, or true with --dev if there are no other voters.";
-    "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The id of the cluster that the data folder must belong to: 32 hexadecimal digits. Default: the \
-         id in the data folder.";
+    "cluster" = Varies(r#""000102030405060708090a0b0c0d0e0f""#): "The id of the cluster that the data folder, or the schema of store.url, must belong to: 32 \
+         hexadecimal digits. Default: the id that is stored there.";
     "member" = Varies(r#"1"#): "The id of the member that the data folder must belong to, from 1. Default: the id in the data \
          folder, or 1 for a new folder.";
     "log.level" = Fixed(r#""info""#): "The log level: error, warn, info, debug or trace. Reloaded on SIGHUP. Default info.";
@@ -158,7 +168,9 @@ pub fn misspelt_env(names: impl Iterator<Item = String>) -> Option<(String, Stri
         settings.iter().map(String::as_str).chain(ENV_ELSE).filter_map(|name| name.strip_prefix("TENURE_"))
     };
     names.filter(|name| !known().any(|known| name.strip_prefix("TENURE_") == Some(known))).find_map(|name| {
-        let meant = nearest(name.strip_prefix("TENURE_")?, known())?;
+        let word = name.strip_prefix("TENURE_")?;
+        // The flag `--store` suggests a variable of that name.
+        let meant = if word == "STORE" { "STORE_URL" } else { nearest(word, known())? };
         let meant = format!("TENURE_{meant}");
         Some((name, meant))
     })

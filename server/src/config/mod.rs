@@ -19,6 +19,7 @@ mod keys;
 mod print;
 mod raw;
 mod rules;
+mod store;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -26,11 +27,13 @@ mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 pub use check::check_file;
+use database::Url;
 pub use error::{ConfigError, Origin};
 pub use juju::{Juju, Throttle};
 pub use keys::{DefaultValue, KEYS, Setting, misspelt_env};
@@ -59,10 +62,16 @@ const DEV_DATA: &str = "tenure-data";
 pub struct Config {
     /// Development mode: loopback only, no TLS required, and a torn log tail is truncated.
     pub dev: bool,
-    /// The data folder.
+    /// The data folder. Empty if `store` is set.
     pub data: PathBuf,
+    /// The PostgreSQL database that stores the log, or `None` for Raft.
+    pub store: Option<Url>,
+    /// The database in which a Raft cluster maintains the table `leaseholders`.
+    pub mirror: Option<Url>,
     /// Where clients connect.
     pub listen: SocketAddr,
+    /// The addresses to try, in order, if `listen` is in use.
+    pub(crate) spare_listen: Vec<SocketAddr>,
     /// The client port's TLS files, or `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
     /// Predecessors of this cluster. Client certificates that name one of them are accepted.
@@ -81,6 +90,8 @@ pub struct Config {
     pub lease_log: Option<PathBuf>,
     /// Where the other members connect, or `None` if there are no others.
     pub peer_listen: Option<SocketAddr>,
+    /// The peer address that a server of the PostgreSQL store publishes, if configured.
+    pub peer_advertise: Option<String>,
     /// The TLS files for connections between members, or `None` for plain TCP.
     pub peer_tls: Option<TlsFiles>,
     /// The ids and peer addresses of a new cluster's initial voters. Empty for a single member.
@@ -126,7 +137,7 @@ pub struct Config {
 }
 
 /// The command-line flags. Values stay unparsed, so that this module validates all sources alike.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Flags {
     /// `--dev`.
     pub dev: bool,
@@ -134,10 +145,16 @@ pub struct Flags {
     pub config: Option<PathBuf>,
     /// `--data DIR`.
     pub data: Option<PathBuf>,
+    /// `--store URL`.
+    pub store: Option<String>,
+    /// `--mirror-postgres URL`.
+    pub mirror_postgres: Option<String>,
     /// `--listen ADDRESS:PORT`. Port 0 picks a free port.
     pub listen: Option<String>,
     /// `--peer-listen ADDRESS:PORT`. Port 0 picks a free port.
     pub peer_listen: Option<String>,
+    /// `--peer-advertise HOST:PORT`.
+    pub peer_advertise: Option<String>,
     /// `--peer-voters ID=HOST:PORT,…`.
     pub peer_voters: Option<String>,
     /// `--peer-join`.
@@ -164,6 +181,13 @@ pub struct Flags {
     pub log_level: Option<String>,
     /// `--log-format FORMAT`.
     pub log_format: Option<String>,
+}
+
+impl fmt::Debug for Flags {
+    // The unparsed values are omitted, because a URL may contain a password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Flags").field("dev", &self.dev).field("config", &self.config).finish_non_exhaustive()
+    }
 }
 
 impl Config {
@@ -209,9 +233,11 @@ impl Config {
     /// result must not be used to serve.
     fn checked(raws: &RawSettings, flags: &Flags) -> Config {
         let config = Config::parse(raws, flags);
+        store::check(&config, raws);
         config.check(raws);
         // Checked last, so that invalid values are reported before missing ones.
-        if config.data.as_os_str().is_empty() && !raws.is_mistaken("data") {
+        let is_missing = config.data.as_os_str().is_empty() && config.store.is_none();
+        if is_missing && !raws.is_mistaken("data") && !raws.is_mistaken("store.url") {
             raws.mistake(None, ConfigError::NoData);
         }
         config
@@ -222,7 +248,11 @@ impl Config {
     fn parse(raws: &RawSettings, flags: &Flags) -> Config {
         let dev = flags.dev;
         let listen = raws.get("listen", value::address);
-        let data = raws.get_path("data").or_else(|| dev.then(|| PathBuf::from(DEV_DATA)));
+        let store = store::url(raws, "store.url");
+        let has_spares = dev && store.is_some() && listen.is_none();
+        let listen = listen.unwrap_or(SocketAddr::from(([127, 0, 0, 1], api::PORT_DEFAULT)));
+        let data =
+            raws.get_path("data").or_else(|| (dev && store.is_none()).then(|| PathBuf::from(DEV_DATA)));
         let peer_voters = raws.get("peer.voters", voters::voters).unwrap_or_default();
         let peer_listen = raws.get("peer.listen", value::address);
         let peer_join = raws.get("peer.join", value::yes_or_no).unwrap_or(false);
@@ -230,7 +260,11 @@ impl Config {
         let is_single = peer_voters.len() <= 1 && !peer_join;
         Config {
             dev,
-            listen: listen.unwrap_or(SocketAddr::from(([127, 0, 0, 1], api::PORT_DEFAULT))),
+            store,
+            mirror: store::url(raws, "mirror.postgres"),
+            listen,
+            spare_listen: if has_spares { store::spare_addresses(listen) } else { Vec::new() },
+            peer_advertise: raws.get("peer.advertise", store::advertised),
             tls: rules::tls_files(raws, CLIENT_TLS),
             former_clusters: raws.get("tls.former_clusters", former::clusters).unwrap_or_default(),
             peer_tls: rules::tls_files(raws, PEER_TLS),
@@ -272,6 +306,11 @@ impl Config {
     pub(crate) fn authenticates(&self) -> bool {
         let has_means = self.tls.is_some() || self.first_token.is_some();
         has_means && !self.dev && !self.insecure_no_authentication
+    }
+
+    /// Which events are kept for watches.
+    pub(crate) fn window(&self) -> replica::Window {
+        replica::Window { bytes: self.watch_bytes, ..replica::Window::default() }
     }
 
     /// Loads the configuration again, with the original flags.

@@ -4,10 +4,12 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use database::Url;
+
 use super::keys::{DefaultValue, KEYS, Setting};
 use super::raw::RawSettings;
 use super::value::{self, RawValue};
-use super::{CLIENT_TLS, Config, ConfigError, Flags, PEER_TLS};
+use super::{CLIENT_TLS, Config, ConfigError, Flags, Origin, PEER_TLS, store};
 
 const HEAD: &str =
     "# All settings of `tenure serve`. A setting is commented out if it has no fixed default.\n";
@@ -40,6 +42,9 @@ pub(super) fn print_with(
             Some((_, origin)) if value::is_secret(setting.key) => {
                 format!("# {} is set by {origin}; its value is not shown.", setting.key)
             }
+            Some((_, origin)) if value::is_url(setting.key) => {
+                store::url(&raws, setting.key).map_or(String::new(), |url| of_url(setting, &url, origin))
+            }
             Some((raw, origin)) => {
                 format!("# Set by {origin}.\n{} = {}", setting.key, literal(setting, raw, &raws))
             }
@@ -62,10 +67,19 @@ fn default(setting: &Setting) -> String {
     }
 }
 
+/// A URL with a password becomes a comment, because it would not work without the password.
+fn of_url(setting: &Setting, url: &Url, origin: &Origin) -> String {
+    if url.has_password() {
+        format!("# {} is set by {origin} to {url}; its password is not shown.", setting.key)
+    } else {
+        format!("# Set by {origin}.\n{} = {}", setting.key, toml::Value::from(url.expose()))
+    }
+}
+
 /// The default that `--dev` gives a setting.
 fn of_dev(setting: &Setting, config: &Config) -> Option<String> {
     let value = match setting.key {
-        _ if !config.dev => return None,
+        _ if !config.dev || config.store.is_some() => return None,
         "data" => quoted(&config.data),
         "allow_volatile_data" => config.allow_volatile_data.to_string(),
         "accept_torn_tail" => config.accept_torn_tail.to_string(),

@@ -116,7 +116,12 @@ impl RawSettings {
                     self.add_table(file, &format!("{key}."), inner);
                 }
                 (None, _) => {
-                    let nearest = nearest(&key, KEYS.iter().map(|setting| setting.key));
+                    // The flag `--store` suggests a key of that name.
+                    let nearest = if key == "store" {
+                        Some("store.url")
+                    } else {
+                        nearest(&key, KEYS.iter().map(|setting| setting.key))
+                    };
                     self.mistake(Some(origin.clone()), ConfigError::UnknownKey { origin, key, nearest });
                 }
             }
@@ -143,6 +148,9 @@ impl RawSettings {
             self.add("data", RawValue::Path(data.clone()), Origin::Flag("--data"));
         }
         let words = [
+            ("store.url", "--store", &flags.store),
+            ("mirror.postgres", "--mirror-postgres", &flags.mirror_postgres),
+            ("peer.advertise", "--peer-advertise", &flags.peer_advertise),
             ("listen", "--listen", &flags.listen),
             ("peer.listen", "--peer-listen", &flags.peer_listen),
             ("peer.voters", "--peer-voters", &flags.peer_voters),

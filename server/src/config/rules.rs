@@ -21,10 +21,11 @@ const RULES: [(&[&str], Rule); 8] = [
     }),
     (&["juju.load_test_any_holder"], |config, raws| config.juju.check_load_test(raws, config.dev)),
     (&["listen", CLIENT_TLS[0], CLIENT_TLS[1], CLIENT_TLS[2], "insecure_plain_listener"], |config, _| {
-        reach(config, "listen", config.listen, config.tls.as_ref())
+        reach(config, "listen", config.listen, config.tls.is_some())
     }),
     (&["peer.listen", PEER_TLS[0], PEER_TLS[1], PEER_TLS[2], "insecure_plain_listener"], |config, _| {
-        config.peer_listen.map_or(Ok(()), |at| reach(config, "peer.listen", at, config.peer_tls.as_ref()))
+        let has_tls = config.peer_tls.is_some() || config.store.is_some();
+        config.peer_listen.map_or(Ok(()), |at| reach(config, "peer.listen", at, has_tls))
     }),
 ];
 
@@ -77,18 +78,13 @@ fn logs(config: &Config, raws: &RawSettings) -> Result<(), ConfigError> {
 }
 
 /// Checks that a non-loopback listener has TLS, or is explicitly allowed without it.
-fn reach(
-    config: &Config,
-    key: &'static str,
-    listen: SocketAddr,
-    tls: Option<&TlsFiles>,
-) -> Result<(), ConfigError> {
+fn reach(config: &Config, key: &'static str, listen: SocketAddr, has_tls: bool) -> Result<(), ConfigError> {
     if listen.ip().is_loopback() {
         return Ok(());
     }
-    match (config.dev, config.insecure_plain_listener, tls) {
+    match (config.dev, config.insecure_plain_listener, has_tls) {
         (true, _, _) => Err(ConfigError::DevBeyondLoopback { key, listen }),
-        (false, false, None) => Err(ConfigError::PlainBeyondLoopback { key, listen }),
+        (false, false, false) => Err(ConfigError::PlainBeyondLoopback { key, listen }),
         (false, _, _) => Ok(()),
     }
 }

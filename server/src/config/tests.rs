@@ -2,6 +2,7 @@
 
 mod properties;
 mod reference;
+mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -394,7 +395,10 @@ fn printed_defaults_match_the_real_defaults() {
             line.strip_prefix("# ").filter(|rest| rest.contains(" = ")).unwrap_or(line).to_owned() + "\n"
         })
         .collect();
-    let config = folder.load(&all).unwrap();
+    let (of_store, of_raft): (Vec<&str>, Vec<&str>) =
+        all.lines().partition(|line| line.starts_with("store.url") || line.starts_with("peer.advertise"));
+    assert!(folder.load(&of_store.join("\n")).unwrap().store.is_some());
+    let config = folder.load(&of_raft.join("\n")).unwrap();
     assert_eq!((config.data, config.member), (folder.0.path().join("tenure-data"), Some(1)));
     assert!(KEYS.iter().all(|setting| all.contains(&format!("\n{} = ", setting.key))));
 }

@@ -42,7 +42,8 @@ impl fmt::Display for RawValue {
 impl RawValue {
     /// Formats the value for a message, hiding secrets.
     pub(super) fn shown(&self, key: &str) -> String {
-        if is_secret(key) {
+        // The password of a malformed URL cannot be told from the rest.
+        if is_secret(key) || is_url(key) {
             return "invalid (the value is not shown)".to_owned();
         }
         input::secret::hidden(&self.to_string()).into_owned()
@@ -100,6 +101,11 @@ pub(super) fn first_token(raw: &RawValue) -> Result<FirstToken, String> {
 /// operator may put the token itself there by mistake.
 pub(super) fn is_secret(key: &str) -> bool {
     key == "auth.first_token"
+}
+
+/// Whether a setting is the URL of a database, which may contain a password.
+pub(super) fn is_url(key: &str) -> bool {
+    matches!(key, "store.url" | "mirror.postgres")
 }
 
 type ParseResult<T> = Result<T, String>;

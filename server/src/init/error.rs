@@ -36,6 +36,12 @@ pub enum InitError {
         /// The system's error.
         error: io::Error,
     },
+    /// `--join` was given for a cluster with `store.url`.
+    #[error("the cluster in {folder} uses the PostgreSQL store, whose servers do not join: omit --join")]
+    JoinWithDatabase {
+        /// The folder of the existing cluster.
+        folder: PathBuf,
+    },
     /// No host was given for the member.
     #[error("the member needs a host name or address for its clients: give --host")]
     NoHost,

@@ -17,6 +17,9 @@
 //! operator keys. The folder of an additional operator has `operator/`, `operator.env` and the
 //! client CA's certificate.
 //!
+//! A folder for the PostgreSQL store has no `data/` and no `node/peer.*`. Its peer CA only records
+//! the cluster's id. Any number of servers can start from copies of one such folder.
+//!
 //! Guarantees:
 //! * The folder is created atomically, and existing files are never overwritten.
 //! * The two CAs are independent: a certificate for one port is not accepted on the other.
@@ -37,6 +40,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use database::Url;
 pub use error::InitError;
 pub(crate) use folder::StagedFolder;
 pub use host::{Host, InvalidHost};
@@ -100,8 +104,21 @@ impl Init {
     /// # Errors
     /// The options are invalid, or the file system failed. Nothing is left behind.
     pub fn cluster(&self, operator: &str, voters: BTreeMap<u64, String>) -> Result<MemberFolder, InitError> {
-        let operator = operator_name(operator)?;
         check_voter(1, &voters)?;
+        self.first_folder(operator, StartMode::With(voters))
+    }
+
+    /// Like [`Init::cluster`], for servers that keep their log in the database at `store`. The
+    /// database is not contacted: the first server creates the schema.
+    ///
+    /// # Errors
+    /// As [`Init::cluster`].
+    pub fn cluster_in_database(&self, operator: &str, store: &Url) -> Result<MemberFolder, InitError> {
+        self.first_folder(operator, StartMode::Database(store.expose()))
+    }
+
+    fn first_folder(&self, operator: &str, mode: StartMode) -> Result<MemberFolder, InitError> {
+        let operator = operator_name(operator)?;
         let cluster: u128 = rand::random();
         let (clients, peers) =
             (Authority::new(cluster, Role::ClientCa)?, Authority::new(cluster, Role::PeerCa)?);
@@ -111,7 +128,7 @@ impl Init {
         }
         let secret = Secret::draw();
         let first = format!("{}-{}-{operator}", secret.id(), secret.hash_hex());
-        let begins = (StartMode::With(voters), Some(first.as_str()));
+        let begins = (mode, Some(first.as_str()));
         let made = self.node(&folder, (cluster, 1), (&clients, &peers), begins, "")?;
         let endpoint = shell_quoted(&made.endpoint);
         write_operator(&folder, &self.folder, &clients, (&operator, Some(&secret)), &endpoint)?;
@@ -128,19 +145,27 @@ impl Init {
         let (clients, peers) = authorities(from)?;
         let cluster = peers.cluster();
         let former = former_clusters_in(from);
+        let store = store_in(from);
+        if store.is_some() && further == MemberKind::Joiner {
+            return Err(InitError::JoinWithDatabase { folder: from.to_owned() });
+        }
         let voters = if further == MemberKind::Joiner { BTreeMap::new() } else { voters_in(from)? };
         let theirs = authority::owner(&from.join("node/peer.crt"));
         if theirs.is_some_and(|name| name.role == Role::Member(member)) {
             return Err(InitError::DuplicateMember { folder: from.to_owned(), member });
         }
-        if further == MemberKind::New && voters.is_empty() {
+        if further == MemberKind::New && voters.is_empty() && store.is_none() {
             return Err(InitError::SingleMember { folder: from.to_owned(), member });
         }
         check_voter(member, &voters)?;
         let folder = StagedFolder::begin(&self.folder)?;
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
-        let first = if further == MemberKind::Joiner { StartMode::Joiner } else { StartMode::With(voters) };
+        let first = match (store, further) {
+            (Some(url), _) => StartMode::Database(url),
+            (None, MemberKind::Joiner) => StartMode::Joiner,
+            (None, MemberKind::New) => StartMode::With(voters),
+        };
         let token = if further == MemberKind::New { first_token_in(from)? } else { None };
         let made =
             self.node(&folder, (cluster, member), (&clients, &peers), (first, token.as_deref()), &former)?;
@@ -160,7 +185,9 @@ impl Init {
         let first = self.hosts.first().ok_or(InitError::NoHost)?;
         let owner = Name { cluster, role: Role::Member(member) };
         folder.write_pair("node/server", &clients.issue(&owner, &self.hosts, Side::Server)?)?;
-        folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
+        if !matches!(begins, StartMode::Database(_)) {
+            folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
+        }
         let listen = self.listen.unwrap_or_else(|| self.listen_default());
         let peers_at = SocketAddr::new(listen.ip(), PEER_LISTEN_DEFAULT.port());
         folder.write(
@@ -177,7 +204,7 @@ impl Init {
                 folder.write(FOUNDER, &text)?;
                 voters
             }
-            StartMode::Joiner => BTreeMap::new(),
+            StartMode::Joiner | StartMode::Database(_) => BTreeMap::new(),
         };
         let endpoint = format!("https://{}:{}", first.in_url(), listen.port());
         Ok(MemberFolder { folder: self.folder.clone(), cluster, member, endpoint, voters })
@@ -285,6 +312,11 @@ fn former_clusters_in(folder: &Path) -> String {
     let config = config_in(folder).ok();
     let named = config.as_ref().and_then(|config| config.get("tls")?.get("former_clusters")?.as_str());
     named.unwrap_or_default().to_owned()
+}
+
+/// `store.url` from a folder's configuration.
+fn store_in(folder: &Path) -> Option<String> {
+    Some(config_in(folder).ok()?.get("store")?.get("url")?.as_str()?.to_owned())
 }
 
 fn config_in(folder: &Path) -> Result<toml::Table, InitError> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use input::pem;
 
 use super::authority::JUJU_HOST;
-use super::{Host, InitError, Side, StagedFolder, authorities};
+use super::{Host, InitError, Side, StagedFolder, authorities, store_in};
 use crate::tls::{Leaf, Name, Role};
 
 /// Options for renewing certificates.
@@ -38,7 +38,9 @@ impl Renew {
         folder.write("ca/client.crt", clients.trusted())?;
         folder.write("ca/peer.crt", peers.trusted())?;
         folder.write_pair("node/server", &clients.issue(&owner, &hosts, Side::Server)?)?;
-        folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
+        if store_in(from).is_none() {
+            folder.write_pair("node/peer", &peers.issue(&owner, &[], Side::Both)?)?;
+        }
         folder.commit()?;
         Ok(hosts)
     }

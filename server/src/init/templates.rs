@@ -7,12 +7,16 @@ use std::path::Path;
 /// The start of the endpoints line in `operator.env`.
 const ENDPOINTS: &str = "export TENURE_ENDPOINTS=";
 
+/// The peer certificates of a Raft member.
+const PEER_TLS: &str =
+    "[peer.tls]\ncert = \"node/peer.crt\"\nkey = \"node/peer.key\"\nca = \"ca/peer.crt\"\n";
+
 /// A member's configuration.
 pub(super) struct ConfigTemplate<'a> {
     pub(super) cluster: u128,
     pub(super) member: u64,
     pub(super) listen: SocketAddr,
-    /// The peer listener's address for a joining member.
+    /// The peer listener's address for a joining member, or with a database.
     pub(super) peers_at: SocketAddr,
     pub(super) begins: &'a StartMode,
     /// The hashed token of the first operator.
@@ -27,6 +31,8 @@ pub(super) enum StartMode {
     With(BTreeMap<u64, String>),
     /// By joining a cluster.
     Joiner,
+    /// By connecting to the database at this URL.
+    Database(String),
 }
 
 impl ConfigTemplate<'_> {
@@ -38,6 +44,9 @@ impl ConfigTemplate<'_> {
             if former.is_empty() { String::new() } else { format!("former_clusters = \"{former}\"\n") };
         let peer = match begins {
             StartMode::Joiner => format!("\n[peer]\nlisten = \"{peers_at}\"\njoin = true\n"),
+            // Servers on one machine need different ports, whereas a firewall needs a fixed one.
+            StartMode::Database(_) if listen.ip().is_loopback() => String::new(),
+            StartMode::Database(_) => format!("\n[peer]\nlisten = \"{peers_at}\"\n"),
             StartMode::With(voters) => match voters.get(member) {
                 Some(own) => {
                     format!("\n[peer]\nlisten = \"{}\"\nvoters = \"{}\"\n", peer_listen(own), listed(voters))
@@ -45,13 +54,18 @@ impl ConfigTemplate<'_> {
                 None => String::new(),
             },
         };
+        let (identity, store) = match begins {
+            StartMode::Database(url) => {
+                (String::new(), format!("[store]\nurl = {}\n", toml::Value::from(url.as_str())))
+            }
+            _ => (format!("member = {member}\ndata = \"data\"\n"), PEER_TLS.to_owned()),
+        };
         format!(
             "# Made by `tenure init`. `tenure serve --print-config` lists all settings.\n\
              # Paths are relative to the folder of this file, so the folder can be moved.\n\
              \n\
              cluster = \"{cluster:032x}\"\n\
-             member = {member}\n\
-             data = \"data\"\n\
+             {identity}\
              listen = \"{listen}\"\n\
              \n\
              [tls]\n\
@@ -63,10 +77,7 @@ impl ConfigTemplate<'_> {
              [audit]\n\
              file = \"audit.jsonl\"\n\
              {peer}\n\
-             [peer.tls]\n\
-             cert = \"node/peer.crt\"\n\
-             key = \"node/peer.key\"\n\
-             ca = \"ca/peer.crt\"\n"
+             {store}"
         )
     }
 }

@@ -16,6 +16,9 @@ pub enum JoinError {
     /// The configuration, the certificates or the data folder cannot be used.
     #[error(transparent)]
     Serve(#[from] ServeError),
+    /// The configuration has `store.url`.
+    #[error("a server that uses the PostgreSQL store does not join: start it with `tenure serve`")]
+    Database,
     /// The token has expired.
     #[error(
         "the token expired {ago:?} ago by this machine's clock: create a new one with `tenure members \
@@ -126,7 +129,9 @@ impl JoinError {
             JoinError::Address { .. } | JoinError::InitialVoter | JoinError::NoCertificate { .. } => {
                 ExitKind::Usage
             }
-            JoinError::ClusterWithoutTls | JoinError::NotListening { .. } => ExitKind::Usage,
+            JoinError::Database | JoinError::ClusterWithoutTls | JoinError::NotListening { .. } => {
+                ExitKind::Usage
+            }
             JoinError::Unreached { .. } => ExitKind::Unavailable,
             JoinError::Unknown { .. } => return None,
             _ => ExitKind::Refused,

@@ -115,6 +115,9 @@ pub fn join(join: Join) -> Result<JoinOutcome, JoinError> {
 }
 
 fn check(token: &JoinToken, address: &str, config: &Config) -> Result<(), JoinError> {
+    if config.store.is_some() {
+        return Err(JoinError::Database);
+    }
     let now = wall_seconds();
     if now > token.until {
         return Err(JoinError::Expired { ago: Duration::from_secs(now - token.until) });

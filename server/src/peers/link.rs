@@ -18,6 +18,10 @@ use super::{PeerIdentity, QUEUED_BYTES_MAX, Security};
 /// also bounds the number of empty frames.
 const FRAME_COST: usize = 128;
 
+/// Unused links are dropped once there are this many. A server of the PostgreSQL store has a new id
+/// after each start, so its old links would accumulate.
+const LINKS_KEPT: usize = 256;
+
 /// This member's links to the other members, each created on first use.
 #[derive(Debug)]
 pub(crate) struct TcpNetwork {
@@ -52,6 +56,9 @@ impl Network for TcpNetwork {
             // The member is new or has moved. An old connection closes when its last handle is
             // dropped.
             _ => {
+                if links.len() >= LINKS_KEPT {
+                    links.retain(|_, link| link.requests.strong_count() > 1);
+                }
                 let link = TcpLink::start(self.me, &self.security, member, address);
                 links.insert(member, link.clone());
                 link

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use replica::{Connection, Peers, ReplyFuture, WireError, World};
+use replica::{Connection, Peers, ReplyFuture, WireError, World, postgres};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -59,6 +59,20 @@ impl<W: World> HandlerFactory for Peers<W> {
 impl<W: World> RequestHandler for Connection<W> {
     fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
         Connection::take(self, frame)
+    }
+}
+
+impl HandlerFactory for postgres::Peers {
+    type Connection = postgres::Connection;
+
+    fn connection(&self, caller: u64) -> postgres::Connection {
+        postgres::Peers::connection(self, caller)
+    }
+}
+
+impl RequestHandler for postgres::Connection {
+    fn take(&mut self, frame: &[u8]) -> Result<ReplyFuture, WireError> {
+        postgres::Connection::take(self, frame)
     }
 }
 

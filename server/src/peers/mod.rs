@@ -28,7 +28,7 @@
 //! * Repeated connection errors are logged once.
 //! * Everything runs on the replica's thread, so clients cannot delay it.
 //! * [`socket`] opens all connections, and [`secure`] adds TLS. With TLS, a hello must match the
-//!   sender's certificate.
+//!   sender's certificate. With the PostgreSQL store, [`pinning`] takes the place of a CA.
 
 mod dial;
 mod frame;
@@ -38,6 +38,7 @@ mod listen;
 mod log_dedup;
 #[cfg(any(test, feature = "parsers"))]
 pub(crate) mod parsers;
+mod pinning;
 mod request;
 mod secure;
 mod socket;
@@ -48,7 +49,8 @@ mod tests;
 use std::time::Duration;
 
 pub(crate) use link::TcpNetwork;
-pub(crate) use listen::accept;
+pub(crate) use listen::{HandlerFactory, accept};
+pub(crate) use pinning::Pinning;
 pub(crate) use secure::Security;
 pub(crate) use socket::bind;
 

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::PeerIdentity;
+use super::pinning::Pinning;
 use super::stream::{LenientEof, Stream};
 use crate::tls::{PeerConfigs, ReloadingCert, member_of};
 
@@ -30,6 +31,8 @@ pub(crate) enum Security {
     Plain,
     /// Mutual TLS.
     Mutual(Arc<ReloadingCert<PeerConfigs>>),
+    /// Mutual TLS with self-signed certificates, which the database lists.
+    Pinned(Arc<Pinning>),
 }
 
 /// The identity in the peer's certificate, or `None` without TLS.
@@ -38,19 +41,19 @@ pub(super) type VerifiedIdentity = Option<PeerIdentity>;
 impl Security {
     /// Secures a connection that we opened.
     pub(super) async fn outbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Security::Mutual(cert) = self else { return Ok((Box::new(tcp), None)) };
-        let stream = TlsConnector::from(cert.get().outbound).connect(no_host(), tcp).await;
+        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), None)) };
+        let stream = TlsConnector::from(configs.outbound).connect(no_host(), tcp).await;
         let stream = stream.map_err(cut_short)?;
-        let who = proven(stream.get_ref().1.peer_certificates())?;
+        let who = self.identify(stream.get_ref().1.peer_certificates()).await?;
         Ok((Box::new(LenientEof(stream)), Some(who)))
     }
 
     /// Secures a connection that we accepted.
     pub(super) async fn inbound(&self, tcp: TcpStream) -> io::Result<(Stream, VerifiedIdentity)> {
-        let Security::Mutual(cert) = self else { return Ok((Box::new(tcp), None)) };
-        match TlsAcceptor::from(cert.get().inbound).accept(tcp).into_fallible().await {
+        let Some(configs) = self.configs() else { return Ok((Box::new(tcp), None)) };
+        match TlsAcceptor::from(configs.inbound).accept(tcp).into_fallible().await {
             Ok(stream) => {
-                let who = proven(stream.get_ref().1.peer_certificates())?;
+                let who = self.identify(stream.get_ref().1.peer_certificates()).await?;
                 Ok((Box::new(LenientEof(stream)), Some(who)))
             }
             Err((error, mut tcp)) => {
@@ -66,6 +69,24 @@ impl Security {
             }
         }
     }
+
+    fn configs(&self) -> Option<PeerConfigs> {
+        match self {
+            Security::Plain => None,
+            Security::Mutual(cert) => Some(cert.get()),
+            Security::Pinned(pinning) => Some(pinning.configs()),
+        }
+    }
+
+    /// The identity in the certificate that the peer presented in a completed handshake.
+    async fn identify(&self, presented: Option<&[CertificateDer<'_>]>) -> io::Result<PeerIdentity> {
+        let (cluster, member) = member_of(presented).map_err(io::Error::other)?;
+        let identity = PeerIdentity { cluster, member };
+        if let Security::Pinned(pinning) = self {
+            pinning.check(identity, presented.unwrap_or_default()).await?;
+        }
+        Ok(identity)
+    }
 }
 
 impl fmt::Debug for Security {
@@ -73,13 +94,9 @@ impl fmt::Debug for Security {
         f.write_str(match self {
             Security::Plain => "Plain",
             Security::Mutual(_) => "Mutual",
+            Security::Pinned(_) => "Pinned",
         })
     }
-}
-
-fn proven(presented: Option<&[CertificateDer<'_>]>) -> io::Result<PeerIdentity> {
-    let (cluster, member) = member_of(presented).map_err(io::Error::other)?;
-    Ok(PeerIdentity { cluster, member })
 }
 
 /// Adds a hint to the error that results from connecting to a listener without TLS.

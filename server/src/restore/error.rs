@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use replica::{BackupError, StartError};
 
 use crate::data::DataError;
-use crate::error::ExitKind;
+use crate::error::{ExitKind, ServeError};
 use crate::init::InitError;
 
 /// Why a backup cannot be read or restored. No folder was changed.
@@ -59,6 +59,15 @@ pub enum RestoreError {
         /// The conflicting setting.
         setting: &'static str,
     },
+    /// The command needs a Raft member, but the configuration has `store.url`.
+    #[error(
+        "the configuration uses the PostgreSQL store, whose servers have no data folder: repair the \
+         database and start a server, or use `tenure restore` with a backup"
+    )]
+    NeedsRaft,
+    /// The database cannot be used.
+    #[error(transparent)]
+    Store(#[from] ServeError),
     /// The old member's configuration, or a file that it names, cannot be read.
     #[error(
         "{path} cannot be reused: {cause}; give the folder of a member of the old cluster, with its \
@@ -104,7 +113,8 @@ impl RestoreError {
                 _ => ExitKind::Unavailable,
             },
             RestoreError::NoMember { .. } | RestoreError::NotAlone { .. } => ExitKind::Usage,
-            RestoreError::Old { .. } => ExitKind::Usage,
+            RestoreError::Old { .. } | RestoreError::NeedsRaft => ExitKind::Usage,
+            RestoreError::Store(error) => error.exit_kind(),
             RestoreError::Folder(error) => error.exit_kind(),
             RestoreError::SameCluster { .. } => ExitKind::Refused,
             RestoreError::NeverInStep { .. } => ExitKind::Refused,

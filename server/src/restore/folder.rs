@@ -7,7 +7,7 @@
 //!   ca/client.*      copied (the key if present), so clients keep their credentials
 //!   ca/peer.*        new, like node/peer.*, so old members cannot reach the new cluster
 //!   operator*        copied if present
-//!   data/            filled by the restore or recovery
+//!   data/            filled by the restore or recovery, unless the store is a database
 //! ```
 //!
 //! The folder is staged, and renamed as the last step. Files outside the old configuration's folder
@@ -17,6 +17,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use database::Url;
 use toml::{Table, Value};
 
 use super::RestoreError;
@@ -30,6 +31,14 @@ pub struct Replacement {
     pub old: PathBuf,
     /// The folder to create.
     pub folder: PathBuf,
+}
+
+/// The new cluster's store, which may differ from the old one's.
+pub(super) enum NewStore<'a> {
+    /// Raft, with the first member's id and the peer address that the survivor listened on.
+    Raft { member: u64, listen: Option<SocketAddr> },
+    /// PostgreSQL.
+    Database(&'a Url),
 }
 
 /// The replacement's folder, under construction.
@@ -80,15 +89,36 @@ impl NewFolder {
     pub(super) fn finish(
         mut self,
         old_cluster: u128,
-        (cluster, member): (u128, u64),
-        listen: Option<SocketAddr>,
+        cluster: u128,
+        store: NewStore<'_>,
     ) -> Result<CaKeyPresence, RestoreError> {
         let has_ca = self.keep_client_side(old_cluster)?;
         self.keep_operator()?;
+        self.settings.insert("cluster".to_owned(), Value::from(format!("{cluster:032x}")));
+        match store {
+            NewStore::Raft { member, listen } => self.use_raft(cluster, member, listen)?,
+            NewStore::Database(url) => self.use_database(cluster, url)?,
+        }
+        let text = toml::to_string(&self.settings)
+            .map_err(|error| RestoreError::Old { path: self.old.clone(), cause: error.to_string() })?;
+        let head = "# Created by `tenure recover` or `tenure restore` from the old member's settings. Paths are \
+             relative to this file's folder.\n\n";
+        self.folder.write("tenure.toml", &format!("{head}{text}"))?;
+        self.folder.commit()?;
+        Ok(has_ca)
+    }
+
+    fn use_raft(
+        &mut self,
+        cluster: u128,
+        member: u64,
+        listen: Option<SocketAddr>,
+    ) -> Result<(), RestoreError> {
+        self.settings.remove("store");
         let default = SocketAddr::new(self.config.listen.ip(), PEER_LISTEN_DEFAULT.port());
         let listen = self.config.peer_listen.or(listen).unwrap_or(default);
         let mut peer = Table::from_iter([("listen".to_owned(), Value::from(listen.to_string()))]);
-        if self.config.peer_tls.is_some() {
+        if self.has_peer_tls() {
             let (authority, own) = peer_authority(cluster, member)?;
             self.folder.write_pair("ca/peer", &authority)?;
             self.folder.write_pair("node/peer", &own)?;
@@ -97,19 +127,33 @@ impl NewFolder {
             peer.insert("tls".to_owned(), Value::Table(Table::from_iter(tls)));
         }
         let own = [
-            ("cluster", Value::from(format!("{cluster:032x}"))),
             ("member", Value::from(i64::try_from(member).unwrap_or(i64::MAX))),
             ("data", Value::from("data")),
             ("peer", Value::Table(peer)),
         ];
         self.settings.extend(own.map(|(key, value)| (key.to_owned(), value)));
-        let text = toml::to_string(&self.settings)
-            .map_err(|error| RestoreError::Old { path: self.old.clone(), cause: error.to_string() })?;
-        let head = "# Created by `tenure recover` or `tenure restore` from the old member's settings. Paths are \
-             relative to this file's folder.\n\n";
-        self.folder.write("tenure.toml", &format!("{head}{text}"))?;
-        self.folder.commit()?;
-        Ok(has_ca)
+        Ok(())
+    }
+
+    fn use_database(&mut self, cluster: u128, url: &Url) -> Result<(), RestoreError> {
+        for key in ["member", "data", "mirror"] {
+            self.settings.remove(key);
+        }
+        if let Some(Value::Table(peer)) = self.settings.get_mut("peer") {
+            peer.retain(|key, _| matches!(key, "listen" | "advertise"));
+        }
+        let store = Table::from_iter([("url".to_owned(), Value::from(url.expose()))]);
+        self.settings.insert("store".to_owned(), Value::Table(store));
+        if self.config.tls.is_some() {
+            // `tenure init --from` reads the cluster's id from this CA.
+            self.folder.write_pair("ca/peer", &peer_authority(cluster, 1)?.0)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the old cluster's peer connections had TLS, as they always do with a database.
+    fn has_peer_tls(&self) -> bool {
+        self.config.peer_tls.is_some() || self.config.store.is_some()
     }
 
     /// Copies the client port's certificate, key and CA.

@@ -15,6 +15,15 @@ pub(crate) const FINGERPRINT_BYTES: usize = 32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fingerprint(pub(crate) [u8; FINGERPRINT_BYTES]);
 
+impl Fingerprint {
+    /// The fingerprint of a certificate in DER.
+    pub(crate) fn of(der: &[u8]) -> Fingerprint {
+        let mut bytes = [0; FINGERPRINT_BYTES];
+        bytes.copy_from_slice(digest(&SHA256, der).as_ref());
+        Fingerprint(bytes)
+    }
+}
+
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
@@ -27,5 +36,5 @@ impl fmt::Display for Fingerprint {
 /// The file cannot be read, or has no certificate.
 pub(crate) fn fingerprints(path: &Path) -> Result<Vec<Fingerprint>, TlsError> {
     let all = certificates(path, &read(path)?)?;
-    Ok(all.iter().filter_map(|der| digest(&SHA256, der).as_ref().try_into().ok()).map(Fingerprint).collect())
+    Ok(all.iter().map(|der| Fingerprint::of(der)).collect())
 }

@@ -27,6 +27,8 @@ mod peers;
 mod port;
 mod rejection;
 mod reloading_cert;
+mod self_signed;
+mod signatures;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -45,6 +47,7 @@ pub(crate) use peers::{PeerConfigs, member_of, peer_port};
 pub(crate) use port::client_port;
 pub(crate) use rejection::{PEER_CA, describe_handshake_error};
 pub(crate) use reloading_cert::{Reload, ReloadingCert};
+pub(crate) use self_signed::self_signed;
 pub(crate) use stream::Stream;
 
 /// The TLS files of one port.

@@ -1,0 +1,69 @@
+//! Starts the replica on the configured store. The rest of the server is the same for both stores.
+//!
+//! | | [`raft`] | [`postgres`] |
+//! |---|---|---|
+//! | log and snapshots | in each member's data folder | in the database |
+//! | cluster id | in the data folder | in the database |
+//! | member id | chosen once by the operator | random at each start |
+//! | peer certificates | optional, from a CA | self-signed, pinned through the database |
+
+mod advertise;
+mod postgres;
+mod raft;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use openraft_rt_tokio::TokioRuntime;
+use replica::{Clock, World};
+
+use crate::clock::MachineClock;
+use crate::config::Config;
+use crate::data::DataFolder;
+use crate::error::ServeError;
+use crate::peers::{self, TcpNetwork};
+use crate::replica_thread::{PeerListener, ReplicaThread};
+use crate::tls::{PeerConfigs, ReloadingCert};
+
+/// The replica's production environment: tokio and TCP.
+struct Process;
+
+impl World for Process {
+    type Runtime = TokioRuntime;
+    type Network = TcpNetwork;
+}
+
+/// An open store with its running replica.
+pub(crate) struct Store {
+    pub(crate) replica: ReplicaThread,
+    /// The locked data folder of a Raft member. It must be dropped after the replica.
+    pub(crate) data: Option<DataFolder>,
+    /// The address of the peer listener, if there is one.
+    pub(crate) peer_address: Option<SocketAddr>,
+}
+
+impl Store {
+    /// Binds the peer port, opens the store and starts the replica.
+    ///
+    /// # Errors
+    /// One of these steps failed, or they took longer than `config.start_within`.
+    pub(crate) fn open(
+        config: &Config,
+        peer_tls: Option<Arc<ReloadingCert<PeerConfigs>>>,
+    ) -> Result<Store, ServeError> {
+        match &config.store {
+            Some(url) => postgres::open(config, url),
+            None => raft::open(config, peer_tls),
+        }
+    }
+}
+
+fn bind_peer_port(address: SocketAddr) -> Result<PeerListener, ServeError> {
+    peers::bind(address).map_err(|error| ServeError::Listen { listener: "peer.listen", address, error })
+}
+
+fn start_clock() -> Result<Arc<dyn Clock>, ServeError> {
+    let clock = MachineClock::start()
+        .map_err(|errno| ServeError::System { what: "reading the machine's clocks", error: errno.into() })?;
+    Ok(Arc::new(clock))
+}

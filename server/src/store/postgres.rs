@@ -1,0 +1,85 @@
+//! Starts a stateless server on a PostgreSQL database.
+//!
+//! ```text
+//! peer port ─▶ connect, create the schema ─▶ draw an id, make a certificate ─▶ register ─▶ follow
+//! ```
+//!
+//! The database connections run on the replica's thread, so that clients cannot delay an append.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use database::{Postgres, Url};
+use replica::Handle;
+use replica::postgres::{self, Database, ENTRIES_KEPT, Member, Options, Parts};
+
+use super::{Process, Store, advertise, bind_peer_port, start_clock};
+use crate::config::Config;
+use crate::error::{DatabaseError, ServeError};
+use crate::peers::{PeerIdentity, Pinning, Security, TcpNetwork};
+use crate::replica_thread::{Replica, ReplicaThread, Startup};
+use crate::tls;
+
+/// Ids are below this limit, so that a JSON number holds them exactly.
+const ID_LIMIT: u64 = 1 << 53;
+
+/// Returns once the server is registered. It loads the state in the background.
+pub(super) fn open(config: &Config, url: &Url) -> Result<Store, ServeError> {
+    let listener = bind_peer_port(config.peer_listen.unwrap_or(SocketAddr::new(config.listen.ip(), 0)))?;
+    let bound = listener
+        .local_addr()
+        .map_err(|error| ServeError::System { what: "reading the peer listener's address", error })?;
+    let address = advertise::address(config, url, bound);
+    let (within, config, url) = (config.start_within, config.clone(), url.clone());
+    let replica =
+        ReplicaThread::start(Some(listener), within, async move || start(&config, &url, address).await)?;
+    Ok(Store { replica, data: None, peer_address: Some(bound) })
+}
+
+async fn start(config: &Config, url: &Url, address: String) -> Result<Startup<Member<Process>>, ServeError> {
+    let database = Postgres::open(url, config.cluster).await.map_err(DatabaseError::from)?;
+    for warning in database.durability_warnings().await.map_err(DatabaseError::from)? {
+        tracing::warn!("{warning}");
+    }
+    let identity = PeerIdentity { cluster: database.cluster(), member: rand::random_range(1..ID_LIMIT) };
+    let (configs, fingerprint) = tls::self_signed(identity.cluster, identity.member)
+        .map_err(|error| ServeError::System { what: "creating the peer certificate", error })?;
+    let database: Arc<dyn Database> = Arc::new(database);
+    let security = Security::Pinned(Arc::new(Pinning::new(configs, Arc::clone(&database))));
+    let options = Options {
+        cluster: identity.cluster,
+        server: postgres::Server {
+            id: identity.member,
+            address,
+            certificate: Some(fingerprint.0.to_vec()),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            drains: false,
+        },
+        window: config.window(),
+        snapshot_log_bytes: config.snapshot_log_bytes,
+        entries_kept: ENTRIES_KEPT,
+        commands: config.commands,
+    };
+    let parts =
+        Parts { clock: start_clock()?, network: TcpNetwork::new(identity, security.clone()), database };
+    let replica = postgres::start(options, parts).await.map_err(DatabaseError::from)?;
+    Ok(Startup { replica, identity, security })
+}
+
+impl Replica for Member<Process> {
+    type Peers = postgres::Peers;
+
+    const MEDIUM: &str = "database";
+
+    fn interfaces(&self) -> (Handle, postgres::Peers) {
+        (self.handle(), self.peers())
+    }
+
+    async fn ended(&mut self) -> Option<String> {
+        Member::ended(self).await
+    }
+
+    async fn stop(self) {
+        Member::stop(self).await;
+    }
+}
