@@ -1,0 +1,13 @@
+//! The PostgreSQL store, with the real binary and real PostgreSQL servers.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test stops at its first failure")]
+
+mod connecting;
+mod failover;
+mod leaseholders;
+mod moving;
+mod security;
+#[path = "../steps/mod.rs"]
+mod steps;
+mod support;
+mod usage;
